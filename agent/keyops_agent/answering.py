@@ -14,16 +14,16 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, KeyopsError, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import names, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import (
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import option_specs
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import FormatError, KeyopsError, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import names, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.host_task import HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.statements.letter_statement import (
     Letter,
     LetterAnswer,
     hash_contents,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
     AnyHostReply,
@@ -31,11 +31,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
     HostReply,
     SendStep,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import armour, joint_letters
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.task_log import TaskLog
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.carried import CarriedVault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.log.task_log import TaskLog
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.carried import CarriedVault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.contract import Vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.suggestion import suggest
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._workflows.letters import armour, joint_letters
 from keyops_agent import moved_paths
 from keyops_agent.dialogue import UnlockedKeyOptions
 from keyops_agent.directory import AgentDirectory, fill_defaults, read_yaml
@@ -119,9 +119,9 @@ def _read_parts(files: Sequence[str]) -> list[armour.Part]:
 def connect_to_vault(path: Path) -> Vault:
     """Read the vault's connection settings from the entry ``keyops_vault`` of a YAML file, and open the vault."""
     # Imported here, so that an agent who answers letter files does not load the optional HTTP client hvac.
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
-    spec: Any = _options.VAULT["vault"]["options"]
+    spec: Any = option_specs.VAULT["vault"]["options"]
     options = read_yaml(path).get("keyops_vault")
     if not isinstance(options, dict):
         raise OptionError(

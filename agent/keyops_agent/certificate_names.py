@@ -13,12 +13,14 @@ from collections.abc import Mapping, Sequence
 
 from cryptography import x509
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x509_loading
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import archived_certificates
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import alternative_names
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._recoverability.explanations import format_key_count
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import FormatError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import x509_loading
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats.record import Record
+from ansible_collections.keyops.lifecycle.plugins.module_utils._custody.release import archived_certificates
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.usage import alternative_names
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._custody.recoverability.explanations import (
+    format_key_count,
+)
 from keyops_agent.listings import Line, Listing
 
 

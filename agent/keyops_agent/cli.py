@@ -11,7 +11,7 @@ from contextlib import contextmanager
 
 import click
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
     KeyopsError,
 )
 from keyops_agent import (

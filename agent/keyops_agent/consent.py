@@ -9,9 +9,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.personal_keys import KeyRing
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import (
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import KeyopsError, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.key_access.personal_keys import KeyRing
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.statements.letter_statement import (
     DECLINED,
     DONE,
     FAILED,

@@ -21,7 +21,7 @@ from typing import TypeVar
 
 import click
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
     FileError,
     FormatError,
     KeyUnreadable,
@@ -29,12 +29,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     RequestMismatch,
     WrongPassphrase,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import spoken_code
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import personal_keys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.personal_keys import KeyRing
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import spoken_code
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats.names import escape_controls
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.key_access import personal_keys
+from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.key_access.personal_keys import KeyRing
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys import file as key_file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.agent_keys import AgentKeyOptions
 from keyops_agent.directory import AgentDirectory, needs_pin
 

@@ -18,14 +18,14 @@ from typing import Any, cast
 
 import yaml
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyNotFound, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import option_specs
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import KeyNotFound, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.locations.location import KeyLocation
+from ansible_collections.keyops.lifecycle.plugins.module_utils._custody.sealing import agent_certificate
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys.identity import key_id_of_certificate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.agent_keys import AgentKeyOptions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import agent_certificate
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from keyops_agent import moved_paths
 from keyops_agent.moved_paths import SETTINGS_FILE
 
@@ -71,7 +71,7 @@ class AgentDirectory:
 
     def build_key_options(self, passphrase: str | None, pin: str | None) -> AgentKeyOptions:
         """Build the module options that name the agent's keys, each with its passphrase or PIN."""
-        options: dict[str, str | None] = dict.fromkeys(_options.AGENT_KEYS)
+        options: dict[str, str | None] = dict.fromkeys(option_specs.AGENT_KEYS)
         for kind, key in self.keys.items():
             options[f"{kind}_key"] = key
             if needs_pin(key):

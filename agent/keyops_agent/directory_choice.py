@@ -10,7 +10,7 @@ from pathlib import Path
 
 import click
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
     OptionError,
 )
 from keyops_agent import (

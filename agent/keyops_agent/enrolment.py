@@ -14,15 +14,21 @@ from typing import Any, cast
 
 import yaml
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms, _options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import agent_key_checks
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyUnreadable, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x509_loading
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_files, keys_of_agent
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.personal_keys import KeyRing
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import algorithms as known_algorithms
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import option_specs
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import KeyUnreadable, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import x509_loading
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.host_task import HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.locations.location import KeyLocation
+from ansible_collections.keyops.lifecycle.plugins.module_utils._custody.sealing import (
+    post_quantum_keys,
+    post_quantum_layer,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.certification import agent_key_checks
+from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.key_access import key_files, keys_of_agent
+from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.key_access.personal_keys import KeyRing
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys import pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import (
     agent_certificates as certificates_protocol,
 )
@@ -33,8 +39,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import private_key as key_protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.agent_keys import AgentKeyOptions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_content import RequestOptions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_keys, post_quantum_layer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import (
     agent_certificates,
     agent_post_quantum_key,
@@ -61,19 +65,19 @@ class _PostQuantumOptions(post_quantum_protocol.Options):
 def check_algorithms(algorithms: Mapping[str, str]) -> None:
     """Raise OptionError unless a recovery agent can use each of these algorithms for its kind of key."""
     for kind, name in algorithms.items():
-        choices = [choice for choice in _options.ALGORITHMS if _is_suitable(kind, choice)]
+        choices = [choice for choice in option_specs.ALGORITHMS if _is_suitable(kind, choice)]
         if name not in choices:
             raise OptionError(f"--algorithm: an agent's {kind} key cannot be {name}; choose from {', '.join(choices)}")
 
 
 def _is_suitable(kind: str, name: str) -> bool:
     if kind == "post_quantum":
-        return _algorithms.is_kem(name)
-    algorithm = _algorithms.find_by_name(name)
+        return known_algorithms.is_kem(name)
+    algorithm = known_algorithms.find_by_name(name)
     if algorithm is None or not algorithm.for_agents:
         return False
     if kind == "wrapping":
-        return algorithm is _algorithms.RSA
+        return algorithm is known_algorithms.RSA
     return bool(algorithm.signature_scheme if kind == "signing" else algorithm.challenge)
 
 
@@ -153,7 +157,7 @@ def _build_key_item(
     lists the accepted weaknesses of the signing key's smart card, as names of tests that it may fail.
     """
     options_by_name: Mapping[str, Any] = options  # the option names depend on the kind of key
-    item = cast(key_protocol.KeyItem, fill_defaults(_options.NEW_KEYS["keys"]["options"], {}))
+    item = cast(key_protocol.KeyItem, fill_defaults(option_specs.NEW_KEYS["keys"]["options"], {}))
     item["key"] = agent_dir.keys[kind]
     item["algorithm"] = algorithm
     item["passphrase"] = options_by_name[f"{kind}_key_passphrase"]
@@ -170,7 +174,7 @@ def _build_key_item(
         if kind == "signing":
             item["accept_findings"] = list(findings)
         else:
-            csr_content = cast(RequestOptions, fill_defaults(_options.CSR_CONTENT, {}))
+            csr_content = cast(RequestOptions, fill_defaults(option_specs.CSR_CONTENT, {}))
             csr_content["subject"] = {"CN": _build_common_name(agent_dir, kind)}
             item["request"] = csr_content
             item["archive"] = "never"
@@ -182,7 +186,7 @@ def _build_csr_item(agent_dir: AgentDirectory, kind: str, key_item: key_protocol
 
     ``kind`` says which key, such as ``signing``, and ``key_item`` has the options that generated it.
     """
-    spec: Any = _options.CSR_KEYS["keys"]["options"]
+    spec: Any = option_specs.CSR_KEYS["keys"]["options"]
     item = cast(csr_protocol.KeyItem, fill_defaults(spec, {}))
     item["key"] = key_item["key"]
     item["usage"] = key_item["usage"]

@@ -21,7 +21,7 @@ from pathlib import Path
 
 import click
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import FileError
 from keyops_agent import dialogue, prechecks
 
 _GUIDED = "keyops_agent.guided"

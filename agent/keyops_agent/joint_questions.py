@@ -17,11 +17,15 @@ import posixpath
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, OptionError, RequestMismatch
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import spoken_code
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import stored_requests
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.owner_spellings import normalize
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
+    KeyopsError,
+    OptionError,
+    RequestMismatch,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import spoken_code
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.statements.request_statement import RecoveryRequest
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._custody.approvals import stored_requests
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.owner_spellings import normalize
 from keyops_agent import wording
 from keyops_agent.answering import ReceivedLetter
 from keyops_agent.listings import Line

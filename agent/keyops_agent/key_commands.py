@@ -12,16 +12,16 @@ from pathlib import Path
 
 import click
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import option_specs
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
     FileError,
     OptionError,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import spoken_code, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import check_name
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.personal_keys import KeyRing
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import read_not_after
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import spoken_code, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats.names import check_name
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.locations.location import KeyLocation
+from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.key_access.personal_keys import KeyRing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._custody.membership.roster import read_not_after
 from keyops_agent import (
     dialogue,
     directory,
@@ -61,7 +61,7 @@ _days_option = click.option(
 @click.option(
     "--algorithm",
     "algorithms",
-    type=(click.Choice(list(_DEFAULT_ALGORITHMS)), click.Choice(_options.ALGORITHMS)),
+    type=(click.Choice(list(_DEFAULT_ALGORITHMS)), click.Choice(option_specs.ALGORITHMS)),
     multiple=True,
     metavar="KIND NAME",
     help="For example: encryption ec-p256, or post_quantum ml-kem-1024.",

@@ -12,19 +12,19 @@ from pathlib import Path
 
 import click
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
     AgentUnknown,
     FileError,
     ObjectNotFound,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import check_reason
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import (
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.statements.codec import check_reason
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.statements.letter_statement import (
     DONE,
     Letter,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import mailbox
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import armour
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._custody.approvals import mailbox
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.contract import Vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._workflows.letters import armour
 from keyops_agent import (
     answering,
     dialogue,

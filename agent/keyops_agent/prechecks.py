@@ -15,7 +15,7 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
     FileError,
     FileNotAllowed,
     FrozenRefused,
@@ -23,13 +23,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     RequesterApproves,
     TokenMissing,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.key_access import key_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys import file as key_file
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.statements.letter_statement import Letter
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import recovery_approval, share_handover
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import Letter
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import AnyHostReply, HostReply
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.contract import Vault
 from keyops_agent import answering, dialogue, moved_paths, wording
 from keyops_agent.directory import KEY_KINDS, AgentDirectory, advise_restoring
 from keyops_agent.questions import Question
@@ -59,7 +59,8 @@ def require_cards(agent_dir: AgentDirectory) -> None:
             continue
         _require_card_library(key)
         # Imported lazily: an agent with key files needs no token code.
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import card_logins, uri
+        from ansible_collections.keyops.lifecycle.plugins.module_utils._base.locations import uri
+        from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.tokens import card_logins
 
         try:
             card_logins.require_token(uri.parse_key(key))

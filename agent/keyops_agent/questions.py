@@ -18,13 +18,23 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import chain
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AgentUnknown
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import freeze, spoken_code, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedAgent
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
-from ansible_collections.keyops.lifecycle.plugins.module_utils._membership import change_options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.change_options import parse_successor
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import AgentUnknown
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import freeze, spoken_code, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats.names import escape_controls
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats.record import Record, RecordedAgent
+from ansible_collections.keyops.lifecycle.plugins.module_utils._custody.membership import change_options
+from ansible_collections.keyops.lifecycle.plugins.module_utils._custody.membership.change_options import parse_successor
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys.identity import key_id_of_certificate
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.statements import (
+    decision_statement,
+    request_statement,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.statements.decision_statement import (
+    RETIRE_REVISION,
+    SHARE_PURPOSES,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.statements.letter_statement import Letter, Step
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.statements.successors import Successor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import (
     agent_proof,
     share_handover,
@@ -32,26 +42,21 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import 
     share_takeover,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import GroupOption
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import decision_statement, request_statement
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import (
-    RETIRE_REVISION,
-    SHARE_PURPOSES,
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._custody.approvals import disk_requests, stored_requests
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._custody.membership import handovers
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._custody.recoverability.explanations import (
+    format_key_count,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import Letter, Step
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import Successor
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import disk_requests, stored_requests
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import (
     alarms,
     current_revisions,
     decisions,
     records,
     retirement_waits,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import freezes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import handovers
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._recoverability.explanations import format_key_count
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import freezes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import decision_approval
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from keyops_agent.certificate_names import CertificateNames
 from keyops_agent.listings import Line, Listing
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 import sys
 
 if sys.platform == "win32":
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._base.fs import safe_files
     from keyops_agent import windows_files
     from keyops_agent.windows_system import build_directory_name, lock_file, prepare_process, protect_directory
 

@@ -8,9 +8,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import mailbox
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import KeyopsError
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._custody.approvals import mailbox
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.contract import Vault
 from keyops_agent import listings, wording
 from keyops_agent.questions import OPENING_LINES, read_question
 

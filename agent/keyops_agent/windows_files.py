@@ -26,10 +26,10 @@ from functools import partial
 from pathlib import Path
 from typing import TypeVar
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FileMissing, KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.draft_files import NewFile
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.file_system import (
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import FileError, FileMissing, KeyopsError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.fs import safe_directories
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.fs.draft_files import NewFile
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.fs.file_system import (
     DEFAULT_LIMIT,
     ExistingFile,
     Protection,

@@ -12,7 +12,7 @@ import sys
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import FileError
 from keyops_agent import windows_api, windows_files
 
 assert sys.platform == "win32"  # noqa: S101 - for the type checker

@@ -11,8 +11,8 @@ from __future__ import annotations
 
 import re
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, RequestExpired
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import KeyopsError, RequestExpired
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats.names import escape_controls
 
 #: Patterns of the collection's terms, each with the agent's term.
 _TERMS = {

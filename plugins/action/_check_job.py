@@ -15,8 +15,8 @@ from ..modules._check_job import ARGUMENT_SPEC
 from ..plugin_utils._ansible import guards, required_hosts
 from ..plugin_utils._ansible.ansible_internals import read_host_variables
 from ..plugin_utils._ansible.controller_task import ControllerTask
-from ..plugin_utils._validation import job_inputs
-from ..plugin_utils._validation.inventory_action import InventoryAction
+from ..plugin_utils._workflows.validation import job_inputs
+from ..plugin_utils._workflows.validation.inventory_action import InventoryAction
 
 
 class ActionModule(InventoryAction):

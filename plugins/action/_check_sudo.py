@@ -6,7 +6,7 @@
 
 from __future__ import annotations
 
-from ..module_utils._errors import HostError
+from ..module_utils._base.errors import HostError
 from ..module_utils._protocol._check_sudo import Options
 from ..module_utils._protocol.common import TaskResult
 from ..modules._check_sudo import ARGUMENT_SPEC

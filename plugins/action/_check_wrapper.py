@@ -11,7 +11,7 @@ from ..module_utils._protocol.common import TaskResult
 from ..modules._check_wrapper import ARGUMENT_SPEC
 from ..plugin_utils._ansible import guards
 from ..plugin_utils._ansible.controller_task import ControllerTask
-from ..plugin_utils._validation.inventory_action import InventoryAction
+from ..plugin_utils._workflows.validation.inventory_action import InventoryAction
 
 
 class ActionModule(InventoryAction):

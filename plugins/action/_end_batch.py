@@ -12,8 +12,8 @@ from ..modules._end_batch import ARGUMENT_SPEC
 from ..plugin_utils._ansible import guards, scheduled_run
 from ..plugin_utils._ansible.controller_task import ControllerTask
 from ..plugin_utils._ansible.lifecycle_action import LifecycleAction
-from ..plugin_utils._batches import timetable
-from ..plugin_utils._report import play_hosts
+from ..plugin_utils._lifecycle.batches import timetable
+from ..plugin_utils._oversight.report import play_hosts
 
 
 class ActionModule(LifecycleAction):

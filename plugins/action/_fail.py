@@ -14,7 +14,7 @@ from ..modules._fail import ARGUMENT_SPEC
 from ..plugin_utils._ansible import failures, guards
 from ..plugin_utils._ansible.controller_task import ControllerTask
 from ..plugin_utils._ansible.lifecycle_action import HostUnreachable, LifecycleAction
-from ..plugin_utils._report import unreachable_hosts
+from ..plugin_utils._oversight.report import unreachable_hosts
 
 
 class ActionModule(LifecycleAction):

@@ -15,10 +15,10 @@ from ..modules._finish_run import ARGUMENT_SPEC
 from ..plugin_utils._ansible import guards
 from ..plugin_utils._ansible.ansible_internals import evaluate
 from ..plugin_utils._ansible.controller_task import ControllerTask
-from ..plugin_utils._batches import timetable
-from ..plugin_utils._report import job_artifact, job_result, play_hosts, summary
-from ..plugin_utils._validation import inventory_mistakes
-from ..plugin_utils._validation.inventory_action import InventoryAction
+from ..plugin_utils._lifecycle.batches import timetable
+from ..plugin_utils._oversight.report import job_artifact, job_result, play_hosts, summary
+from ..plugin_utils._workflows.validation import inventory_mistakes
+from ..plugin_utils._workflows.validation.inventory_action import InventoryAction
 
 
 class ActionModule(InventoryAction):

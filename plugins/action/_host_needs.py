@@ -6,14 +6,14 @@
 
 from __future__ import annotations
 
-from ..module_utils._errors import OptionError
+from ..module_utils._base.errors import OptionError
 from ..module_utils._protocol._host_needs import Options
 from ..module_utils._protocol.common import TaskResult
 from ..modules._host_needs import ARGUMENT_SPEC
 from ..plugin_utils._ansible import guards, key_lists
 from ..plugin_utils._ansible.controller_task import ControllerTask
 from ..plugin_utils._ansible.lifecycle_action import LifecycleAction
-from ..plugin_utils._provisioning import host_preparation
+from ..plugin_utils._lifecycle.provisioning import host_preparation
 
 
 class ActionModule(LifecycleAction):

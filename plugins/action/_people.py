@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from ..modules._people import ARGUMENT_SPEC
 from ..plugin_utils._ansible import guards
-from ..plugin_utils._routines.people import People
-from ..plugin_utils._routines.step_action import StepAction
+from ..plugin_utils._roles.routines.people import People
+from ..plugin_utils._roles.routines.step_action import StepAction
 
 
 class ActionModule(StepAction):

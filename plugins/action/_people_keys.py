@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from ..module_utils._errors import OptionError
+from ..module_utils._base.errors import OptionError
 from ..module_utils._protocol import _people_keys as protocol
 from ..module_utils._protocol.common import ArgumentSpec
 from ..module_utils._protocol.vault_match import MATCH_VAULT
@@ -16,7 +16,7 @@ from ..modules import provisioned_keys
 from ..modules._people_keys import ARGUMENT_SPEC
 from ..plugin_utils._ansible import guards
 from ..plugin_utils._ansible.lifecycle_action import LifecycleAction
-from ..plugin_utils._archive.vault_guard import StationVaultGuard
+from ..plugin_utils._custody.archive.vault_guard import StationVaultGuard
 from ..plugin_utils._tasks._people_keys import run
 
 _READ_LATER = ("people", "columns", "domains", "keys", "issuer", "page_text", "trusted_roots")

@@ -12,9 +12,9 @@ from ..modules._plan_batches import ARGUMENT_SPEC
 from ..plugin_utils._ansible import guards, required_hosts, scheduled_run
 from ..plugin_utils._ansible.ansible_internals import iterate_host_variables
 from ..plugin_utils._ansible.controller_task import ControllerTask
-from ..plugin_utils._batches import host_ties, planning
-from ..plugin_utils._batches.timetable import Timetable
-from ..plugin_utils._validation.inventory_action import InventoryAction
+from ..plugin_utils._lifecycle.batches import host_ties, planning
+from ..plugin_utils._lifecycle.batches.timetable import Timetable
+from ..plugin_utils._workflows.validation.inventory_action import InventoryAction
 
 
 class ActionModule(InventoryAction):

@@ -11,8 +11,8 @@ from ..module_utils._protocol.common import TaskResult
 from ..modules._refuse_mistakes import ARGUMENT_SPEC
 from ..plugin_utils._ansible import batch_sizes, guards
 from ..plugin_utils._ansible.controller_task import ControllerTask
-from ..plugin_utils._validation import inventory_mistakes
-from ..plugin_utils._validation.inventory_action import InventoryAction
+from ..plugin_utils._workflows.validation import inventory_mistakes
+from ..plugin_utils._workflows.validation.inventory_action import InventoryAction
 
 
 class ActionModule(InventoryAction):

@@ -11,8 +11,8 @@ from ..module_utils._protocol.common import TaskResult
 from ..modules._require_hosts import ARGUMENT_SPEC
 from ..plugin_utils._ansible import guards, required_hosts
 from ..plugin_utils._ansible.controller_task import ControllerTask
-from ..plugin_utils._report import job_artifact, job_result
-from ..plugin_utils._validation.inventory_action import InventoryAction
+from ..plugin_utils._oversight.report import job_artifact, job_result
+from ..plugin_utils._workflows.validation.inventory_action import InventoryAction
 
 
 class ActionModule(InventoryAction):

@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from ..modules._rotate import ARGUMENT_SPEC
 from ..plugin_utils._ansible import guards
-from ..plugin_utils._routines.rotate import Rotate
-from ..plugin_utils._routines.step_action import StepAction
+from ..plugin_utils._roles.routines.rotate import Rotate
+from ..plugin_utils._roles.routines.step_action import StepAction
 
 
 class ActionModule(StepAction):

@@ -12,10 +12,10 @@ from ..module_utils._protocol.common import TaskResult
 from ..modules._run_errand import ARGUMENT_SPEC
 from ..plugin_utils._ansible import guards
 from ..plugin_utils._ansible.play_access import PlayAccess
-from ..plugin_utils._errands import running
-from ..plugin_utils._errands.board import Board
-from ..plugin_utils._errands.errand import Supplies
-from ..plugin_utils._routines.step_action import CallingAction
+from ..plugin_utils._roles.errands import running
+from ..plugin_utils._roles.errands.board import Board
+from ..plugin_utils._roles.errands.errand import Supplies
+from ..plugin_utils._roles.routines.step_action import CallingAction
 
 
 class ActionModule(CallingAction):

@@ -12,8 +12,8 @@ from ..modules._sample_hosts import ARGUMENT_SPEC
 from ..plugin_utils._ansible import guards, host_samples
 from ..plugin_utils._ansible.ansible_internals import read_host_variables
 from ..plugin_utils._ansible.controller_task import ControllerTask
-from ..plugin_utils._validation import inventory_mistakes
-from ..plugin_utils._validation.inventory_action import InventoryAction
+from ..plugin_utils._workflows.validation import inventory_mistakes
+from ..plugin_utils._workflows.validation.inventory_action import InventoryAction
 
 
 class ActionModule(InventoryAction):

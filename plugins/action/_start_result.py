@@ -12,7 +12,7 @@ from ..modules._start_result import ARGUMENT_SPEC
 from ..plugin_utils._ansible import guards
 from ..plugin_utils._ansible.controller_task import ControllerTask
 from ..plugin_utils._ansible.lifecycle_action import LifecycleAction
-from ..plugin_utils._report import job_artifact
+from ..plugin_utils._oversight.report import job_artifact
 
 
 class ActionModule(LifecycleAction):

@@ -13,7 +13,7 @@ from ..plugin_utils._ansible import guards
 from ..plugin_utils._ansible.ansible_internals import read_host_variables
 from ..plugin_utils._ansible.controller_task import ControllerTask
 from ..plugin_utils._tasks._validate_inventory import run
-from ..plugin_utils._validation.inventory_action import InventoryAction
+from ..plugin_utils._workflows.validation.inventory_action import InventoryAction
 
 
 class ActionModule(InventoryAction):

@@ -9,7 +9,7 @@ from __future__ import annotations
 from ..modules.disk_keys import ARGUMENT_SPEC
 from ..plugin_utils._ansible import guards
 from ..plugin_utils._ansible.lifecycle_action import LifecycleAction
-from ..plugin_utils._disks.disk_guard import DiskVaultGuard
+from ..plugin_utils._custody.disks.disk_guard import DiskVaultGuard
 from ..plugin_utils._tasks.disk_keys import run
 
 

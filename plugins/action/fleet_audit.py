@@ -9,7 +9,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any
 
-from ..module_utils._errors import OptionError
+from ..module_utils._base.errors import OptionError
 from ..module_utils._protocol.common import TaskResult
 from ..module_utils._protocol.fleet_audit import Options
 from ..modules.fleet_audit import ARGUMENT_SPEC

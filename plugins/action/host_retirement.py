@@ -13,11 +13,11 @@ from ..plugin_utils._ansible import guards, host_samples, key_lists
 from ..plugin_utils._ansible.ansible_internals import evaluate, iterate_host_variables, read_host_variables
 from ..plugin_utils._ansible.controller_task import ControllerTask
 from ..plugin_utils._ansible.lifecycle_action import LifecycleAction
-from ..plugin_utils._archive.vault_guard import VaultGuard
-from ..plugin_utils._incidents.foreign_keys import Inventory
+from ..plugin_utils._custody.archive.vault_guard import VaultGuard
 from ..plugin_utils._items import declarations
 from ..plugin_utils._items.declarations import Declaration
 from ..plugin_utils._tasks.host_retirement import run
+from ..plugin_utils._workflows.incidents.foreign_keys import Inventory
 
 _LOCAL_CONNECTIONS = ("local", "ansible.builtin.local")
 _SSH_PORT = 22

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from ..module_utils._errors import TokenMissing
+from ..module_utils._base.errors import TokenMissing
 from ..module_utils._protocol.common import TaskResult
 from ..modules.hsm_info import ARGUMENT_SPEC
 from ..plugin_utils._ansible import guards

@@ -11,7 +11,7 @@ from typing import Any
 from ..modules.hsm_token import ARGUMENT_SPEC
 from ..plugin_utils._ansible import guards
 from ..plugin_utils._ansible.lifecycle_action import LifecycleAction
-from ..plugin_utils._archive.vault_guard import VaultGuard
+from ..plugin_utils._custody.archive.vault_guard import VaultGuard
 from ..plugin_utils._tasks.hsm_token import run
 
 

@@ -11,8 +11,8 @@ from ..module_utils._protocol.inventory_check import Options
 from ..modules.inventory_check import ARGUMENT_SPEC
 from ..plugin_utils._ansible import guards, host_patterns
 from ..plugin_utils._ansible.controller_task import ControllerTask
-from ..plugin_utils._validation import hidden_lists, inventory_mistakes
-from ..plugin_utils._validation.inventory_action import InventoryAction
+from ..plugin_utils._workflows.validation import hidden_lists, inventory_mistakes
+from ..plugin_utils._workflows.validation.inventory_action import InventoryAction
 
 
 class ActionModule(InventoryAction):

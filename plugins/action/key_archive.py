@@ -14,7 +14,7 @@ from ..plugin_utils._ansible import guards, role_drift
 from ..plugin_utils._ansible.controller_task import ControllerTask
 from ..plugin_utils._ansible.lifecycle_action import LifecycleAction
 from ..plugin_utils._ansible.variable_scope import VariableScope
-from ..plugin_utils._archive.vault_guard import VaultGuard
+from ..plugin_utils._custody.archive.vault_guard import VaultGuard
 from ..plugin_utils._tasks.key_archive import run
 
 #: The options of an item that show whether it is a signing key in a file.
@@ -54,8 +54,8 @@ class ActionModule(LifecycleAction):
         if not task.params["_registers_declared"]:
             return run(task)
         # Not at the top: the schema of keyops_keys is slow to load, and only the role needs it here.
-        from ..plugin_utils._archive import key_locations
         from ..plugin_utils._certificates import role_names
+        from ..plugin_utils._custody.archive import key_locations
         from ..plugin_utils._items import declarations
 
         role_drift.check(self._templar, self._variables, task.warn)

@@ -9,19 +9,19 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import replace
 
-from ..module_utils._errors import OptionError
+from ..module_utils._base.errors import OptionError
+from ..module_utils._base.remedy_rows import offer
 from ..module_utils._protocol.common import TaskResult
 from ..module_utils._protocol.key_compromise import Options
-from ..module_utils._remedies import offer
 from ..modules.key_compromise import ARGUMENT_SPEC
 from ..plugin_utils._ansible import guards, key_lists
 from ..plugin_utils._ansible.ansible_internals import iterate_host_variables, read_host_variables
 from ..plugin_utils._ansible.controller_task import ControllerTask
 from ..plugin_utils._ansible.lifecycle_action import LifecycleAction
-from ..plugin_utils._incidents import failed_replacements
+from ..plugin_utils._custody.owners import declared_owners
 from ..plugin_utils._items import declarations
-from ..plugin_utils._owners import declared_owners
 from ..plugin_utils._tasks.key_compromise import run
+from ..plugin_utils._workflows.incidents import failed_replacements
 
 
 class ActionModule(LifecycleAction):

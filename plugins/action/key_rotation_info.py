@@ -9,7 +9,7 @@ from __future__ import annotations
 from ..modules.key_rotation_info import ARGUMENT_SPEC
 from ..plugin_utils._ansible import guards
 from ..plugin_utils._ansible.lifecycle_action import LifecycleAction
-from ..plugin_utils._archive.vault_guard import VaultGuard
+from ..plugin_utils._custody.archive.vault_guard import VaultGuard
 from ..plugin_utils._tasks.key_rotation_info import run
 
 

@@ -11,7 +11,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
-from ..module_utils._formats.names import escape_controls
+from ..module_utils._base.formats.names import escape_controls
 from ..module_utils._protocol.common import TaskResult
 from ..module_utils._protocol.key_services import CONFIRM, Options
 from ..modules.key_services import ARGUMENT_SPEC
@@ -19,7 +19,7 @@ from ..plugin_utils._ansible import guards
 from ..plugin_utils._ansible.controller_task import ControllerTask
 from ..plugin_utils._ansible.host_reply import KeysFailed
 from ..plugin_utils._ansible.lifecycle_action import LifecycleAction
-from ..plugin_utils._provisioning import service_reloads, service_states
+from ..plugin_utils._lifecycle.provisioning import service_reloads, service_states
 from ..plugin_utils._tasks.key_services import run
 
 

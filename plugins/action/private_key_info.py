@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from ..module_utils import _options
+from ..module_utils._base import option_specs
 from ..module_utils._protocol.common import TaskResult
 from ..module_utils._protocol.private_key_info import Options
 from ..modules.private_key_info import ARGUMENT_SPEC
@@ -17,8 +17,8 @@ from ..plugin_utils._ansible import guards, validation
 from ..plugin_utils._ansible.controller_task import ControllerTask
 from ..plugin_utils._ansible.disk_variable import DiskVariable
 from ..plugin_utils._ansible.lifecycle_action import LifecycleAction
-from ..plugin_utils._disks import declared_disks
-from ..plugin_utils._host_survey import search_scope
+from ..plugin_utils._custody.disks import declared_disks
+from ..plugin_utils._oversight.host_survey import search_scope
 from ..plugin_utils._tasks.private_key_info import run
 
 
@@ -51,6 +51,6 @@ class ActionModule(LifecycleAction):
 
         # Credentials are not evaluated, because an auditor may not have them.
         items = DiskVariable(self._templar, self._variables, name).read_without_credentials()
-        validated, _warnings = validation.read({name: _options.DISKS["disks"]}, {name: items})
+        validated, _warnings = validation.read({name: option_specs.DISKS["disks"]}, {name: items})
         declared_disks.validate(validated[name])
         return run(task, validated[name])

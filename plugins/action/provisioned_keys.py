@@ -16,10 +16,10 @@ from ..plugin_utils._ansible import fact_names, guards, run_files
 from ..plugin_utils._ansible.controller_task import ControllerTask
 from ..plugin_utils._ansible.declared_cas import DeclaredCas
 from ..plugin_utils._ansible.lifecycle_action import LifecycleAction
-from ..plugin_utils._declaration import declared_keys
-from ..plugin_utils._disks.disk_guard import DiskVaultGuard
+from ..plugin_utils._custody.disks.disk_guard import DiskVaultGuard
 from ..plugin_utils._items import declarations, unknown_names
 from ..plugin_utils._items.declarations import Declaration
+from ..plugin_utils._lifecycle.declaration import declared_keys
 from ..plugin_utils._tasks.provisioned_keys import run
 
 

@@ -11,7 +11,7 @@ from typing import Any
 from ..modules.recovery_request import ARGUMENT_SPEC
 from ..plugin_utils._ansible import guards
 from ..plugin_utils._ansible.lifecycle_action import LifecycleAction
-from ..plugin_utils._declaration import requested_keys
+from ..plugin_utils._lifecycle.declaration import requested_keys
 from ..plugin_utils._tasks.recovery_request import run
 
 

@@ -10,7 +10,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from types import MappingProxyType
 from typing import Any
 
-from ..module_utils._errors import OptionError
+from ..module_utils._base.errors import OptionError
 from ..module_utils._protocol.common import TaskResult
 from ..modules.rotated_keys import ARGUMENT_SPEC
 from ..plugin_utils._ansible import fact_names, guards, key_lists, run_notes
@@ -19,15 +19,15 @@ from ..plugin_utils._ansible.controller_task import ControllerTask
 from ..plugin_utils._ansible.disk_variable import DiskVariable
 from ..plugin_utils._ansible.host_reply import AnyHostReply
 from ..plugin_utils._ansible.lifecycle_action import HostUnreachable, LifecycleAction
-from ..plugin_utils._batches import timetable
 from ..plugin_utils._certificates import absent_cas
-from ..plugin_utils._declaration import declared_keys
-from ..plugin_utils._disks.disk_guard import DiskVaultGuard
+from ..plugin_utils._custody.disks.disk_guard import DiskVaultGuard
 from ..plugin_utils._items import declarations, unknown_names
 from ..plugin_utils._items.declarations import Declaration
-from ..plugin_utils._rotation import rotation_peers
-from ..plugin_utils._rotation.rotation_peers import Peers
-from ..plugin_utils._rotation.rotation_progress import Progress
+from ..plugin_utils._lifecycle.batches import timetable
+from ..plugin_utils._lifecycle.declaration import declared_keys
+from ..plugin_utils._lifecycle.rotation import rotation_peers
+from ..plugin_utils._lifecycle.rotation.rotation_peers import Peers
+from ..plugin_utils._lifecycle.rotation.rotation_progress import Progress
 from ..plugin_utils._tasks import rotated_keys
 
 #: The variable in which the role rotate registers this module's result.

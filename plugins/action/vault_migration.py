@@ -11,9 +11,9 @@ from typing import Any
 from ..modules.vault_migration import ARGUMENT_SPEC
 from ..plugin_utils._ansible import guards
 from ..plugin_utils._ansible.lifecycle_action import LifecycleAction
+from ..plugin_utils._state.vault.named import NamedVault, describe_address
+from ..plugin_utils._state.vault.open import open_vault
 from ..plugin_utils._tasks.vault_migration import run
-from ..plugin_utils._vault.named import NamedVault, describe_address
-from ..plugin_utils._vault.open import open_vault
 
 
 class ActionModule(LifecycleAction):

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from ..module_utils import _masking
+from ..module_utils._base import masking
 from ..modules.vault_settings import ARGUMENT_SPEC
 from ..plugin_utils._ansible import guards
 from ..plugin_utils._ansible.vault_actions import VaultServerAction
@@ -41,5 +41,5 @@ def _remove_secrets(setting: object) -> object:
     masked_data = dict(data)
     for name in data:
         if name in secret:
-            masked_data[name] = _masking.MASK
+            masked_data[name] = masking.MASK
     return {**setting, "data": masked_data}

@@ -51,7 +51,7 @@ from ansible.plugins.callback import CallbackBase
 
 from ..plugin_utils._ansible.ansible_internals import get_callback_host, unpack_callback_result
 from ..plugin_utils._ansible.job_statistics import Statistics, name_counted_module
-from ..plugin_utils._report.host_progress import HostProgress
+from ..plugin_utils._oversight.report.host_progress import HostProgress
 
 #: In seconds. Only a run that is killed without notice loses the results since the last write.
 _WRITE_INTERVAL = 30

@@ -40,9 +40,9 @@ from typing import Any
 
 from ansible.errors import AnsibleFilterError
 
-from ..module_utils._errors import FormatError
-from ..module_utils._keys import pem
-from ..module_utils._keys.identity import key_id_of_certificate
+from ..module_utils._base.errors import FormatError
+from ..module_utils._pki.keys import pem
+from ..module_utils._pki.keys.identity import key_id_of_certificate
 
 
 def agent_ids(groups: object) -> list[dict[str, Any]]:

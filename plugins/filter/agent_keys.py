@@ -65,7 +65,7 @@ from typing import Any
 
 from ansible.errors import AnsibleFilterError
 
-from ..module_utils._stores.location import KeyLocation
+from ..module_utils._base.locations.location import KeyLocation
 
 
 def agent_keys(

@@ -74,12 +74,12 @@ def audit_report(
         AnsibleFilterError: The form is unknown, or the value is not an audit result of this version.
     """
     # Imported here: Ansible loads all filters together, and these modules would add about 250 ms to every run.
-    from ..plugin_utils._audit.audit_outcome import FORMAT
-    from ..plugin_utils._report.audit_cbom import build_cbom
-    from ..plugin_utils._report.audit_junit import stream_junit
-    from ..plugin_utils._report.audit_metrics import render_metrics
-    from ..plugin_utils._report.audit_sarif import build_sarif
-    from ..plugin_utils._report.report_page import render_page
+    from ..plugin_utils._oversight.audit.audit_outcome import FORMAT
+    from ..plugin_utils._oversight.report.audit_cbom import build_cbom
+    from ..plugin_utils._oversight.report.audit_junit import stream_junit
+    from ..plugin_utils._oversight.report.audit_metrics import render_metrics
+    from ..plugin_utils._oversight.report.audit_sarif import build_sarif
+    from ..plugin_utils._oversight.report.report_page import render_page
 
     if form not in _FORMS:
         raise AnsibleFilterError(f"audit_report: form must be one of {', '.join(_FORMS)}, not {form!r}")

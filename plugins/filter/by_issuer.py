@@ -58,10 +58,10 @@ from typing import Any
 
 from ansible.errors import AnsibleFilterError
 
-from ..module_utils._errors import OptionError
+from ..module_utils._base.errors import OptionError
 from ..plugin_utils._certificates import issuer_replies, issuers
-from ..plugin_utils._declaration import declared_keys
 from ..plugin_utils._items import declarations
+from ..plugin_utils._lifecycle.declaration import declared_keys
 
 
 def by_issuer(

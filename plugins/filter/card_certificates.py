@@ -47,9 +47,9 @@ from typing import Any
 
 from ansible.errors import AnsibleFilterError
 
-from ..module_utils._errors import KeyopsError
-from ..module_utils._stores.location import TOKEN
-from ..module_utils._tokens import uri as uris
+from ..module_utils._base.errors import KeyopsError
+from ..module_utils._base.locations import uri as uris
+from ..module_utils._base.locations.location import TOKEN
 from ..plugin_utils._certificates import issuers
 from ..plugin_utils._items.declarations import Declaration
 

@@ -37,9 +37,9 @@ from collections.abc import Callable
 
 from ansible.errors import AnsibleFilterError
 
-from ..module_utils._errors import FormatError
-from ..module_utils._formats import spoken_code
-from ..module_utils._formats.canonical import check_digest
+from ..module_utils._base.errors import FormatError
+from ..module_utils._base.formats import spoken_code
+from ..module_utils._base.formats.canonical import check_digest
 
 
 def write_code(value: str) -> str:

@@ -44,7 +44,7 @@ from collections.abc import Callable, Sequence
 
 from ansible.errors import AnsibleFilterError
 
-from ..module_utils._errors import OptionError
+from ..module_utils._base.errors import OptionError
 from ..plugin_utils._ansible import controller_paths
 
 

@@ -52,10 +52,10 @@ from typing import Any
 
 from ansible.errors import AnsibleFilterError
 
-from ..module_utils._errors import OptionError
+from ..module_utils._base.errors import OptionError
 from ..plugin_utils._certificates.crl_renewals import Renewal, list_renewals
-from ..plugin_utils._declaration import declared_keys
 from ..plugin_utils._items import declarations
+from ..plugin_utils._lifecycle.declaration import declared_keys
 
 
 def crl_renewals(

@@ -40,7 +40,7 @@ import re
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from ..module_utils._errors import OptionError
+from ..module_utils._base.errors import OptionError
 
 _NICKNAMES = ("@hourly", "@daily", "@weekly", "@monthly")
 _MAX_LENGTH = 500

@@ -52,7 +52,7 @@ from typing import Any
 
 from ..plugin_utils._items import declarations
 from ..plugin_utils._items.declarations import Declaration
-from ..plugin_utils._ledger.signing_register import SIGNING_USAGES
+from ..plugin_utils._state.ledger.signing_register import SIGNING_USAGES
 
 
 def delivered_keys(

@@ -46,7 +46,7 @@ _value:
 from collections.abc import Callable, Collection, Iterable, Mapping
 from typing import Any
 
-from ..plugin_utils._incidents import failed_replacements
+from ..plugin_utils._workflows.incidents import failed_replacements
 
 
 def found_copies(hosts: Iterable[str], hostvars: Mapping[str, Any], key_ids: Collection[str]) -> dict[str, object]:

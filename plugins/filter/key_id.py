@@ -39,9 +39,9 @@ from collections.abc import Callable
 
 from ansible.errors import AnsibleFilterError
 
-from ..module_utils._errors import FormatError
-from ..module_utils._keys import der, identity, pem
-from ..module_utils._usage import ssh
+from ..module_utils._base.errors import FormatError
+from ..module_utils._pki.keys import der, identity, pem
+from ..module_utils._pki.usage import ssh
 
 _EXPECTED = "give one public key, certificate or CSR in PEM format, or one line with an SSH public key"
 

@@ -43,7 +43,7 @@ _value:
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
-from ..plugin_utils._archive.key_locations import list_locations
+from ..plugin_utils._custody.archive.key_locations import list_locations
 from ..plugin_utils._items.declarations import Declaration
 
 

@@ -62,9 +62,9 @@ from typing import Any
 from ansible.errors import AnsibleFilterError
 from ansible.utils.display import Display
 
-from ..module_utils._errors import OptionError
-from ..plugin_utils._declaration import declared_keys
+from ..module_utils._base.errors import OptionError
 from ..plugin_utils._items.key_schema import DeclaredKey
+from ..plugin_utils._lifecycle.declaration import declared_keys
 
 
 def key_options(

@@ -54,7 +54,7 @@ _value:
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-from ..plugin_utils._declaration.derived_items import build_request_item
+from ..plugin_utils._lifecycle.declaration.derived_items import build_request_item
 
 
 def keys_to_request(

@@ -41,7 +41,7 @@ from collections.abc import Callable
 
 from ansible.errors import AnsibleFilterError
 
-from ..module_utils._errors import FormatError
+from ..module_utils._base.errors import FormatError
 from ..module_utils._protocol.issuer_types import RevocationRow
 from ..plugin_utils._certificates import revocation_outcomes
 

@@ -52,9 +52,9 @@ from typing import Any
 
 from ansible.errors import AnsibleFilterError
 
-from ..module_utils._errors import OptionError
-from ..plugin_utils._declaration import required_archives
+from ..module_utils._base.errors import OptionError
 from ..plugin_utils._items import declarations
+from ..plugin_utils._lifecycle.declaration import required_archives
 
 
 def must_archive(

@@ -45,8 +45,8 @@ from typing import Any
 
 from ansible.errors import AnsibleFilterError
 
-from ..module_utils._errors import KeyReferenceError
-from ..module_utils._tokens import uri
+from ..module_utils._base.errors import KeyReferenceError
+from ..module_utils._base.locations import uri
 
 
 def pkcs11_uri(value: str) -> dict[str, Any]:

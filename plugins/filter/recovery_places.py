@@ -62,11 +62,11 @@ import re
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-from ..module_utils._keys import key_patterns
-from ..module_utils._receipts import normalize_location
-from ..module_utils._stores import spellings
-from ..module_utils._stores.location import KeyLocation
-from ..plugin_utils._declaration import derived_items
+from ..module_utils._base.locations import spellings
+from ..module_utils._base.locations.location import KeyLocation
+from ..module_utils._base.receipt_files import normalize_location
+from ..module_utils._pki.keys import key_patterns
+from ..plugin_utils._lifecycle.declaration import derived_items
 
 _PKCS12 = re.compile(r"[.](p12|pfx)(#|$)", re.IGNORECASE)
 

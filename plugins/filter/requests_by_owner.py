@@ -61,7 +61,7 @@ _value:
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-from ..plugin_utils._declaration import requested_keys
+from ..plugin_utils._lifecycle.declaration import requested_keys
 
 
 def requests_by_owner(

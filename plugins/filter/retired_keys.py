@@ -49,9 +49,9 @@ _value:
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-from ..module_utils._keys import key_patterns
-from ..plugin_utils._declaration.derived_items import build_removal_item
+from ..module_utils._pki.keys import key_patterns
 from ..plugin_utils._items.declarations import Declaration
+from ..plugin_utils._lifecycle.declaration.derived_items import build_removal_item
 
 
 def retired_keys(

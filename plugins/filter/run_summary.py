@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Summarize what the roles did, by key. plugin_utils/_report/summary.py writes the lines."""
+"""Summarize what the roles did, by key. plugin_utils/_oversight/report/summary.py writes the lines."""
 
 from __future__ import annotations
 
@@ -60,7 +60,7 @@ _value:
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any
 
-from ..plugin_utils._report import play_hosts, summary
+from ..plugin_utils._oversight.report import play_hosts, summary
 
 
 def run_summary(

@@ -52,8 +52,8 @@ _value:
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-from ..plugin_utils._declaration.derived_items import build_successor_item
 from ..plugin_utils._items.declarations import Declaration
+from ..plugin_utils._lifecycle.declaration.derived_items import build_successor_item
 
 #: The states of a key whose successor must be generated, must be certified, or is ready.
 _STATES_WITH_SUCCESSOR = ("due", "waiting", "ready")

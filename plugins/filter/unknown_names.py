@@ -42,7 +42,7 @@ _value:
 
 from collections.abc import Callable
 
-from ..plugin_utils._vault.suggestion import list_unknown
+from ..plugin_utils._state.vault.suggestion import list_unknown
 
 
 class FilterModule:

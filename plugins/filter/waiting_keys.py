@@ -65,8 +65,8 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from ..plugin_utils._certificates import ca_dependants, issuer_replies
-from ..plugin_utils._declaration.derived_items import build_waiting_item
 from ..plugin_utils._items.declarations import Declaration
+from ..plugin_utils._lifecycle.declaration.derived_items import build_waiting_item
 
 
 def waiting_keys(

@@ -33,7 +33,7 @@ from typing import Any
 
 from ansible.plugins.lookup import LookupBase
 
-from ..plugin_utils._batches import timetable
+from ..plugin_utils._lifecycle.batches import timetable
 
 
 class LookupModule(LookupBase):

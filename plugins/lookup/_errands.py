@@ -29,7 +29,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 _raw:
-  description: The C(Work) of C(plugins/plugin_utils/_errands/running.py).
+  description: The C(Work) of C(plugins/plugin_utils/_roles/errands/running.py).
   type: list
   elements: dict
 """
@@ -39,8 +39,8 @@ from typing import Any
 from ansible.errors import AnsibleLookupError
 from ansible.plugins.lookup import LookupBase
 
-from ..module_utils._errors import StateError
-from ..plugin_utils._errands import running
+from ..module_utils._base.errors import StateError
+from ..plugin_utils._roles.errands import running
 
 
 class LookupModule(LookupBase):

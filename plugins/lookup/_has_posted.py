@@ -38,7 +38,7 @@ from typing import Any
 
 from ansible.plugins.lookup import LookupBase
 
-from ..plugin_utils._errands.board import Board
+from ..plugin_utils._roles.errands.board import Board
 
 
 class LookupModule(LookupBase):

@@ -54,7 +54,7 @@ from typing import Any
 from ansible.errors import AnsibleLookupError
 from ansible.plugins.lookup import LookupBase
 
-from ..module_utils._errors import OptionError
+from ..module_utils._base.errors import OptionError
 from ..plugin_utils._ansible import key_lists
 from ..plugin_utils._ansible.ansible_internals import evaluate_lazily, read_host_variables
 from ..plugin_utils._ansible.disk_variable import DiskVariable

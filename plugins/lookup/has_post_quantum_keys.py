@@ -35,8 +35,8 @@ from typing import Any
 
 from ansible.plugins.lookup import LookupBase
 
-from ..module_utils._algorithms import is_post_quantum
-from ..module_utils._errors import OptionError
+from ..module_utils._base.algorithms import is_post_quantum
+from ..module_utils._base.errors import OptionError
 from ..plugin_utils._ansible import key_lists
 
 

@@ -53,7 +53,7 @@ from typing import Any
 from ansible.errors import AnsibleLookupError
 from ansible.plugins.lookup import LookupBase
 
-from ..module_utils._errors import OptionError
+from ..module_utils._base.errors import OptionError
 from ..plugin_utils._ansible import vault_selection
 
 

@@ -26,12 +26,13 @@ from typing import Any, Callable
 
 from ansible.module_utils.basic import AnsibleModule
 
-from . import _fips, _logins, _masking, _options, _predictions, _remedies, _supported, _vault_match
-from ._errors import AlgorithmUnavailable, KeyopsError, require_libraries
-from ._formats import canonical
-from ._fs import extended_attributes, selinux_labels
-from ._fs.safe_directories import explain_error
-from ._host_task import AnyFlowResult, HostTask
+from . import _vault_match
+from ._base import fips, masking, option_specs, predictions, rejected_pins, remedy_rows, supported
+from ._base.errors import AlgorithmUnavailable, KeyopsError, require_libraries
+from ._base.formats import canonical
+from ._base.fs import extended_attributes, selinux_labels
+from ._base.fs.safe_directories import explain_error
+from ._base.host_task import AnyFlowResult, HostTask
 from ._protocol.common import ArgumentSpec, TaskResult
 
 
@@ -65,20 +66,20 @@ def run_module(argument_spec: ArgumentSpec, flow: Callable[[HostTask[Any]], AnyF
     """
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
     atexit.register(gc.freeze)  # skip garbage collection at exit; _importing.py has the measurement
-    spec = {**argument_spec, **_options.STEP}
+    spec = {**argument_spec, **option_specs.STEP}
     module = _Module(argument_spec=spec, supports_check_mode=True, **kwargs)
     # Disable Ansible's masking; see the invariants above.
     module.no_log_values.clear()
     standalone = bool(module.params["standalone"])
     if module.check_mode and not standalone:
-        _predictions.enter_check_mode()
+        predictions.enter_check_mode()
 
     invocation = {"module_args": _mask_invocation(spec, module.params)}
     relay = json.loads(module.params["relay"]) if module.params["relay"] else None
     task = HostTask(module.params, module.check_mode, module.params["step"], relay, standalone)
     find_type = module.find_selinux_type if module.selinux_enabled() else None
     with (
-        _logins.remembered(json.loads(module.params["logins"] or "[]")) as verdicts,
+        rejected_pins.remembered(json.loads(module.params["logins"] or "[]")) as verdicts,
         selinux_labels.use_policy(find_type) as label_warnings,
         extended_attributes.collect_warnings() as attribute_warnings,
     ):
@@ -87,14 +88,14 @@ def run_module(argument_spec: ArgumentSpec, flow: Callable[[HostTask[Any]], AnyF
         module.warn(warning)
     logins = {"logins": list(verdicts.values())} if verdicts else {}
     if isinstance(outcome, dict):
-        return module.fail_json(invocation=invocation, **logins, **_remedies.attach(outcome))
+        return module.fail_json(invocation=invocation, **logins, **remedy_rows.attach(outcome))
 
-    warnings = _supported.list_version_warnings("a host", _supported.HOSTS)
+    warnings = supported.list_version_warnings("a host", supported.HOSTS)
     warnings.extend(outcome.warnings)
-    warnings.extend(_predictions.list_warnings())
+    warnings.extend(predictions.list_warnings())
     for warning in warnings:
         module.warn(warning)
-    result = _remedies.attach(_build_module_result(module, outcome))
+    result = remedy_rows.attach(_build_module_result(module, outcome))
     return module.exit_json(invocation=invocation, **logins, **result)
 
 
@@ -128,8 +129,8 @@ def run_flow(flow: Callable[[HostTask[Any]], AnyFlowResult], task: HostTask[Any]
 
         frame = traceback.extract_tb(error.__traceback__)[-1]
         line = f"{frame.filename.rsplit('/', 1)[-1]}:{frame.lineno}"
-        if _fips.is_refusal(error):
-            message = _fips.explain(f"an algorithm of this task (at {line})", _fips.OTHER_KEY)
+        if fips.is_refusal(error):
+            message = fips.explain(f"an algorithm of this task (at {line})", fips.OTHER_KEY)
             return {"msg": message, "error_class": AlgorithmUnavailable.__name__}
         message = (
             f"Internal error {type(error).__name__} at {line}. This is a defect of keyops.lifecycle: please report it."
@@ -149,5 +150,5 @@ def _build_module_result(module: AnsibleModule, outcome: AnyFlowResult) -> TaskR
 
 def _mask_invocation(spec: ArgumentSpec, params: dict[str, Any]) -> dict[str, Any]:
     """Return the module's options with secrets masked, and without those that only its action plugin sets."""
-    masked = _masking.mask(spec, params)
-    return {name: value for name, value in masked.items() if name not in _options.STEP}
+    masked = masking.mask(spec, params)
+    return {name: value for name, value in masked.items() if name not in option_specs.STEP}

@@ -38,7 +38,7 @@ LENGTH_BYTES = 8
 #: A connection or a controller can die without notice. A controller that was only slow starts another process.
 _MAX_IDLE_SECONDS = 60
 _BYTECODE_HEADER_BYTES = 16
-_ERRORS = "ansible_collections.keyops.lifecycle.plugins.module_utils._errors"
+_ERRORS = "ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors"
 _STDIN = 0
 _STDOUT = 1
 

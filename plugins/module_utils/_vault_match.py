@@ -3,10 +3,10 @@
 
 """The host side of the check that a task uses the vault that this host's receipts name.
 
-The controller wraps the first call of a task in the step ``match_vault`` (plugin_utils/_archive/vault_guard.py). The
-receipts of the task's key locations are compared or, if there are none, all others. The wrapped step runs only if the
-host has no receipts, or if a compared one names an archive that the vault has. Otherwise nothing is changed, and the
-controller decides from the event log heads in the receipts.
+The controller wraps the first call of a task in the step ``match_vault``
+(plugin_utils/_custody/archive/vault_guard.py). The receipts of the task's key locations are compared or, if there are
+none, all others. The wrapped step runs only if the host has no receipts, or if a compared one names an archive that the
+vault has. Otherwise nothing is changed, and the controller decides from the event log heads in the receipts.
 """
 
 from __future__ import annotations
@@ -15,13 +15,13 @@ from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import replace
 from typing import Any, Final
 
-from . import _receipts
-from ._errors import StateError
-from ._formats import age_locations
-from ._host_task import AnyFlowResult, FlowResult, HostTask
-from ._model import Receipt
+from ._base import receipt_files
+from ._base.errors import StateError
+from ._base.formats import age_locations
+from ._base.host_task import AnyFlowResult, FlowResult, HostTask
+from ._base.locations.location import KeyLocation
+from ._base.model import Receipt
 from ._protocol.vault_match import MATCH_VAULT, MatchReply, MatchRequest, ReportedReceipt
-from ._stores.location import KeyLocation
 
 STEP = MATCH_VAULT.name
 #: The member of the reply's relay that lists the heads, each as ``[number, digest]``.
@@ -54,7 +54,7 @@ def run_guarded(flow: Callable[[HostTask[Any]], AnyFlowResult], task: HostTask[A
 
 def list_recent_receipts(state_dir_option: str | None) -> list[ReportedReceipt]:
     """Return one receipt with a location for each of the newest events that receipts name."""
-    receipts, _problems = _receipts.read_all(_receipts.choose_state_dir(state_dir_option))
+    receipts, _problems = receipt_files.read_all(receipt_files.choose_state_dir(state_dir_option))
     by_head = {}
     for receipt in receipts:
         if receipt.place and receipt.log_number:
@@ -67,7 +67,7 @@ def list_recent_receipts(state_dir_option: str | None) -> list[ReportedReceipt]:
 
 def compare_receipts(state_dir_option: str | None, request: MatchRequest) -> MatchReply:
     """Return the log events that the compared receipts name; none if one of them is for an archive in the request."""
-    state_dir = _receipts.choose_state_dir(state_dir_option)
+    state_dir = receipt_files.choose_state_dir(state_dir_option)
     locations = None if request["locations"] is None else set(map(identify_location, request["locations"]))
     matching = []
     for key_id, sealed_keys in request["archives"].items():
@@ -77,7 +77,7 @@ def compare_receipts(state_dir_option: str | None, request: MatchRequest) -> Mat
     if _select_of_task(matching, locations):
         return MatchReply(unmatched_heads=[], are_of_task=True)
 
-    receipts, _problems = _receipts.read_all(state_dir)
+    receipts, _problems = receipt_files.read_all(state_dir)
     heads_of_task = _list_heads(_select_of_task(receipts, locations))
     if heads_of_task:
         return MatchReply(unmatched_heads=heads_of_task, are_of_task=True)
@@ -109,7 +109,7 @@ def _list_heads(receipts: Iterable[Receipt]) -> list[tuple[int, str]]:
 def _find_receipt(state_dir: str, key_id: str, sealed_keys: Sequence[str]) -> Receipt | None:
     """Return a key's receipt if it is for a ciphertext whose digest is in ``sealed_keys``."""
     try:
-        receipt = _receipts.read_receipt(state_dir, key_id)
+        receipt = receipt_files.read_receipt(state_dir, key_id)
     except StateError:  # a damaged receipt matches nothing; the flow that needs it reports it
         return None
     return receipt if receipt and receipt.sealed_key in sealed_keys else None

@@ -13,7 +13,7 @@ short_description: "Private: Take one step of the role people"
 version_added: 1.4.0
 description:
   - Only the collection's roles and playbooks use this module. Its options and return values may change in any release.
-  - C(plugins/plugin_utils/_routines/people.py) has its steps and inputs.
+  - C(plugins/plugin_utils/_roles/routines/people.py) has its steps and inputs.
 extends_documentation_fragment:
   - keyops.lifecycle.routine_step
   - keyops.lifecycle.options.policy
@@ -36,10 +36,10 @@ error_class:
   type: str
 """
 
-from ..module_utils import _options
+from ..module_utils._base import option_specs
 from ..module_utils._module import fail_as_controller_only
 
-ARGUMENT_SPEC = {**_options.ROUTINE_STEP}
+ARGUMENT_SPEC = {**option_specs.ROUTINE_STEP}
 
 
 def main() -> None:

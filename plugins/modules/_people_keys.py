@@ -183,26 +183,26 @@ error_class:
   sample: OptionError
 """
 
-from ..module_utils import _options
+from ..module_utils._base import option_specs
 from ..module_utils._module import run_module
 
 ARGUMENT_SPEC = {
-    **_options.VAULT,
-    **_options.RECOVERY_GROUPS,
-    **_options.STATE_DIR,
-    **_options.POLICY,
+    **option_specs.VAULT,
+    **option_specs.RECOVERY_GROUPS,
+    **option_specs.STATE_DIR,
+    **option_specs.POLICY,
     "people": {"type": "raw"},
     "columns": {"type": "raw"},
     "domains": {"type": "raw"},
-    "keys": _options.DECLARED_KEYS["keys"],
-    "issuer": _options.DECLARED_KEYS["issuer"],
+    "keys": option_specs.DECLARED_KEYS["keys"],
+    "issuer": option_specs.DECLARED_KEYS["issuer"],
     "passwords_to": {"type": "str", "no_log": False},
     "plaintext_pages": {"type": "bool", "default": False},
     "profile": {"type": "raw"},
     "page_text": {"type": "raw"},
     "trusted_roots": {"type": "raw"},
     "directory": {"type": "path"},
-    "ahead": _options.DECLARED_KEYS["ahead"],
+    "ahead": option_specs.DECLARED_KEYS["ahead"],
     "before": {"type": "str"},
     "keep_valid": {"type": "bool", "default": False},
     "departures": {"type": "int"},

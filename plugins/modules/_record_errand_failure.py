@@ -48,10 +48,10 @@ error_class:
   type: str
 """
 
-from ..module_utils import _options
+from ..module_utils._base import option_specs
 from ..module_utils._module import fail_as_controller_only
 
-ARGUMENT_SPEC = {**_options.ASSIGNMENT, "hidden": {"type": "bool", "default": False}}
+ARGUMENT_SPEC = {**option_specs.ASSIGNMENT, "hidden": {"type": "bool", "default": False}}
 
 
 def main() -> None:

@@ -50,10 +50,15 @@ error_class:
   type: str
 """
 
-from ..module_utils import _options
+from ..module_utils._base import option_specs
 from ..module_utils._module import fail_as_controller_only
 
-ARGUMENT_SPEC = {**_options.ASSIGNMENT, **_options.POLICY, **_options.VAULT, "issuer": {"type": "dict", "no_log": True}}
+ARGUMENT_SPEC = {
+    **option_specs.ASSIGNMENT,
+    **option_specs.POLICY,
+    **option_specs.VAULT,
+    "issuer": {"type": "dict", "no_log": True},
+}
 
 
 def main() -> None:

@@ -63,11 +63,11 @@ error_class:
   sample: IssuerRefused
 """
 
-from ..module_utils import _options
+from ..module_utils._base import option_specs
 from ..module_utils._module import fail_as_controller_only
 
 ARGUMENT_SPEC = {
-    **_options.ACME,
+    **option_specs.ACME,
     "orders": {"type": "list", "elements": "dict", "required": True},
 }
 

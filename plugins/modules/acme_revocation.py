@@ -83,11 +83,11 @@ error_class:
   sample: NotRevoked
 """
 
-from ..module_utils import _options
+from ..module_utils._base import option_specs
 from ..module_utils._module import fail_as_controller_only
 
 ARGUMENT_SPEC = {
-    **_options.ACME,
+    **option_specs.ACME,
     "certificates": {"type": "list", "elements": "str", "required": True},
     "reason": {"type": "str", "choices": ["keyCompromise", "cessationOfOperation"], "required": True},
 }

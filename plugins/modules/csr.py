@@ -142,10 +142,10 @@ error_class:
   sample: NotArchivedRefused
 """
 
-from ..module_utils import _options
+from ..module_utils._base import option_specs
 from ..module_utils._module import run_module
 
-ARGUMENT_SPEC = {**_options.VAULT, **_options.STATE_DIR, **_options.POLICY, **_options.CSR_KEYS}
+ARGUMENT_SPEC = {**option_specs.VAULT, **option_specs.STATE_DIR, **option_specs.POLICY, **option_specs.CSR_KEYS}
 
 
 def main() -> None:

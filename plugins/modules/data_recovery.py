@@ -314,20 +314,20 @@ error_class:
   type: str
 """
 
-from ..module_utils import _options
+from ..module_utils._base import option_specs
 from ..module_utils._module import run_module
 
 ARGUMENT_SPEC = {
-    **_options.VAULT,
-    **_options.STATE_DIR,
-    **_options.AGENT_FILES,
-    **_options.LETTERS,
+    **option_specs.VAULT,
+    **option_specs.STATE_DIR,
+    **option_specs.AGENT_FILES,
+    **option_specs.LETTERS,
     "keys": {
         "type": "list",
         "elements": "dict",
         "no_log": False,
         "options": {
-            **_options.EXISTING_KEY,
+            **option_specs.EXISTING_KEY,
             "pin": {"type": "str", "no_log": True},
             "certificates": {"type": "list", "elements": "path", "default": []},
         },

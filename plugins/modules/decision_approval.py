@@ -132,13 +132,13 @@ error_class:
   type: str
 """
 
-from ..module_utils import _options
+from ..module_utils._base import option_specs
 from ..module_utils._module import run_module
 
 ARGUMENT_SPEC = {
-    **_options.VAULT,
+    **option_specs.VAULT,
     "decision_id": {"type": "str", "required": True},
-    **_options.AGENT_KEYS,
+    **option_specs.AGENT_KEYS,
     "encryption_key": {"type": "str", "no_log": False},
 }
 

@@ -103,11 +103,11 @@ error_class:
   type: str
 """
 
-from ..module_utils import _options
+from ..module_utils._base import option_specs
 from ..module_utils._module import fail_as_controller_only
 
 ARGUMENT_SPEC = {
-    **_options.VAULT,
+    **option_specs.VAULT,
     "purpose": {"type": "str", "choices": ["destroy", "lift_hold", "protect"], "required": True},
     "keys": {"type": "list", "elements": "str", "no_log": False},
     "key_owner": {"type": "str", "no_log": False},

@@ -94,12 +94,12 @@ error_class:
   type: str
 """
 
-from ..module_utils import _options
+from ..module_utils._base import option_specs
 from ..module_utils._module import fail_as_controller_only
 
 ARGUMENT_SPEC = {
-    **_options.VAULT,
-    **_options.CURRENT_GROUPS,
+    **option_specs.VAULT,
+    **option_specs.CURRENT_GROUPS,
     "receipt": {"type": "path", "required": True},
     "certificate": {"type": "str", "required": True},
 }

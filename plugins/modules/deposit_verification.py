@@ -88,11 +88,11 @@ error_class:
   type: str
 """
 
-from ..module_utils import _options
+from ..module_utils._base import option_specs
 from ..module_utils._module import fail_as_controller_only
 
 ARGUMENT_SPEC = {
-    **_options.VAULT,
+    **option_specs.VAULT,
     "signing_key": {"type": "str", "required": True, "no_log": False},
     "signing_key_passphrase": {"type": "str", "no_log": True},
     "depositor_certificate": {"type": "str", "required": True},

@@ -104,15 +104,15 @@ error_class:
   sample: DiskError
 """
 
-from ..module_utils import _options
+from ..module_utils._base import option_specs
 from ..module_utils._module import run_module
 
 ARGUMENT_SPEC = {
-    **_options.VAULT,
-    **_options.RECOVERY_GROUPS,
-    **_options.STATE_DIR,
-    **_options.POLICY,
-    **_options.DISKS,
+    **option_specs.VAULT,
+    **option_specs.RECOVERY_GROUPS,
+    **option_specs.STATE_DIR,
+    **option_specs.POLICY,
+    **option_specs.DISKS,
     "key_owner": {"type": "str", "required": True, "no_log": False},
 }
 

@@ -90,12 +90,12 @@ error_class:
   type: str
 """
 
-from ..module_utils import _options
+from ..module_utils._base import option_specs
 from ..module_utils._module import fail_as_controller_only
 
 ARGUMENT_SPEC = {
-    **_options.VAULT,
-    **_options.CURRENT_GROUPS,
+    **option_specs.VAULT,
+    **option_specs.CURRENT_GROUPS,
     "signing_key": {"type": "str", "required": True, "no_log": False},
     "signing_key_passphrase": {"type": "str", "no_log": True},
     "group": {"type": "str", "required": True},

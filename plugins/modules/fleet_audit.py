@@ -382,12 +382,12 @@ error_class:
   type: str
 """
 
-from ..module_utils import _options
+from ..module_utils._base import option_specs
 from ..module_utils._module import fail_as_controller_only
 
 ARGUMENT_SPEC = {
-    **_options.VAULT,
-    **_options.CURRENT_GROUPS,
+    **option_specs.VAULT,
+    **option_specs.CURRENT_GROUPS,
     "gathered": {"type": "dict"},
     "gathered_as": {"type": "str"},
     "declared": {"type": "dict", "default": {}},
@@ -412,7 +412,7 @@ ARGUMENT_SPEC = {
             "expires": {"type": "str", "required": True},
         },
     },
-    **_options.EXPECTED_HEADS,
+    **option_specs.EXPECTED_HEADS,
     "known_log_problems": {"type": "list", "elements": "str", "default": []},
     "known_lost_heads": {"type": "list", "elements": "str", "default": []},
     "log_signing_certificates": {"type": "list", "elements": "str", "default": []},

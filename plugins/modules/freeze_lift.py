@@ -179,11 +179,11 @@ error_class:
   type: str
 """
 
-from ..module_utils import _options
+from ..module_utils._base import option_specs
 from ..module_utils._module import run_module
 
 ARGUMENT_SPEC = {
-    **_options.VAULT,
+    **option_specs.VAULT,
     "key_id": {"type": "str", "required": True, "no_log": False},
     "freeze_id": {"type": "str", "required": True},
     "reason": {"type": "str", "required": True},

@@ -136,14 +136,14 @@ error_class:
   type: str
 """
 
-from ..module_utils import _options
+from ..module_utils._base import option_specs
 from ..module_utils._module import run_module
 
 ARGUMENT_SPEC = {
-    **_options.VAULT,
-    **_options.CURRENT_GROUPS,
-    **_options.REVOCATIONS,
-    **_options.STATE_DIR,
+    **option_specs.VAULT,
+    **option_specs.CURRENT_GROUPS,
+    **option_specs.REVOCATIONS,
+    **option_specs.STATE_DIR,
     "host": {"type": "str", "required": True},
     "other_hosts": {"type": "list", "elements": "str", "default": []},
     "other_serials": {"type": "list", "elements": "str", "default": []},

@@ -124,11 +124,11 @@ error_class:
   sample: KeyNotFound
 """
 
-from ..module_utils import _options
+from ..module_utils._base import option_specs
 from ..module_utils._module import run_module
 
 ARGUMENT_SPEC = {
-    **_options.STATE_DIR,
+    **option_specs.STATE_DIR,
     "keys": {
         "type": "list",
         "elements": "dict",

@@ -265,18 +265,18 @@ error_class:
   sample: WrongPin
 """
 
-from ..module_utils import _options
+from ..module_utils._base import option_specs
 from ..module_utils._module import run_module
 
 ARGUMENT_SPEC = {
-    **_options.STATE_DIR,
+    **option_specs.STATE_DIR,
     "tokens": {
         "type": "list",
         "elements": "dict",
         "required": True,
         "no_log": False,
         "options": {
-            **_options.TOKEN,
+            **option_specs.TOKEN,
             "probe": {"type": "bool", "default": False},
             "rehearse": {"type": "bool", "default": False},
         },

@@ -198,12 +198,12 @@ error_class:
   sample: TokenNotEmpty
 """
 
-from ..module_utils import _options
+from ..module_utils._base import option_specs
 from ..module_utils._module import run_module
 
 ARGUMENT_SPEC = {
-    **_options.VAULT,
-    **_options.STATE_DIR,
+    **option_specs.VAULT,
+    **option_specs.STATE_DIR,
     "protected_keys": {"type": "list", "elements": "str", "no_log": False},
     "tokens": {
         "type": "list",
@@ -211,7 +211,7 @@ ARGUMENT_SPEC = {
         "required": True,
         "no_log": False,
         "options": {
-            **_options.TOKEN,
+            **option_specs.TOKEN,
             "so_pin": {"type": "str", "no_log": True},
             "old_pin": {"type": "str", "no_log": True},
             "old_so_pin": {"type": "str", "no_log": True},

@@ -81,11 +81,11 @@ error_class:
   type: str
 """
 
-from ..module_utils import _options
+from ..module_utils._base import option_specs
 from ..module_utils._module import fail_as_controller_only
 
 ARGUMENT_SPEC = {
-    **_options.VAULT,
+    **option_specs.VAULT,
     "found": {"type": "dict", "required": True},
     "adopt_dir": {"type": "path", "required": True},
 }

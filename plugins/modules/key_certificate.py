@@ -188,14 +188,14 @@ error_class:
   sample: CertificateRefused
 """
 
-from ..module_utils import _options
+from ..module_utils._base import option_specs
 from ..module_utils._module import run_module
 
 ARGUMENT_SPEC = {
-    **_options.VAULT,
-    **_options.POLICY,
-    **_options.STATE_DIR,
-    **_options.CERTIFIED_KEYS,
+    **option_specs.VAULT,
+    **option_specs.POLICY,
+    **option_specs.STATE_DIR,
+    **option_specs.CERTIFIED_KEYS,
     "presume_requests": {"type": "bool", "default": False},
 }
 

@@ -170,13 +170,13 @@ error_class:
   type: str
 """
 
-from ..module_utils import _options
+from ..module_utils._base import option_specs
 from ..module_utils._module import fail_as_controller_only
 
 ARGUMENT_SPEC = {
-    **_options.VAULT,
-    **_options.CURRENT_GROUPS,
-    **_options.REVOCATIONS,
+    **option_specs.VAULT,
+    **option_specs.CURRENT_GROUPS,
+    **option_specs.REVOCATIONS,
     "key_ids": {"type": "list", "elements": "str", "default": [], "no_log": False},
     "certificate": {"type": "path"},
     "host": {"type": "str"},

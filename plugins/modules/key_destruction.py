@@ -118,13 +118,13 @@ error_class:
   type: str
 """
 
-from ..module_utils import _options
+from ..module_utils._base import option_specs
 from ..module_utils._module import fail_as_controller_only
 
 ARGUMENT_SPEC = {
-    **_options.VAULT,
-    **_options.CURRENT_GROUPS,
-    **_options.EXPECTED_HEADS,
+    **option_specs.VAULT,
+    **option_specs.CURRENT_GROUPS,
+    **option_specs.EXPECTED_HEADS,
     "decision_id": {"type": "str", "required": True},
     "purpose": {"type": "str", "choices": ["destroy", "protect", "retire"], "default": "destroy"},
     "certificate": {"type": "path"},

@@ -383,13 +383,13 @@ error_class:
   type: str
 """
 
-from ..module_utils import _options
+from ..module_utils._base import option_specs
 from ..module_utils._module import run_module
 
 ARGUMENT_SPEC = {
-    **_options.VAULT,
-    **_options.POLICY,
-    **_options.STATE_DIR,
+    **option_specs.VAULT,
+    **option_specs.POLICY,
+    **option_specs.STATE_DIR,
     "exports": {
         "type": "list",
         "elements": "dict",
@@ -406,8 +406,8 @@ ARGUMENT_SPEC = {
                 "required": True,
                 "no_log": False,
                 "options": {
-                    **_options.EXISTING_KEY,
-                    "usage": {"type": "str", "choices": _options.USAGES},
+                    **option_specs.EXISTING_KEY,
+                    "usage": {"type": "str", "choices": option_specs.USAGES},
                     "accept_declared_usage": {"type": "bool", "default": False},
                     "certificate": {"type": "path"},
                     "chain": {"type": "list", "elements": "path", "default": []},

@@ -87,14 +87,14 @@ error_class:
   sample: ImportIncomplete
 """
 
-from ..module_utils import _options
+from ..module_utils._base import option_specs
 from ..module_utils._module import run_module
 
 ARGUMENT_SPEC = {
-    **_options.VAULT,
-    **_options.RECOVERY_GROUPS,
-    **_options.STATE_DIR,
-    **_options.POLICY,
+    **option_specs.VAULT,
+    **option_specs.RECOVERY_GROUPS,
+    **option_specs.STATE_DIR,
+    **option_specs.POLICY,
     "path": {"type": "path", "required": True},
     "list": {"type": "path", "required": True},
     "report": {"type": "path"},

@@ -254,18 +254,18 @@ error_class:
   type: str
 """
 
-from ..module_utils import _options
+from ..module_utils._base import option_specs
 from ..module_utils._module import run_module
 
 ARGUMENT_SPEC = {
-    **_options.VAULT,
-    **_options.POLICY,
-    **_options.STATE_DIR,
-    **_options.AGENT_FILES,
-    **_options.LETTERS,
+    **option_specs.VAULT,
+    **option_specs.POLICY,
+    **option_specs.STATE_DIR,
+    **option_specs.AGENT_FILES,
+    **option_specs.LETTERS,
     "request_id": {"type": "str", "required": True},
-    **_options.RECOVERED_KEYS,
-    **_options.CURRENT_GROUPS,
+    **option_specs.RECOVERED_KEYS,
+    **option_specs.CURRENT_GROUPS,
     "into": {
         "type": "dict",
         "options": {

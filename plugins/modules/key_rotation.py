@@ -137,14 +137,14 @@ error_class:
   type: str
 """
 
-from ..module_utils import _options
+from ..module_utils._base import option_specs
 from ..module_utils._module import run_module
 
 ARGUMENT_SPEC = {
-    **_options.VAULT,
-    **_options.POLICY,
-    **_options.STATE_DIR,
-    **_options.ROTATED_KEYS,
+    **option_specs.VAULT,
+    **option_specs.POLICY,
+    **option_specs.STATE_DIR,
+    **option_specs.ROTATED_KEYS,
     "state": {"type": "str", "choices": ["switched", "announced"], "default": "switched"},
 }
 

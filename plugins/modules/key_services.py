@@ -116,17 +116,17 @@ error_class:
   sample: FileError
 """
 
-from ..module_utils import _options
+from ..module_utils._base import option_specs
 from ..module_utils._module import run_module
 
 ARGUMENT_SPEC = {
-    **_options.VAULT,
-    **_options.STATE_DIR,
-    **_options.SERVED_KEYS,
+    **option_specs.VAULT,
+    **option_specs.STATE_DIR,
+    **option_specs.SERVED_KEYS,
     "changed_keys": {"type": "list", "elements": "str", "default": [], "no_log": False},
     "notified": {"type": "list", "elements": "str", "default": []},
     "manage_services": {"type": "bool", "default": False},
-    **_options.SETTLING_TIME,
+    **option_specs.SETTLING_TIME,
     "observed": {"type": "dict"},
 }
 

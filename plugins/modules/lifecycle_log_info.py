@@ -191,12 +191,12 @@ error_class:
   type: str
 """
 
-from ..module_utils import _options
+from ..module_utils._base import option_specs
 from ..module_utils._module import fail_as_controller_only
 
 ARGUMENT_SPEC = {
-    **_options.VAULT,
-    **_options.EXPECTED_HEADS,
+    **option_specs.VAULT,
+    **option_specs.EXPECTED_HEADS,
     "signing_certificates": {"type": "list", "elements": "str", "default": []},
     "known_problems": {"type": "list", "elements": "str", "default": []},
     "since": {"type": "int", "default": 1},

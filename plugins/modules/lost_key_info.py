@@ -286,21 +286,21 @@ error_class:
   sample: WrongPin
 """
 
-from ..module_utils import _options
+from ..module_utils._base import option_specs
 from ..module_utils._module import run_module
 
 ARGUMENT_SPEC = {
-    **_options.VAULT,
-    **_options.STATE_DIR,
+    **option_specs.VAULT,
+    **option_specs.STATE_DIR,
     "former_host": {"type": "str"},
     "key_owner": {"type": "str", "no_log": False},
     "places": {"type": "list", "elements": "str"},
     "unlisted_destinations": {"type": "list", "elements": "str", "default": []},
-    **_options.LOST_KEY_INFO_KEYS,
+    **option_specs.LOST_KEY_INFO_KEYS,
     "selection": {
         "type": "dict",
         "options": {
-            **_options.RECOVERY_REQUEST_KEYS,
+            **option_specs.RECOVERY_REQUEST_KEYS,
             "key_ids": {"type": "list", "elements": "str", "default": [], "no_log": False},
             "all": {"type": "bool", "default": False},
             "email": {"type": "str"},

@@ -220,15 +220,15 @@ error_class:
   sample: KeyExists
 """
 
-from ..module_utils import _options
+from ..module_utils._base import option_specs
 from ..module_utils._module import run_module
 
 ARGUMENT_SPEC = {
-    **_options.VAULT,
-    **_options.STATE_DIR,
-    **_options.POLICY,
-    **_options.CURRENT_GROUPS,
-    **_options.NEW_KEYS,
+    **option_specs.VAULT,
+    **option_specs.STATE_DIR,
+    **option_specs.POLICY,
+    **option_specs.CURRENT_GROUPS,
+    **option_specs.NEW_KEYS,
     "key_owner": {"type": "str", "no_log": False},
     "_exports": {"type": "list", "elements": "dict"},
     "_retirement": {"type": "dict"},

@@ -971,13 +971,13 @@ error_class:
   sample: KeyReferenceError
 """
 
-from ..module_utils import _options
+from ..module_utils._base import option_specs
 from ..module_utils._module import run_module
 
 ARGUMENT_SPEC = {
-    **_options.VAULT,
-    **_options.STATE_DIR,
-    **_options.INSPECTED_KEYS,
+    **option_specs.VAULT,
+    **option_specs.STATE_DIR,
+    **option_specs.INSPECTED_KEYS,
     "search": {
         "type": "dict",
         "options": {
@@ -995,7 +995,7 @@ ARGUMENT_SPEC = {
                 "type": "list",
                 "elements": "dict",
                 "no_log": False,
-                "options": {**_options.EXISTING_KEY, "rotation_dir": {"type": "path"}, "match": {"type": "str"}},
+                "options": {**option_specs.EXISTING_KEY, "rotation_dir": {"type": "path"}, "match": {"type": "str"}},
             },
             "passphrases": {
                 "type": "list",
@@ -1011,7 +1011,7 @@ ARGUMENT_SPEC = {
         "elements": "dict",
         "default": [],
         "no_log": False,
-        "options": _options.TOKEN,
+        "options": option_specs.TOKEN,
     },
     "authorized_keys": {"type": "list", "elements": "path", "default": [], "no_log": False},
     "volumes": {

@@ -142,19 +142,19 @@ error_class:
   type: str
 """
 
-from ..module_utils import _options
+from ..module_utils._base import option_specs
 from ..module_utils._module import fail_as_controller_only
 
 ARGUMENT_SPEC = {
-    **_options.VAULT,
-    **_options.RECOVERY_GROUPS,
-    **_options.POLICY,
-    "destroyer_vault": _options.VAULT["vault"],
+    **option_specs.VAULT,
+    **option_specs.RECOVERY_GROUPS,
+    **option_specs.POLICY,
+    "destroyer_vault": option_specs.VAULT["vault"],
     "letters_dir": {"type": "path"},
     "unfreeze": {"type": "str"},
     "write_off": {"type": "list", "elements": "str", "default": []},
     "reason": {"type": "str"},
-    **_options.EXPECTED_HEADS,
+    **option_specs.EXPECTED_HEADS,
 }
 
 

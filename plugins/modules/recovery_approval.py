@@ -205,14 +205,14 @@ error_class:
   type: str
 """
 
-from ..module_utils import _options
+from ..module_utils._base import option_specs
 from ..module_utils._module import run_module
 
 ARGUMENT_SPEC = {
-    **_options.VAULT,
+    **option_specs.VAULT,
     "request_id": {"type": "str", "required": True},
     "expected_owner": {"type": "str", "required": True},
-    **_options.AGENT_KEYS,
+    **option_specs.AGENT_KEYS,
     "allow_file": {"type": "bool", "default": False},
 }
 

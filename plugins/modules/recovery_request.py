@@ -243,21 +243,21 @@ error_class:
   type: str
 """
 
-from ..module_utils import _options
+from ..module_utils._base import option_specs
 from ..module_utils._module import run_module
 
 ARGUMENT_SPEC = {
-    **_options.VAULT,
-    **_options.POLICY,
-    **_options.STATE_DIR,
-    **_options.AGENT_FILES,
-    **_options.LETTERS,
-    **_options.RECOVERY_REQUEST_KEYS,
+    **option_specs.VAULT,
+    **option_specs.POLICY,
+    **option_specs.STATE_DIR,
+    **option_specs.AGENT_FILES,
+    **option_specs.LETTERS,
+    **option_specs.RECOVERY_REQUEST_KEYS,
     "pins_from": {
         "type": "list",
         "elements": "dict",
         "no_log": False,
-        "options": {**_options.RECOVERY_REQUEST_KEYS["keys"]["options"], "key_id": {"type": "str"}},
+        "options": {**option_specs.RECOVERY_REQUEST_KEYS["keys"]["options"], "key_id": {"type": "str"}},
     },
     "key_owner": {"type": "str", "no_log": False},
     "disk": {"type": "str"},

@@ -131,12 +131,12 @@ error_class:
   sample: IssuerRefused
 """
 
-from ..module_utils import _options
+from ..module_utils._base import option_specs
 from ..module_utils._module import run_module
 
 ARGUMENT_SPEC = {
-    **_options.CA,
-    **_options.VAULT,
+    **option_specs.CA,
+    **option_specs.VAULT,
     "certificates": {"type": "list", "elements": "str", "default": []},
     "reason": {"type": "str", "choices": ["keyCompromise", "cessationOfOperation"], "default": "cessationOfOperation"},
     "create_crl": {"type": "bool", "default": True},

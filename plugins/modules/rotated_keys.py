@@ -198,15 +198,15 @@ error_class:
   sample: ServiceError
 """
 
-from ..module_utils import _options
+from ..module_utils._base import option_specs
 from ..module_utils._module import run_module
 
 ARGUMENT_SPEC = {
-    **_options.VAULT,
-    **_options.POLICY,
-    **_options.DISKS,
-    **_options.STATE_DIR,
-    **_options.CURRENT_GROUPS,
+    **option_specs.VAULT,
+    **option_specs.POLICY,
+    **option_specs.DISKS,
+    **option_specs.STATE_DIR,
+    **option_specs.CURRENT_GROUPS,
     "keys": {"type": "list", "elements": "dict", "default": [], "no_log": True},
     "issuer": {"type": "dict", "no_log": True},
     "only": {"type": "list", "elements": "str", "default": []},
@@ -221,7 +221,7 @@ ARGUMENT_SPEC = {
     "on_refusal": {"type": "str", "choices": ["fail", "skip"], "default": "fail"},
     "certify_tasks": {"type": "str"},
     "notify_tasks": {"type": "str"},
-    **_options.SETTLING_TIME,
+    **option_specs.SETTLING_TIME,
     "handlers": {"type": "bool", "default": False},
     "previous": {"type": "dict"},
 }

@@ -102,13 +102,13 @@ error_class:
   type: str
 """
 
-from ..module_utils import _options
+from ..module_utils._base import option_specs
 from ..module_utils._module import run_module
 
 ARGUMENT_SPEC = {
-    **_options.VAULT,
-    **_options.AGENT_KEYS,
-    **_options.SUCCESSOR,
+    **option_specs.VAULT,
+    **option_specs.AGENT_KEYS,
+    **option_specs.SUCCESSOR,
 }
 
 

@@ -221,19 +221,19 @@ error_class:
   type: str
 """
 
-from ..module_utils import _options
+from ..module_utils._base import option_specs
 from ..module_utils._module import run_module
 
 ARGUMENT_SPEC = {
-    **_options.VAULT,
-    **_options.AGENT_KEYS,
+    **option_specs.VAULT,
+    **option_specs.AGENT_KEYS,
     "lost": {"type": "str"},
     "recipient": {"type": "str", "required": True},
     "recipient_post_quantum_certificate": {"type": "str"},
-    "successor": {**_options.SUCCESSOR["successor"], "required": False},
-    "new_group": {"type": "dict", "options": _options.RECOVERY_GROUPS["recovery_groups"]["options"]},
+    "successor": {**option_specs.SUCCESSOR["successor"], "required": False},
+    "new_group": {"type": "dict", "options": option_specs.RECOVERY_GROUPS["recovery_groups"]["options"]},
     "prover": {"type": "str"},
-    "minimum_threshold": _options.RECOVERY_GROUPS["minimum_threshold"],
+    "minimum_threshold": option_specs.RECOVERY_GROUPS["minimum_threshold"],
 }
 
 

@@ -99,12 +99,12 @@ error_class:
   type: str
 """
 
-from ..module_utils import _options
+from ..module_utils._base import option_specs
 from ..module_utils._module import run_module
 
 ARGUMENT_SPEC = {
-    **_options.VAULT,
-    **_options.AGENT_KEYS,
+    **option_specs.VAULT,
+    **option_specs.AGENT_KEYS,
     "predecessor": {"type": "str"},
     "group": {"type": "str"},
 }

@@ -167,13 +167,13 @@ error_class:
   sample: IssuerRefused
 """
 
-from ..module_utils import _options
+from ..module_utils._base import option_specs
 from ..module_utils._module import run_module
 
 ARGUMENT_SPEC = {
-    **_options.SIGNING_CA,
-    **_options.VAULT,
-    **_options.POLICY,
+    **option_specs.SIGNING_CA,
+    **option_specs.VAULT,
+    **option_specs.POLICY,
     "purpose": {
         "type": "list",
         "elements": "str",

@@ -102,10 +102,10 @@ error_class:
   sample: IssuerRefused
 """
 
-from ..module_utils import _options
+from ..module_utils._base import option_specs
 from ..module_utils._module import fail_as_controller_only
 
-ARGUMENT_SPEC = _options.PKI_ENGINE
+ARGUMENT_SPEC = option_specs.PKI_ENGINE
 
 
 def main() -> None:

@@ -153,12 +153,12 @@ error_class:
   type: str
 """
 
-from ..module_utils import _options
+from ..module_utils._base import option_specs
 from ..module_utils._module import fail_as_controller_only
 
 ARGUMENT_SPEC = {
-    **_options.VAULT,
-    **_options.RECOVERY_GROUPS,
+    **option_specs.VAULT,
+    **option_specs.RECOVERY_GROUPS,
     "copy": {"type": "path"},
     "accept_rollback": {"type": "str"},
     "accept_new_vault": {"type": "str"},

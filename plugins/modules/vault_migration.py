@@ -104,12 +104,12 @@ error_class:
   type: str
 """
 
-from ..module_utils import _options
+from ..module_utils._base import option_specs
 from ..module_utils._module import fail_as_controller_only
 
 ARGUMENT_SPEC = {
-    "source": {**_options.VAULT["vault"], "required": True},
-    "destination": {**_options.VAULT["vault"], "required": True},
+    "source": {**option_specs.VAULT["vault"], "required": True},
+    "destination": {**option_specs.VAULT["vault"], "required": True},
 }
 
 

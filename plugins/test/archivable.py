@@ -43,9 +43,9 @@ from collections.abc import Callable, Mapping
 
 from ansible.errors import AnsibleFilterError
 
-from ..module_utils._algorithms import NONSIGNING, get_usages
-from ..module_utils._errors import OptionError
-from ..module_utils._options import USAGES
+from ..module_utils._base.algorithms import NONSIGNING, get_usages
+from ..module_utils._base.errors import OptionError
+from ..module_utils._base.option_specs import USAGES
 from ..plugin_utils._items import typed
 from ..plugin_utils._items.declarations import Declaration
 

@@ -29,8 +29,8 @@ sys.path[:0] = [str(ROOT / ".build" / "collections"), str(ROOT / "tests" / "lib"
 import goals
 from plays import story
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import pbes2
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys import pem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys.containers import pbes2
 
 KEYS, ROUNDS, GOAL = 20, 3, 4.0
 _PING = [{"hosts": "localhost", "connection": "local", "gather_facts": False, "tasks": [{"ansible.builtin.ping": {}}]}]

@@ -30,20 +30,25 @@ from auditing import gathered_facts as made
 from auditing import report_data
 from cryptography.hazmat.primitives.asymmetric import rsa
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._custody.recoverability.collector import (
+    pause_garbage_collector,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._oversight.audit import (
     all_findings,
     audit_outcome,
     gathered_facts,
     weak_keys,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import AuditTime, ObservedVault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._oversight.audit.fleet_facts import (
+    AuditTime,
+    ObservedVault,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._oversight.report import audit_files
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._oversight.report.audit_cbom import build_cbom
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._oversight.report.audit_metrics import render_metrics
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._oversight.report.audit_sarif import build_sarif
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._oversight.report.report_page import render_page
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_loading
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._recoverability.collector import pause_garbage_collector
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report import audit_files
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.audit_cbom import build_cbom
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.audit_metrics import render_metrics
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.audit_sarif import build_sarif
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.report_page import render_page
 
 _HOSTS, _SAMPLE = 500, 500
 #: CPU seconds of all parts together, and MB of the judging process.

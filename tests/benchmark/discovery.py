@@ -49,9 +49,9 @@ done
 SEARCH = """
 import sys
 sys.path.insert(0, sys.argv[1])
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import search
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.directory_walk import Limits
-from ansible_collections.keyops.lifecycle.plugins.module_utils._inspection import host_search
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.discovery import search
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.usage.directory_walk import Limits
+from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.inspection import host_search
 found = search.run(search.SearchSpec((sys.argv[3],), Limits()))
 mode, owner, group = host_search.format_mode, host_search.get_owner, host_search.get_group
 for one in found.keys:

@@ -33,9 +33,9 @@ GOAL = 1.2
 _OURS = """
 import sys
 from cryptography.hazmat.primitives.serialization import load_pem_private_key
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.decryptor import Decryptor
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs import efs_volume
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.item_outcomes import Source
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery.decryption.cms.decryptor import Decryptor
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery.decryption.efs import efs_volume
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery.decryption.item_outcomes import Source
 key = Decryptor("owner", load_pem_private_key(open(sys.argv[1], "rb").read(), None), [])
 for outcome in efs_volume.recover(Source(*sys.argv[2:4], "ntfs"), [key]):
     assert outcome.path, outcome.item

@@ -13,8 +13,8 @@ from multiprocessing.synchronize import Barrier
 
 from distant_server import DistantServer
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.log import event_log
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
 _EVENTS_PER_WRITER = 3
 

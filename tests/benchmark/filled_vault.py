@@ -13,14 +13,14 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from plays import story
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity, pkcs8
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts, PrivateKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import groups, seal_key
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import new_archives
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.model import KeyFacts, PrivateKey
+from ansible_collections.keyops.lifecycle.plugins.module_utils._custody.sealing import groups, seal_key
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys import identity, pkcs8
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._custody.archive import new_archives
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.log import event_log
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
 HOSTS = 100
 _DER = serialization.Encoding.DER

@@ -27,8 +27,8 @@ sys.path[:0] = [str(CHECKOUT / "tests/lib"), str(CHECKOUT / ".build/collections"
 from key_files import old_archive
 from plays import story
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
 LOOP_OWNERS = 20
 #: A small process between this one and Ansible, since a child's peak memory starts at its parent's.

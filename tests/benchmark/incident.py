@@ -35,10 +35,10 @@ from issuers.authorities import authority
 from plays import story
 from vaults import openbao_duties
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import alarms, standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import paths
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import alarms, standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault import paging
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
 #: The requests of ``compromise``, with up to 1,000 generations.
 FIRST_BAN_GOAL = 500

@@ -14,7 +14,7 @@ from job_fleet import Fleet
 from measure import OURS, play
 from vaults.openbao_cluster import Cluster
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
 
 def create_mount(cluster: Cluster, folder: Path, further_duties: Sequence[str] = ()) -> dict:

@@ -36,9 +36,9 @@ sys.path[:0] = [str(CHECKOUT / ".build" / "collections"), str(CHECKOUT / "tests"
 
 from vaults.openbao_cluster import Cluster
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.log import event_log
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.contract import Vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
 CONNECTIONS, GOAL = 16, 0.8
 #: Keys of one host that are archived at once.

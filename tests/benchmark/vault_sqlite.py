@@ -29,9 +29,9 @@ import goals
 COLLECTIONS = Path(__file__).resolve().parents[2] / ".build" / "collections"
 sys.path.insert(0, str(COLLECTIONS))
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.log import event_log
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.contract import Vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
 WRITERS, EVENTS = 20, 25
 #: Records of the small vault; how many are added in a round, and at once.

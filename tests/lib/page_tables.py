@@ -29,13 +29,13 @@ sys.path.insert(0, str(CHECKOUT / ".build" / "collections"))
 
 from manual import inventory_schema, policy_tables
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import eligibility
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import errors
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.usage import eligibility
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import key_schema
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import kinds
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import readme
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.declaration import declared_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._oversight.audit import finding_kinds
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import kinds
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault import readme
 
 #: A step in the docstring of eligibility.py: number, class, and text with its indented lines.
 _STEP = re.compile(r"^ ?(\d+)\. (\w+): (.+(?:\n {4}.+)*)", re.MULTILINE)
@@ -85,16 +85,16 @@ def render_risks() -> str:
 def render_errors() -> str:
     """Return the table of error classes, in the order of their definition."""
     rows = []
-    for cls in vars(_errors).values():
-        is_error = isinstance(cls, type) and issubclass(cls, _errors.KeyopsError)
-        if is_error and cls is not _errors.KeyopsError:
+    for cls in vars(errors).values():
+        is_error = isinstance(cls, type) and issubclass(cls, errors.KeyopsError)
+        if is_error and cls is not errors.KeyopsError:
             rows.append([f"`{cls.__name__}`", f"`{_get_error_category(cls)}`", _render_cell(inspect.getdoc(cls) or "")])
     return _render_table(["class", "kind", "meaning"], rows)
 
 
 def _get_error_category(cls: type) -> str:
     """Return the name of the direct subclass of KeyopsError that an error class is or derives from."""
-    root_index = cls.__mro__.index(_errors.KeyopsError)
+    root_index = cls.__mro__.index(errors.KeyopsError)
     return cls.__mro__[root_index - 1].__name__
 
 
@@ -289,4 +289,4 @@ if __name__ == "__main__":
     for name, render in SCHEMAS.items():
         (CHECKOUT / name).write_text(render())
     for name in readme.PAGE_NAMES:  # test_readme.py fails when a copy is out of date
-        shutil.copyfile(CHECKOUT / "docs" / name, CHECKOUT / "plugins/plugin_utils/_vault/pages" / f"{name}.txt")
+        shutil.copyfile(CHECKOUT / "docs" / name, CHECKOUT / "plugins/plugin_utils/_state/vault/pages" / f"{name}.txt")

@@ -20,7 +20,7 @@ from plays import story
 from simulation.player import playbooks
 from simulation.player.runs import Run, Site
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
 
 
 def start_scenario(name: str) -> Path:

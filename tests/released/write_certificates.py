@@ -15,7 +15,7 @@ from recording import Fleet, start_scenario, write_facts
 from rotation.renewing import Roles, Service
 
 from ansible_collections.keyops.lifecycle.plugins.filter.by_issuer import by_issuer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import certificate_restore
+from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.certification import certificate_restore
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme import order_delays
 
 

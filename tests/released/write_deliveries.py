@@ -18,9 +18,9 @@ from plays import story
 from recording import Fleet
 from write_people import Station
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import spoken_code, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._people import releases
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import FileError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import spoken_code, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.people import releases
 from keyops_agent import cli
 
 BEN = {"id": "ben", "name": "Ben Roth", "email": "roth@example.com"}

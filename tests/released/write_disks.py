@@ -12,7 +12,7 @@ from unittest import mock
 from luks import luks_images
 from recording import Fleet
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _fips
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import fips
 
 KIB = 1024
 HEADERS_SIZE = 32 * KIB
@@ -35,7 +35,7 @@ def write_volume(name: str, is_fips: bool) -> None:
     image = fleet.directory / "db1/data.img"
     fleet.add_host("db1", keyops_disks=[{"device": str(image), "passphrase": luks_images.PASSPHRASE}])
     create_image(image)
-    with mock.patch.object(_fips, "is_enabled", return_value=is_fips):
+    with mock.patch.object(fips, "is_enabled", return_value=is_fips):
         fleet.play("provision")
     (key_id,) = fleet.list_archived_keys()
 

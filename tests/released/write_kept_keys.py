@@ -15,7 +15,7 @@ from recording import Fleet
 from simulation.player import playbooks
 from simulation.player.runs import Run, Site
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
 
 
 def write_key_left_to_others() -> None:

@@ -15,8 +15,8 @@ from issuers.openssl_ca import OpensslCa
 from plays import story
 from recording import Fleet
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._people import packing, releases
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import FileError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.people import packing, releases
 
 
 class Station(Fleet):

@@ -12,8 +12,8 @@ from pathlib import Path
 from faults import outside
 from recording import Fleet
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.log import event_log
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
 
 class RestoredFleet(Fleet):

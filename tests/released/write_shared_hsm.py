@@ -11,7 +11,7 @@ from hsm import token_scene
 from recording import Fleet
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.rotation import TokenRotation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import fresh_successors
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import fresh_successors
 
 
 class Cluster(Fleet):

@@ -22,11 +22,11 @@ from issuers import authorities
 from plays import story
 from rotation.estate import Estate
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import CertificateRefused
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import spoken_code, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import JOINT, STEPS
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import CertificateRefused
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import spoken_code, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.statements.letter_statement import JOINT, STEPS
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import id_file
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import freezes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import freezes
 from keyops_agent import cli
 
 ROOT = Path("/srv")

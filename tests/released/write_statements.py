@@ -19,9 +19,9 @@ from pathlib import Path
 from hsm import token_scene
 from plays import story
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import freeze_standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import freezes
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import freeze_standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import freezes
 
 
 class Writer:

@@ -11,8 +11,8 @@ from hsm import in_process, rehearsals, token_host
 from plays import story
 from recording import start_scenario, write_facts
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.untested_keys import UntestedKeys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import key_pairs, library
+from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.key_access.untested_keys import UntestedKeys
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.tokens import key_pairs, library
 
 
 def create_host(name: str) -> token_host.TokenHost:

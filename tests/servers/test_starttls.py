@@ -25,7 +25,7 @@ from pathlib import Path
 
 import pytest
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import served_certificates
+from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.certification import served_certificates
 
 pytestmark = pytest.mark.needs("root")
 

@@ -57,10 +57,10 @@ def start_play() -> None:
     constants.DEFAULT_LOCAL_TMP = tempfile.mkdtemp(prefix=f"ansible-local-{os.getpid()}", dir=common)
     atexit.register(cleanup_tmp_file, constants.DEFAULT_LOCAL_TMP, warn=True)
 
-    token_cache = sys.modules.get(f"{_PLUGINS}.plugin_utils._vault.servers.token_cache")
+    token_cache = sys.modules.get(f"{_PLUGINS}.plugin_utils._state.vault.servers.token_cache")
     if token_cache:
         token_cache._cache_descriptor = token_cache._create_cache_file()
-    turns = sys.modules.get(f"{_PLUGINS}.plugin_utils._vault.servers.turns")
+    turns = sys.modules.get(f"{_PLUGINS}.plugin_utils._state.vault.servers.turns")
     if turns:
         turns._descriptor = turns._create_file()
     run_logins = sys.modules.get(f"{_PLUGINS}.plugin_utils._ansible.run_logins")

@@ -25,13 +25,13 @@ from packaging.requirements import Requirement
 from plays import story
 from plays.local_play import CHECKOUT
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.draft_files import Draft
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import pbes2
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_layer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_agent
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.fs.draft_files import Draft
+from ansible_collections.keyops.lifecycle.plugins.module_utils._custody.sealing import post_quantum_layer
+from ansible_collections.keyops.lifecycle.plugins.module_utils._custody.sealing.groups import parse_agent
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys import file as key_file
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys.containers import pbes2
 from keyops_agent import cli, dialogue, directory, passphrases
 
 OLD, NEW = "old passphrase", "neu: größer"

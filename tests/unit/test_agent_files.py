@@ -16,11 +16,10 @@ from pathlib import Path
 
 import pytest
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FileMissing
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_files import NewFile
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import location
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import FileError, FileMissing
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.fs import safe_directories, safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.fs.safe_files import NewFile
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.locations import location, uri
 from keyops_agent import system
 
 CONTENT = b"\r\n" + bytes(range(256))

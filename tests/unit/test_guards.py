@@ -21,7 +21,7 @@ from plays.story import Scene
 from simulation.player.modules import load_action
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.step_action import CallingAction
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._roles.routines.step_action import CallingAction
 
 ROOT = Path(__file__).resolve().parents[2]
 ACTIONS = sorted(path.stem for path in ROOT.glob("plugins/action/*.py"))

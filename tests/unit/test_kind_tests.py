@@ -16,7 +16,7 @@ import pytest
 
 ROOT = Path(__file__).parents[2]
 SEARCHED = ("plugins", "agent/keyops_agent", "roles", "playbooks")
-STORES = ("plugins/module_utils/_stores/", "plugins/module_utils/_tokens/")
+STORES = ("plugins/module_utils/_stores/", "plugins/module_utils/_pki/tokens/", "plugins/module_utils/_base/locations/")
 
 SUBJECT = r"(format|container|value|storage|protection|kind|name)"
 KIND_NAME = r"[\"'](age|token|file|pkcs12)[\"']"
@@ -45,37 +45,37 @@ SECRET_OPTIONS = "the agents' modules have separate options for a passphrase and
 #: The files that may test a kind, each with the stored format or released result that differs.
 ALLOWED = {
     # Parsers of file contents, and of the locations that select a key in a file.
-    "module_utils/_certification/certificate_files.py": "PKCS#12 encrypts certificates",
-    "module_utils/_delivery/pkcs12_keys.py": "only a keystore has the location PATH#ALIAS",
-    "module_utils/_archiving/keystore_passphrases.py": "only a keystore has the location PATH#ALIAS",
-    "module_utils/_discovery/age_identities.py": "parses identity files",
-    "module_utils/_discovery/key_decryption.py": "decrypts each file format",
-    "module_utils/_formats/age_locations.py": "defines the stored locations PATH#age",
-    "module_utils/_key_access/age_files.py": "parses identity files",
-    "module_utils/_key_access/key_bundles.py": "reads and writes PEM or PKCS#12",
-    "module_utils/_key_access/key_files.py": "the location PATH#age selects a line of an identity file",
-    "module_utils/_key_access/key_reader.py": "reads PEM, PKCS#12 or an identity file",
+    "module_utils/_lifecycle/certification/certificate_files.py": "PKCS#12 encrypts certificates",
+    "module_utils/_lifecycle/pkcs12/pkcs12_keys.py": "only a keystore has the location PATH#ALIAS",
+    "module_utils/_lifecycle/archiving/keystore_passphrases.py": "only a keystore has the location PATH#ALIAS",
+    "module_utils/_pki/discovery/age_identities.py": "parses identity files",
+    "module_utils/_pki/discovery/key_decryption.py": "decrypts each file format",
+    "module_utils/_base/formats/age_locations.py": "defines the stored locations PATH#age",
+    "module_utils/_lifecycle/key_access/age_files.py": "parses identity files",
+    "module_utils/_lifecycle/key_access/key_bundles.py": "reads and writes PEM or PKCS#12",
+    "module_utils/_lifecycle/key_access/key_files.py": "the location PATH#age selects a line of an identity file",
+    "module_utils/_lifecycle/key_access/key_reader.py": "reads PEM, PKCS#12 or an identity file",
     "module_utils/_tasks/key_certificate.py": "PKCS#12 encrypts certificates",
     "module_utils/_tasks/private_key_permissions.py": "identity files and TPM keys have another parser",
     # Other stored formats.
-    "module_utils/_key_recovery/recovered_files.py": "in a record, the name of a PKCS#12 file marks a copy",
-    "module_utils/_statements/request_statement.py": "in a signed request, only pkcs11: denotes a token",
-    "plugin_utils/_archive/age_identities.py": "records have the locations PATH#age; the result recipients",
-    "plugin_utils/_ledger/location_notes.py": "in a record, the name of a PKCS#12 file marks a copy",
-    "plugin_utils/_incidents/ending_keys.py": "in a record, the name of a PKCS#12 file marks a copy",
-    "plugin_utils/_ledger/unfinished_incidents.py": "in a record, the name of a PKCS#12 file marks a copy",
+    "module_utils/_lifecycle/recovery/recovered_files.py": "in a record, the name of a PKCS#12 file marks a copy",
+    "module_utils/_pki/statements/request_statement.py": "in a signed request, only pkcs11: denotes a token",
+    "plugin_utils/_custody/archive/age_identities.py": "records have the locations PATH#age; the result recipients",
+    "plugin_utils/_state/ledger/location_notes.py": "in a record, the name of a PKCS#12 file marks a copy",
+    "plugin_utils/_workflows/incidents/ending_keys.py": "in a record, the name of a PKCS#12 file marks a copy",
+    "plugin_utils/_state/ledger/unfinished_incidents.py": "in a record, the name of a PKCS#12 file marks a copy",
     # Released options and variables.
     "filter/card_certificates.py": EXPORT_FORMAT,
     "filter/delivered_keys.py": EXPORT_FORMAT,
     "filter/pkcs11_uri.py": "the example in the filter's documentation",
-    "module_utils/_archiving/import_files.py": "key_import takes only PKCS#12 files",
-    "module_utils/_export/export_options.py": EXPORT_FORMAT,
-    "module_utils/_export/export_plan.py": EXPORT_FORMAT,
-    "module_utils/_export/export_sources.py": EXPORT_FORMAT,
+    "module_utils/_lifecycle/archiving/import_files.py": "key_import takes only PKCS#12 files",
+    "module_utils/_lifecycle/export/export_options.py": EXPORT_FORMAT,
+    "module_utils/_lifecycle/export/export_plan.py": EXPORT_FORMAT,
+    "module_utils/_lifecycle/export/export_sources.py": EXPORT_FORMAT,
     "module_utils/_tasks/key_export.py": EXPORT_FORMAT,
     "plugin_utils/_certificates/acme/acme_account_key.py": "acme.account_key refuses a URI without quoting it",
     "plugin_utils/_policy/policy_evaluation.py": "the values of the policy's rule protection",
-    "plugin_utils/_validation/inventory_mistakes.py": EXPORT_FORMAT,
+    "plugin_utils/_workflows/validation/inventory_mistakes.py": EXPORT_FORMAT,
     "plugin_utils/_tasks/key_export.py": "the value token of the policy's rule for exports",
     "plugin_utils/_tasks/key_recovery.py": "the option format: age",
     "playbooks/vars/agent_keys.yml": SECRET_OPTIONS,
@@ -87,15 +87,14 @@ ALLOWED = {
     "roles/recovery/tasks/requester.yml": "keyops_requester_key is generated only if it is a path",
     # Released results, errors and findings.
     "action/provisioned_keys.py": "the fact keyops_age_recipients",
-    "module_utils/_archiving/keys_to_archive.py": "the container pkcs12 marks a copy",
-    "module_utils/_inspection/proposals.py": "the result proposals depends on the file format",
-    "module_utils/_usage/eligibility.py": "the error class SigningAttributeRefused",
-    "plugin_utils/_audit/key_findings.py": "findings and their remedies depend on the file format",
-    "plugin_utils/_audit/location_findings.py": "a finding for each identity that is missing from its file",
-    "plugin_utils/_incidents/retiring_keys.py": "the results name an identity, and no undeclared keystore",
-    "plugin_utils/_report/report_page.html.j2": "the report's column Protection",
-    "plugin_utils/_operations/archiving.py": "the result recipients",
-    "plugin_utils/_rotation/switching.py": "shows the recipient of a new identity",
+    "module_utils/_lifecycle/archiving/keys_to_archive.py": "the container pkcs12 marks a copy",
+    "module_utils/_pki/usage/eligibility.py": "the error class SigningAttributeRefused",
+    "plugin_utils/_oversight/audit/key_findings.py": "findings and their remedies depend on the file format",
+    "plugin_utils/_oversight/audit/location_findings.py": "a finding for each identity that is missing from its file",
+    "plugin_utils/_workflows/incidents/retiring_keys.py": "the results name an identity, and no undeclared keystore",
+    "plugin_utils/_oversight/report/report_page.html.j2": "the report's column Protection",
+    "plugin_utils/_lifecycle/operations/archiving.py": "the result recipients",
+    "plugin_utils/_lifecycle/rotation/switching.py": "shows the recipient of a new identity",
 }
 
 

@@ -20,7 +20,7 @@ import pytest
 import yaml
 from harness.imports import parse
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import paths
 
 PLUGINS = Path(__file__).parents[2] / "plugins"
 PREFIX = "ansible_collections.keyops.lifecycle.plugins."
@@ -73,7 +73,7 @@ MAY_IMPORT = {
     "lookup": {"module_utils", "plugin_utils"},
     "doc_fragments": {"doc_fragments"},
 }
-MODULES_MAY = ("module_utils._tasks", "module_utils._module", "module_utils._options")
+MODULES_MAY = ("module_utils._tasks", "module_utils._module", "module_utils._base.option_specs")
 ANSIBLE_MAY = ("module_utils/_module.py", "plugin_utils/_ansible/", "callback/", "filter/", "lookup/", "test/")
 
 #: The subjects in plugin_utils. A file imports its own subject and earlier ones.
@@ -138,9 +138,9 @@ def own(path: Path) -> list[str]:
 
 def test_own_imports_are_relative_and_are_seen() -> None:
     assert not [path for path in files() if "from ansible_collections" in path.read_text()]
-    names = own(PLUGINS / "plugin_utils/_routines/routine.py")
-    assert {"plugin_utils._routines.run.Run", "plugin_utils._errands.order"} <= set(names)
-    assert "module_utils._errors.KeyopsError" in names
+    names = own(PLUGINS / "plugin_utils/_roles/routines/routine.py")
+    assert {"plugin_utils._roles.routines.run.Run", "plugin_utils._roles.errands.order"} <= set(names)
+    assert "module_utils._base.errors.KeyopsError" in names
 
 
 @pytest.mark.system
@@ -285,7 +285,7 @@ for name in sys.argv[1:]:
 
 def test_the_agent_imports_no_module_that_windows_lacks() -> None:
     for path, (chain, names) in list_agent_imports().items():
-        if path.name not in ("_platform.py", "posix_system.py"):
+        if path.name not in ("_base/portability.py", "posix_system.py"):
             assert not POSIX_MODULES & {name.split(".")[0] for name in names}, chain
         assert path.name == "system.py" or "keyops_agent.posix_system" not in names, chain
 
@@ -316,7 +316,7 @@ def test_archiving_ships_no_opening_code() -> None:
         if name not in reached and path.exists():
             reached.add(name)
             waiting += [candidate for module in own(path) for candidate in (module, module.rpartition(".")[0])]
-    assert "module_utils._sealing.seal_key" in reached
+    assert "module_utils._custody.sealing.seal_key" in reached
     opening = {"cms_open", "open_key", "shares_combine", "wrapped_key_open", "unwrapping"}
     assert not {name for name in reached if name.rsplit(".", 1)[1] in opening}
 
@@ -332,7 +332,7 @@ def test_hosts_load_what_their_keys_need() -> None:
     program += f"import sys; print(*(name for name in sys.modules if name.startswith({prefixes})))"
     path = {"PYTHONPATH": os.pathsep.join(sys.path)}
     done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True, env=path)
-    assert done.stdout.split() in ([], [f"{PREFIX}module_utils._tokens.uri"])
+    assert done.stdout.split() in ([], [f"{PREFIX}module_utils._base.locations.uri"])
 
 
 def test_names_of_an_earlier_release_lead_to_modules() -> None:
@@ -409,7 +409,7 @@ def list_used_members(path: Path, package: str) -> set[str]:
     return used
 
 
-#: The members of ``_ledger/entries/`` that any file may use: types, the values that notes store, and writers.
+#: The members of ``_state/ledger/entries/`` that any file may use: types, the values that notes store, and writers.
 OPEN_MEMBER = re.compile(r"[A-Z]\w*|(add|record|set|update)(_\w+)?")
 #: The writers with other names, and the functions that prepare what is written.
 OTHER_WRITERS = {
@@ -453,7 +453,7 @@ def test_only_the_ledger_evaluates_entries() -> None:
     readers: dict[str, set[str]] = {}
     for path in list_files_outside("_ledger"):
         if any("._ledger.entries" in name for name in own(path)):
-            for name in list_used_members(path, "plugin_utils._ledger.entries") - OTHER_WRITERS:
+            for name in list_used_members(path, "plugin_utils._state.ledger.entries") - OTHER_WRITERS:
                 if not OPEN_MEMBER.fullmatch(name.partition(".")[2]):
                     readers.setdefault(name, set()).add(path.parent.name)
     assert readers == PLAIN_READS
@@ -471,7 +471,7 @@ def test_only_the_ledger_and_copies_build_the_paths_of_notes() -> None:
     builders = set()
     for path in list_files_outside("_vault", "_log", "_ledger", "_copies"):
         if any("._formats.paths" in name for name in own(path)):
-            members = list_used_members(path, "module_utils._formats")
+            members = list_used_members(path, "module_utils._base.formats")
             names = {name.removeprefix("paths.") for name in members if name.startswith("paths.")}
             if any(name.islower() for name in names - PATHS_WITHOUT_NOTES):
                 builders.add(path.stem)

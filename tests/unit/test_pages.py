@@ -16,7 +16,7 @@ import pytest
 import yaml
 from manual.tutorial import read_sections
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import errors
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import variable_names
 
 CHECKOUT = Path(__file__).resolve().parents[2]
@@ -69,7 +69,7 @@ def test_the_list_of_playbooks_names_variables_that_users_can_set() -> None:
 
 
 def test_every_refusal_of_a_key_is_in_the_table() -> None:
-    classes = {cls.__name__ for cls in _errors.ArchiveRefusal.__subclasses__()} - {"DestroyedRefused"}
+    classes = {cls.__name__ for cls in errors.ArchiveRefusal.__subclasses__()} - {"DestroyedRefused"}
     assert "| `HandoverDeclinedRefused` |" in (CHECKOUT / "docs/reference/errors.md").read_text()
     classes.remove("HandoverDeclinedRefused")  # not about usage, so only the list of all errors has it
     assert classes <= set(re.findall(r"\w+Refused|EvidenceNotReadable", page_tables.render_refusals()))

@@ -14,14 +14,14 @@ from dataclasses import replace
 import pytest
 from harness import other_openssl
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
     HalvesDiffer,
     KeyUnreadable,
     PossessionNotProven,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, pkcs8, possession
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.generate import generate
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys import der, pkcs8, possession
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys import file as key_file
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys.generate import generate
 
 NAMES = ["ml-dsa-44", "ml-dsa-65", "ml-dsa-87", "ml-kem-768", "ml-kem-1024"]
 PASSPHRASE = "a test passphrase"

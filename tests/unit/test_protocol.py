@@ -15,7 +15,7 @@ from pathlib import Path
 
 import pytest
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import option_specs
 
 PLUGINS = Path(__file__).parents[2] / "plugins"
 PREFIX = "ansible_collections.keyops.lifecycle.plugins"
@@ -36,7 +36,7 @@ def find_typed_dict(annotation):
 def check_members(declared, spec, path):
     members = typing.get_type_hints(declared)
     # The action opens the vaults and removes their options.
-    expected = set(spec) - set(_options.list_vault_options(spec))
+    expected = set(spec) - set(option_specs.list_vault_options(spec))
     assert set(members) == expected, path
     for name, annotation in members.items():
         option = spec[name]
@@ -52,14 +52,14 @@ def check_members(declared, spec, path):
 @pytest.mark.parametrize("module", MODULES)
 def test_declared_options_match_the_argument_spec(module):
     spec = importlib.import_module(f"{PREFIX}.modules.{module}").ARGUMENT_SPEC
-    name = "routine_step" if spec == _options.ROUTINE_STEP else module
+    name = "routine_step" if spec == option_specs.ROUTINE_STEP else module
     protocol = importlib.import_module(f"{PREFIX}.module_utils._protocol.{name}")
     check_members(protocol.Options, spec, module)
 
 
 #: Each line that ends with a comment has one mistake; all other lines are correct.
 MISSPELT = f"""
-from {PREFIX}.module_utils._host_task import FlowResult, HostTask
+from {PREFIX}.module_utils._base.host_task import FlowResult, HostTask
 from {PREFIX}.module_utils._protocol.key_archive import FACTS, FactsReply, FactsRequest, FactsRow, Options
 from {PREFIX}.plugin_utils._ansible.controller_task import ControllerTask
 

@@ -23,15 +23,15 @@ from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 from key_files.people_station import Station
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import envelope, passwords
-from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import disk_key, relayed_keys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import (
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._custody.sealing import (
     cms_open,
     cms_seal,
     post_quantum_keys,
     post_quantum_layer,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.pkcs12 import envelope, passwords
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.disks import disk_key, relayed_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_logins
 
 CONTENT = b"a secret"

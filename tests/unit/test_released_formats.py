@@ -17,7 +17,7 @@ from pathlib import Path
 
 import pytest
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import armour
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._workflows.letters import armour
 
 pytestmark = pytest.mark.system
 

@@ -16,14 +16,14 @@ from pathlib import Path
 import pytest
 from plays import story
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DestroyedRefused, FrozenRefused
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import (
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import DestroyedRefused, FrozenRefused
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._custody.sealing import (
     post_quantum_keys,
     post_quantum_layer_open,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import location_notes, signing_register
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._recoverability import assessment, survey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._custody.recoverability import assessment, survey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import location_notes, signing_register
 
 pytestmark = pytest.mark.system
 

@@ -18,10 +18,12 @@ from pathlib import Path
 import pytest
 import yaml
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_evidence import RemovalEvidence
+from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.key_access.removal_evidence import (
+    RemovalEvidence,
+)
 
 ROOT = Path(__file__).resolve().parents[2]
-KEY_REMOVAL = "module_utils/_key_access/key_removal.py"
+KEY_REMOVAL = "module_utils/_lifecycle/key_access/key_removal.py"
 
 #: Functions that remove or overwrite, and helpers that do so for any caller.
 DESTRUCTIVE = re.compile(
@@ -64,53 +66,65 @@ SAFE = {
         "_create_draft": TEMPORARY,
         "remove_abandoned_files": TEMPORARY,
     },
-    "module_utils/_archiving/presealed_keys.py": {
+    "module_utils/_lifecycle/archiving/presealed_keys.py": {
         "remove": "the ciphertext of a key that is archived, destroyed with a permit, or was never on its token",
         "write": "the same key, sealed to newer groups",
     },
-    "module_utils/_ca/ca_records.py": {"Records.add_revocations": OWN_NAME, "Records.mark_notes_compared": OWN_NAME},
-    "module_utils/_ca/crl.py": {"_sign": OWN_NAME, "_remove_files": OWN_NAME},
-    "module_utils/_ca/ca_history.py": {"store": OWN_NAME},
-    "module_utils/_ca/revocation_index.py": {"update": OWN_NAME},
-    "module_utils/_data/earlier_outcomes.py": {"remove": STATE, "write": STATE},
-    "module_utils/_data/efs/efs_decryption.py": {
+    "module_utils/_pki/ca/ca_records.py": {
+        "Records.add_revocations": OWN_NAME,
+        "Records.mark_notes_compared": OWN_NAME,
+    },
+    "module_utils/_pki/ca/crl.py": {"_sign": OWN_NAME, "_remove_files": OWN_NAME},
+    "module_utils/_pki/ca/ca_history.py": {"store": OWN_NAME},
+    "module_utils/_pki/ca/revocation_index.py": {"update": OWN_NAME},
+    "module_utils/_data_recovery/decryption/earlier_outcomes.py": {"remove": STATE, "write": STATE},
+    "module_utils/_data_recovery/decryption/efs/efs_decryption.py": {
         "Writer._commit_output": DECRYPTED,
         "Writer._write_content": DECRYPTED,
     },
-    "module_utils/_data/directory_outputs.py": {"_write_group": DECRYPTED, "write_outputs": DECRYPTED},
-    "module_utils/_data/mail/maildir.py": {"_reconcile_with_existing": DECRYPTED},
-    "module_utils/_data/progress.py": {"Progress.__exit__": STATE, "Progress._write": STATE},
-    "module_utils/_data/sealed/sealed_directory.py": {"_write_checksum_list": DECRYPTED, "seal": DECRYPTED},
-    "module_utils/_data/streamed_output.py": {
+    "module_utils/_data_recovery/decryption/directory_outputs.py": {
+        "_write_group": DECRYPTED,
+        "write_outputs": DECRYPTED,
+    },
+    "module_utils/_data_recovery/decryption/mail/maildir.py": {"_reconcile_with_existing": DECRYPTED},
+    "module_utils/_data_recovery/decryption/progress.py": {"Progress.__exit__": STATE, "Progress._write": STATE},
+    "module_utils/_data_recovery/decryption/sealed/sealed_directory.py": {
+        "_write_checksum_list": DECRYPTED,
+        "seal": DECRYPTED,
+    },
+    "module_utils/_data_recovery/decryption/streamed_output.py": {
         "FileOutput.publish": DECRYPTED,
         "FileOutput.restart": DECRYPTED,
         "create_output": DECRYPTED,
     },
-    "module_utils/_data/extracted_files.py": {"_remove_abandoned": TEMPORARY, "create_temporary_directory": TEMPORARY},
-    "module_utils/_fs/draft_files.py": {"Draft.close": TEMPORARY, "Draft.rename": PRIMITIVE},
-    "module_utils/_disks/relayed_keys.py": {"generate": STATE, "delete_one_time_key": STATE},
-    "module_utils/_rehearsal/workspace.py": {"Workspace.remove": STATE, "Workspace._destroy_objects": FRAGMENT},
-    "module_utils/_exports.py": {"write": STATE},
-    "module_utils/_people/address_book.py": {"publish": OWN_NAME, "unpublish": OWN_NAME},
-    "module_utils/_people/delivery_receipts.py": {"write": STATE},
-    "module_utils/_people/table_files.py": {"write": OWN_NAME},
-    "module_utils/_people/releases.py": {
+    "module_utils/_data_recovery/decryption/extracted_files.py": {
+        "_remove_abandoned": TEMPORARY,
+        "create_temporary_directory": TEMPORARY,
+    },
+    "module_utils/_base/fs/draft_files.py": {"Draft.close": TEMPORARY, "Draft.rename": PRIMITIVE},
+    "module_utils/_pki/disks/relayed_keys.py": {"generate": STATE, "delete_one_time_key": STATE},
+    "module_utils/_stores/rehearsal/workspace.py": {"Workspace.remove": STATE, "Workspace._destroy_objects": FRAGMENT},
+    "module_utils/_base/export_history.py": {"write": STATE},
+    "module_utils/_lifecycle/people/address_book.py": {"publish": OWN_NAME, "unpublish": OWN_NAME},
+    "module_utils/_lifecycle/people/delivery_receipts.py": {"write": STATE},
+    "module_utils/_lifecycle/people/table_files.py": {"write": OWN_NAME},
+    "module_utils/_lifecycle/people/releases.py": {
         "withdraw": PERSONAL_FILE,
         "_stage": PERSONAL_FILE,
         "_remove_staged": PERSONAL_FILE,
         "_give_name": "refuses a destination that exists",
     },
-    "module_utils/_people/work_directories.py": {
+    "module_utils/_lifecycle/people/work_directories.py": {
         "WorkDirectory.write_record": STATE,
         "WorkDirectory.write_package": PERSONAL_FILE,
         "WorkDirectory.remove_package": PERSONAL_FILE,
         "WorkDirectory.remove": "refuses a directory that has a key file",
     },
-    "module_utils/_fs/posix_files.py": {"remove": PRIMITIVE, "replace_all": PRIMITIVE},
-    "module_utils/_fs/safe_files.py": {"remove": PRIMITIVE, "replace_all": PRIMITIVE},
+    "module_utils/_base/fs/posix_files.py": {"remove": PRIMITIVE, "replace_all": PRIMITIVE},
+    "module_utils/_base/fs/safe_files.py": {"remove": PRIMITIVE, "replace_all": PRIMITIVE},
     "module_utils/_tasks/csr.py": {"_write_csrs": NO_KEY},
-    "module_utils/_certification/held_requests.py": {"remove": STATE, "store": STATE},
-    "module_utils/_certification/installed_certificates.py": {"store": STATE},
+    "module_utils/_lifecycle/certification/held_requests.py": {"remove": STATE, "store": STATE},
+    "module_utils/_lifecycle/certification/installed_certificates.py": {"store": STATE},
     "module_utils/_stores/tokens/stored_csrs.py": {"StoredCsrs.remove": STATE, "StoredCsrs.store": STATE},
     "module_utils/_stores/tokens/shared_csrs.py": {"remove_orphans": "data objects with CSRs, never a key"},
     "module_utils/_tasks/key_certificate.py": {
@@ -118,15 +132,20 @@ SAFE = {
         "_remove_issued_files": "a CA's reply at a name that the collection derives, after it was evaluated",
     },
     "module_utils/_tasks/rotated_keys.py": {"_remove_supplied": "a validated file without a key, once it is installed"},
-    "module_utils/_certification/certificate_restore.py": {"restore": "only certificates; a shared file keeps its key"},
-    "module_utils/_certification/uninstalled_certificates.py": {"remove": STATE, "store": STATE},
-    "module_utils/_certification/certificate_copies.py": {"write": NO_KEY},
-    "module_utils/_rotation/trust_files.py": {"_Update._write": NO_KEY, "_Update._keep_copy": STATE},
-    "module_utils/_rotation/served_notes.py": {"_write_file": STATE},
-    "module_utils/_rotation/new_keys.py": {"publish": "refuses a destination that exists"},
-    "module_utils/_certification/refused_certificates.py": {"remove_note": STATE, "store": STATE},
+    "module_utils/_lifecycle/certification/certificate_restore.py": {
+        "restore": "only certificates; a shared file keeps its key"
+    },
+    "module_utils/_lifecycle/certification/uninstalled_certificates.py": {"remove": STATE, "store": STATE},
+    "module_utils/_lifecycle/certification/certificate_copies.py": {"write": NO_KEY},
+    "module_utils/_lifecycle/rotation/trust_files.py": {"_Update._write": NO_KEY, "_Update._keep_copy": STATE},
+    "module_utils/_lifecycle/rotation/served_notes.py": {"_write_file": STATE},
+    "module_utils/_lifecycle/rotation/new_keys.py": {"publish": "refuses a destination that exists"},
+    "module_utils/_lifecycle/certification/refused_certificates.py": {"remove_note": STATE, "store": STATE},
     "module_utils/_tasks/requester_certificate.py": {"run": "replaces only a self-signed certificate"},
-    "module_utils/_certification/webroot_challenges.py": {"publish": "ACME challenges", "withdraw": "ACME challenges"},
+    "module_utils/_lifecycle/certification/webroot_challenges.py": {
+        "publish": "ACME challenges",
+        "withdraw": "ACME challenges",
+    },
     "module_utils/_data_recovery/data_report.py": {"Report._record_states": STATE, "Report.remove_record": STATE},
     "module_utils/_data_recovery/single_outputs.py": {"write_outputs": DECRYPTED},
     "module_utils/_stores/tokens/export.py": {
@@ -145,32 +164,34 @@ SAFE = {
         "TokenTargets._remove_fragments": FRAGMENT,
         "_test_unwrapping": NEW_OBJECT,
     },
-    "module_utils/_key_recovery/recovered_certificates.py": {
+    "module_utils/_lifecycle/recovery/recovered_certificates.py": {
         "write": "refuses a file that holds anything but certificates of the key"
     },
     "module_utils/_tasks/host_retirement.py": {
         "run": "the state directory; its requester's key only signs, and its ephemeral keys serve open requests"
     },
-    "module_utils/_rotation/key_switch.py": {"_remove_signing_key": CERTIFICATE},
+    "module_utils/_lifecycle/rotation/key_switch.py": {"_remove_signing_key": CERTIFICATE},
     "module_utils/_stores/files/rotation.py": {
         "FileRotation.activate_successor": "the old key has its second name before the successor takes the first",
         "FileRotation.complete_activation": "removes a second hard link to the key in use",
         "_bundle_successor": "writes the same key together with its certificate",
     },
-    "module_utils/_rotation/rotation_certificates.py": {"convert_successor": CERTIFICATE},
-    "module_utils/_rotation/rotation_files.py": {
+    "module_utils/_lifecycle/rotation/rotation_certificates.py": {"convert_successor": CERTIFICATE},
+    "module_utils/_lifecycle/rotation/rotation_files.py": {
         "remove_pending_switch": STATE,
         "create_hard_link": "replaces an identical copy with a hard link",
         "move": PRIMITIVE,
         "_write_switch": STATE,
         "remove_agreed_switch": STATE,
     },
-    "module_utils/_rotation/switch_files.py": {"activate_public_files": CERTIFICATE},
-    "module_utils/_key_access/age_files.py": {"IdentityFile.add": "keeps every line of the file that it has read"},
+    "module_utils/_lifecycle/rotation/switch_files.py": {"activate_public_files": CERTIFICATE},
+    "module_utils/_lifecycle/key_access/age_files.py": {
+        "IdentityFile.add": "keeps every line of the file that it has read"
+    },
     "module_utils/_stores/age/rotation.py": {"AgeRotation.complete_activation": "the identity file has the same key"},
-    "module_utils/_rotation/replaced_keys.py": {"_write": STATE},
+    "module_utils/_lifecycle/rotation/replaced_keys.py": {"_write": STATE},
     "module_utils/_stores/files/key_formats.py": {"_rewrite": "writes the same key in another format"},
-    "module_utils/_rotation/key_restore.py": {"_remove_second_names": CERTIFICATE, "_swap_keys": CERTIFICATE},
+    "module_utils/_lifecycle/rotation/key_restore.py": {"_remove_second_names": CERTIFICATE, "_swap_keys": CERTIFICATE},
     "module_utils/_stores/files/restoring.py": {
         "FileRestore.prepare_restore": CERTIFICATE,
         "FileRestore.restore_predecessor": "the new key has its second name before the old key takes the first",
@@ -188,31 +209,31 @@ SAFE = {
         )
     },
     "module_utils/_stores/tokens/destruction.py": {"_remove_fragment": FRAGMENT},
-    "module_utils/_key_access/leftover_notes.py": {
+    "module_utils/_lifecycle/key_access/leftover_notes.py": {
         "LeftoverNotes.remove": STATE,
         "LeftoverNotes.remove_all_but": STATE,
     },
-    "module_utils/_fs/safe_directories.py": {"_remove_unlocked": TEMPORARY},
-    "module_utils/_fs/file_locks.py": {"_NamedLock.release": TEMPORARY, "_NamedLock.try_acquire": TEMPORARY},
-    "module_utils/_receipts.py": {"write_receipts": STATE},
-    "module_utils/_recovery/pending_requests.py": {
+    "module_utils/_base/fs/safe_directories.py": {"_remove_unlocked": TEMPORARY},
+    "module_utils/_base/fs/file_locks.py": {"_NamedLock.release": TEMPORARY, "_NamedLock.try_acquire": TEMPORARY},
+    "module_utils/_base/receipt_files.py": {"write_receipts": STATE},
+    "module_utils/_custody/release/pending_requests.py": {
         "remove": "the ephemeral key of a recovery request, which can be repeated",
         "save": "the ephemeral key of a recovery request, which can be repeated",
     },
-    "module_utils/_tokens/claims.py": {"_can_copy_objects": NEW_OBJECT},
-    "module_utils/_key_access/untested_keys.py": {"UntestedKeys.remove": STATE},
-    "module_utils/_tokens/importing.py": {"remove": NEW_OBJECT, "write": NEW_OBJECT},
-    "module_utils/_tokens/key_pairs.py": {
+    "module_utils/_pki/tokens/claims.py": {"_can_copy_objects": NEW_OBJECT},
+    "module_utils/_lifecycle/key_access/untested_keys.py": {"UntestedKeys.remove": STATE},
+    "module_utils/_pki/tokens/importing.py": {"remove": NEW_OBJECT, "write": NEW_OBJECT},
+    "module_utils/_pki/tokens/key_pairs.py": {
         "CardDraft._destroy": NEW_OBJECT,
         "Draft._destroy": NEW_OBJECT,
         "destroy": PRIMITIVE,
         "destroy_object": PRIMITIVE,
     },
-    "module_utils/_tokens/leftovers.py": {"remove_empty_keys": FRAGMENT},
-    "module_utils/_tokens/probe.py": {"_TestKeys.destroy": NEW_OBJECT, "probe": NEW_OBJECT},
-    "module_utils/_tokens/probe_cache.py": {"read_findings": STATE},
-    "module_utils/_tokens/renaming.py": {"_copy_with_label": NEW_OBJECT},
-    "module_utils/_tokens/unwrapping.py": {
+    "module_utils/_pki/tokens/leftovers.py": {"remove_empty_keys": FRAGMENT},
+    "module_utils/_pki/tokens/probe.py": {"_TestKeys.destroy": NEW_OBJECT, "probe": NEW_OBJECT},
+    "module_utils/_pki/tokens/probe_cache.py": {"read_findings": STATE},
+    "module_utils/_pki/tokens/renaming.py": {"_copy_with_label": NEW_OBJECT},
+    "module_utils/_pki/tokens/unwrapping.py": {
         "_check_ephemeral_key": NEW_OBJECT,
         "generate_ephemeral_key": NEW_OBJECT,
         "remove_ephemeral_keys": "the ephemeral key of a recovery request, which can be repeated",
@@ -222,9 +243,9 @@ SAFE = {
     "action/_check_job.py": {"ActionModule._run_entry_file": TEMPORARY},
     "plugin_utils/_ansible/spool.py": {"take": TEMPORARY},
     "plugin_utils/_certificates/acme/order_delays.py": {"OrderDelays.store": STATE, "_remove_old_files": STATE},
-    "plugin_utils/_approvals/request_files.py": {"write_requests": OWN_NAME},
-    "plugin_utils/_archive/import_report.py": {"Report.finish": OWN_FORMAT},
-    "plugin_utils/_copies/vault_copy.py": {
+    "plugin_utils/_custody/approvals/request_files.py": {"write_requests": OWN_NAME},
+    "plugin_utils/_custody/archive/import_report.py": {"Report.finish": OWN_FORMAT},
+    "plugin_utils/_state/migration/vault_copy.py": {
         "Copier._complete": "objects in the new vault that are destroyed in the old one",
         "Copier._copy": "objects in the new vault that are destroyed in the old one",
     },
@@ -236,52 +257,57 @@ SAFE = {
     },
     "plugin_utils/_tasks/key_compromise.py": {"_finish_report": OWN_FORMAT},
     "plugin_utils/_ansible/run_files.py": {"write": STATE},
-    "plugin_utils/_letters/armour.py": {"write_several": OWN_NAME},
-    "plugin_utils/_letters/joint_letters.py": {"JointFiles.keep_only": "letters"},
+    "plugin_utils/_workflows/letters/armour.py": {"write_several": OWN_NAME},
+    "plugin_utils/_workflows/letters/joint_letters.py": {"JointFiles.keep_only": "letters"},
     "plugin_utils/_tasks/recovery_agents.py": {
         "_Round._destroy_revisions": "shares of a revision that a new quorum has replaced",
         "_Round.store_replies": "letters and replies",
     },
-    "plugin_utils/_letters/outbox.py": {"Outbox._remove_files": "letters", "Outbox._remove_markers": OWN_NAME},
-    "plugin_utils/_letters/request_letters.py": {"RequestLetters._store_inbox": "replies that the vault has"},
-    "plugin_utils/_letters/revision_retiring.py": {"destroy": "shares of a revision that a new quorum has replaced"},
-    "plugin_utils/_log/event_index.py": {"store": STATE},
-    "plugin_utils/_log/known_heads.py": {"_remove": STATE},
-    "plugin_utils/_report/audit_files.py": {"write_files": OWN_NAME},
+    "plugin_utils/_workflows/letters/outbox.py": {
+        "Outbox._remove_files": "letters",
+        "Outbox._remove_markers": OWN_NAME,
+    },
+    "plugin_utils/_workflows/letters/request_letters.py": {"RequestLetters._store_inbox": "replies that the vault has"},
+    "plugin_utils/_workflows/letters/revision_retiring.py": {
+        "destroy": "shares of a revision that a new quorum has replaced"
+    },
+    "plugin_utils/_state/log/event_index.py": {"store": STATE},
+    "plugin_utils/_state/log/known_heads.py": {"_remove": STATE},
+    "plugin_utils/_oversight/report/audit_files.py": {"write_files": OWN_NAME},
     "plugin_utils/_tasks/key_adoption.py": {"run": OWN_NAME},
     "plugin_utils/_tasks/key_destruction.py": {"_destroy": VAULT, "_destroy_old_shares": VAULT, "run": OWN_FORMAT},
     "plugin_utils/_tasks/archive_status.py": {"_write": OWN_FORMAT},
-    "plugin_utils/_vault/carried.py": {"open_request.save": OWN_NAME},
-    "plugin_utils/_vault/named.py": {"NamedVault._destroy": PRIMITIVE},
+    "plugin_utils/_state/vault/carried.py": {"open_request.save": OWN_NAME},
+    "plugin_utils/_state/vault/named.py": {"NamedVault._destroy": PRIMITIVE},
 }
 
 #: By kind of evidence, the functions that check the fact. No others may build its value.
 CHECKERS = {
-    "ReportedTheft": {("plugin_utils/_removal/derived_removals.py", "find_bans")},
-    "Ban": {("plugin_utils/_removal/derived_removals.py", "find_bans")},
+    "ReportedTheft": {("plugin_utils/_lifecycle/removal/derived_removals.py", "find_bans")},
+    "Ban": {("plugin_utils/_lifecycle/removal/derived_removals.py", "find_bans")},
     "OperatorRequest": {
-        ("module_utils/_generation/permits.py", "add_permit"),
+        ("module_utils/_lifecycle/generation/permits.py", "add_permit"),
         ("module_utils/_stores/tokens/generation.py", "TokenStorage._finish_replacement"),
         ("module_utils/_stores/tokens/rotation.py", "TokenRotation._require_permit"),
-        ("plugin_utils/_removal/retirement_evidence.py", "collect"),
+        ("plugin_utils/_lifecycle/removal/retirement_evidence.py", "collect"),
     },
-    "AcceptedLoss": {("plugin_utils/_rotation/rotation_evidence.py", "collect")},
-    "RecoverableArchive": {("plugin_utils/_removal/removal_check.py", "_evaluate_quorum")},
+    "AcceptedLoss": {("plugin_utils/_lifecycle/rotation/rotation_evidence.py", "collect")},
+    "RecoverableArchive": {("plugin_utils/_lifecycle/removal/removal_check.py", "_evaluate_quorum")},
     "VerifiedExport": {
-        ("plugin_utils/_removal/delivery_evidence.py", "_find_copies"),
-        ("plugin_utils/_removal/people_evidence.py", "collect_delivered"),
+        ("plugin_utils/_lifecycle/removal/delivery_evidence.py", "_find_copies"),
+        ("plugin_utils/_lifecycle/removal/people_evidence.py", "collect_delivered"),
     },
-    "UndeliveredKey": {("plugin_utils/_removal/people_evidence.py", "collect_leftovers")},
+    "UndeliveredKey": {("plugin_utils/_lifecycle/removal/people_evidence.py", "collect_leftovers")},
     "VerifiedDuplicate": {("module_utils/_stores/tokens/destruction.py", "destroy_duplicate")},
     "ProvenSuccessor": {
-        ("module_utils/_rotation/key_switch.py", "finish"),
+        ("module_utils/_lifecycle/rotation/key_switch.py", "finish"),
         ("module_utils/_stores/tokens/rotation.py", "TokenRotation.check_successor"),
         ("module_utils/_stores/tokens/rotation.py", "TokenRotation._move_pair"),
-        ("plugin_utils/_rotation/predecessor_plans.py", "find_successors"),
+        ("plugin_utils/_lifecycle/rotation/predecessor_plans.py", "find_successors"),
     },
-    "RetiredHolder": {("plugin_utils/_removal/retirement_evidence.py", "collect")},
-    "UnusedSuccessor": {("plugin_utils/_rotation/rotation_evidence.py", "find_unused")},
-    "RehearsalKey": {("module_utils/_rehearsal/workspace.py", "Workspace._destroy_objects")},
+    "RetiredHolder": {("plugin_utils/_lifecycle/removal/retirement_evidence.py", "collect")},
+    "UnusedSuccessor": {("plugin_utils/_lifecycle/rotation/rotation_evidence.py", "find_unused")},
+    "RehearsalKey": {("module_utils/_stores/rehearsal/workspace.py", "Workspace._destroy_objects")},
     "EarlierNote": {("module_utils/_stores/tokens/destruction.py", "_remove_private_key")},
 }
 
@@ -397,7 +423,7 @@ def test_only_grant_creates_a_permit():
 def test_only_listed_code_obtains_a_permit_without_the_check_of_archives():
     assert _find_callers("grant") == {
         (KEY_REMOVAL, "authorize"),
-        ("module_utils/_rehearsal/workspace.py", "Workspace._destroy_objects"),
+        ("module_utils/_stores/rehearsal/workspace.py", "Workspace._destroy_objects"),
         ("module_utils/_stores/tokens/destruction.py", "_remove_private_key"),
         ("module_utils/_stores/tokens/destruction.py", "destroy_duplicate"),
         ("module_utils/_stores/tokens/generation.py", "TokenStorage._finish_replacement"),
@@ -416,13 +442,13 @@ def test_only_the_code_that_checks_a_fact_builds_its_evidence():
 
 def test_evidence_is_decoded_only_from_the_controllers_relay():
     assert _find_callers("removal_evidence.decode") == {
-        ("module_utils/_generation/permits.py", "add_permit"),
-        ("module_utils/_rotation/store.py", "Rotation._read_bans"),
+        ("module_utils/_lifecycle/generation/permits.py", "add_permit"),
+        ("module_utils/_lifecycle/rotation/store.py", "Rotation._read_bans"),
     }
 
 
 def test_only_encode_writes_the_message_that_carries_evidence():
-    assert _find_callers("EvidenceMessage") == {("module_utils/_key_access/removal_evidence.py", "encode")}
+    assert _find_callers("EvidenceMessage") == {("module_utils/_lifecycle/key_access/removal_evidence.py", "encode")}
 
 
 def test_only_generation_sends_the_confirmation():
@@ -430,7 +456,7 @@ def test_only_generation_sends_the_confirmation():
     for file, source in _read_sources().items():
         if re.search(r"(call|send)\(\s*(\"confirmed\"|(\w+\.)*CONFIRMED\b)", source):
             senders.add(file)
-    assert senders == {"plugin_utils/_operations/generation.py"}
+    assert senders == {"plugin_utils/_lifecycle/operations/generation.py"}
 
 
 def _walk_mappings(value: object) -> Iterator[dict]:

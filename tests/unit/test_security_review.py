@@ -98,7 +98,7 @@ def test_no_guarded_function_was_renamed(uses_by_file):
 
 def test_controller_code_only_serializes_the_ephemeral_key_of_the_layer(uses_by_file):
     on_controller = {file: uses for file, uses in uses_by_file.items() if not file.startswith(("_", "agent/"))}
-    assert on_controller == {"plugins/plugin_utils/_approvals/layered_approvals.py": {"post_quantum_keys.dump"}}
+    assert on_controller == {"plugins/plugin_utils/_custody/approvals/layered_approvals.py": {"post_quantum_keys.dump"}}
 
 
 @pytest.mark.parametrize(

@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _supported
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import supported
 
 CHECKOUT = Path(__file__).parents[2]
 ROWS = re.findall(
@@ -29,7 +29,7 @@ def after(version: str) -> str:
 
 
 def test_the_code_warns_outside_of_the_table() -> None:
-    sides = {"hosts": _supported.HOSTS, "the controller": _supported.CONTROLLERS}
+    sides = {"hosts": supported.HOSTS, "the controller": supported.CONTROLLERS}
     checked = {f"{name} on {side}": bounds for side, tested in sides.items() for name, bounds in tested.items()}
     assert checked == {name: bounds for name, bounds in TABLE.items() if " on " in name}
 

@@ -15,22 +15,22 @@ from typing import Any
 import pytest
 from cryptography.hazmat.primitives import serialization
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, record
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import public_keys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import (
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import receipt_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import KeyopsError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import canonical, record
+from ansible_collections.keyops.lifecycle.plugins.module_utils._custody.sealing import (
     cms_open,
     post_quantum_keys,
     post_quantum_layer_open,
     share_text,
     wrapped_key_open,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import event_statement
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.approval_statement import Approval
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.lift_statement import Lift
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys import file as key_file
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys import public_keys
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.statements import event_statement
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.statements.approval_statement import Approval
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.statements.lift_statement import Lift
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.statements.request_statement import RecoveryRequest
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_loading import load_policy
 
 FOLDER = Path(__file__).resolve().parent.parent / "vectors"
@@ -47,7 +47,7 @@ def _read_receipt(data: bytes, vector: dict, folder: Path) -> None:
     place.mkdir(mode=0o700)
     (place / f"{vector['key_id']}.json").write_bytes(data)
     (place / f"{vector['key_id']}.json").chmod(0o600)
-    assert _receipts.read_receipt(str(folder), vector["key_id"]) is not None
+    assert receipt_files.read_receipt(str(folder), vector["key_id"]) is not None
 
 
 def _read_key(data: bytes, vector: dict) -> None:

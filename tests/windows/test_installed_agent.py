@@ -24,8 +24,8 @@ import pytest
 import yaml
 from cryptography.hazmat.primitives.serialization import load_pem_private_key
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import spoken_code
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import armour
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import spoken_code
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._workflows.letters import armour
 from keyops_agent import directory
 
 PROGRAM = Path(os.environ.get("KEYOPS_AGENT_EXE") or f"{sysconfig.get_path('scripts')}/keyops-agent.exe").resolve()

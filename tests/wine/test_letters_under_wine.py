@@ -17,11 +17,11 @@ from click.testing import CliRunner
 from plays import story
 from vaults.openbao_cluster import Cluster
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import spoken_code
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import STEPS
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import freezes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import request_letters
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import spoken_code
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.statements.letter_statement import STEPS
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import freezes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._workflows.letters import request_letters
 from keyops_agent import cli
 
 pytestmark = [pytest.mark.full, pytest.mark.needs("wine")]

@@ -13,11 +13,11 @@ import os
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
-from .. import _receipts
-from .._data.item_outcomes import Source
-from .._data.sealed import sealed_names
-from .._errors import OptionError
+from .._base import receipt_files
+from .._base.errors import OptionError
 from .._protocol.data_recovery import Options
+from .decryption.item_outcomes import Source
+from .decryption.sealed import sealed_names
 
 
 @dataclass(frozen=True)
@@ -54,7 +54,7 @@ def read_task_paths(params: Options) -> TaskPaths:
             raise OptionError(f"sources[{number}].files: applies only to an NTFS volume; set kind: ntfs")
         sources.append(Source(src, dest, item["kind"], files))
 
-    state_dir = _receipts.choose_state_dir(params["state_dir"])
+    state_dir = receipt_files.choose_state_dir(params["state_dir"])
     report = _normalize_optional_path(params.get("report"), "report")
     overview = _normalize_optional_path(params.get("overview"), "overview")
     seal = params.get("seal")

@@ -13,11 +13,11 @@ from __future__ import annotations
 import os
 from collections.abc import Iterable, Sequence
 
-from .._data import earlier_outcomes, streamed_output
-from .._data.streamed_output import FileState
-from .._errors import FileError, FormatError
-from .._formats import canonical
-from .._fs import safe_files
+from .._base.errors import FileError, FormatError
+from .._base.formats import canonical
+from .._base.fs import safe_files
+from .decryption import earlier_outcomes, streamed_output
+from .decryption.streamed_output import FileState
 
 _FORMAT = "keyops-data-report/1"
 

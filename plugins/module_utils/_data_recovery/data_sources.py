@@ -9,13 +9,13 @@ import os
 from collections.abc import Callable
 from dataclasses import replace
 
-from .._data import file_kinds, streamed_output
-from .._data.earlier_outcomes import SourceOutcome
-from .._data.efs import volume_image
-from .._data.item_outcomes import Source
-from .._data.mail import single_messages
-from .._errors import DataDamaged
-from .._fs import safe_directories
+from .._base.errors import DataDamaged
+from .._base.fs import safe_directories
+from .decryption import file_kinds, streamed_output
+from .decryption.earlier_outcomes import SourceOutcome
+from .decryption.efs import volume_image
+from .decryption.item_outcomes import Source
+from .decryption.mail import single_messages
 
 
 def resolve_kind(source: Source) -> Source:
@@ -45,7 +45,7 @@ def _detect_kind(path: str) -> str:
         return "ntfs"
     if os.path.isdir(path):
         # Imported lazily, because most sources are files.
-        from .._data.mail import maildir_contents
+        from .decryption.mail import maildir_contents
 
         return "maildir" if maildir_contents.is_maildir(path) else "folder"
 
@@ -90,8 +90,8 @@ def _is_directory_unchanged(outcome: SourceOutcome) -> bool:
     Only file metadata is compared, with what that run stored in ``outcome``.
     """
     # Imported lazily, because most sources are files.
-    from .._data import directory_contents
-    from .._data.mail import maildir_contents
+    from .decryption import directory_contents
+    from .decryption.mail import maildir_contents
 
     source = outcome.source
     take_fingerprint: Callable[[str], streamed_output.FileState]

@@ -12,14 +12,14 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 
-from .._data.cms.decryptor import Decryptor
-from .._errors import KeyopsError, OptionError
-from .._fs import safe_files
-from .._keys import der, pem
+from .._base.errors import KeyopsError, OptionError
+from .._base.fs import safe_files
+from .._base.locations.batches import group_by_kind
+from .._base.locations.location import KeyLocation
+from .._pki.keys import der, pem
 from .._protocol.data_recovery import KeyItem
-from .._stores.batches import group_by_kind
-from .._stores.location import KeyLocation
 from .._stores.openers.decryption import choose_loader
+from .decryption.cms.decryptor import Decryptor
 
 
 @contextmanager

@@ -5,13 +5,13 @@
 
 from __future__ import annotations
 
-from .._data import directory_contents, directory_outputs, directory_tree, earlier_outcomes
-from .._data.efs import efs_outputs, volume_image
-from .._data.mail import maildir, maildir_contents
-from .._data.progress import Progress
-from .._data.streamed_files import require_unchanged
-from .._data.streamed_output import FileState
-from .._errors import FileError
+from .._base.errors import FileError
+from .decryption import directory_contents, directory_outputs, directory_tree, earlier_outcomes
+from .decryption.efs import efs_outputs, volume_image
+from .decryption.mail import maildir, maildir_contents
+from .decryption.progress import Progress
+from .decryption.streamed_files import require_unchanged
+from .decryption.streamed_output import FileState
 from .source_job import SourceJob
 
 
@@ -76,7 +76,7 @@ def _recover_maildir(job: SourceJob, progress: Progress) -> None:
 def _recover_volume(job: SourceJob, progress: Progress) -> None:
     """Decrypt the EFS files of an NTFS volume, check that the volume has not changed, and record the outcome."""
     # Imported lazily, because directories do not need the NTFS reader.
-    from .._data.efs import efs_volume
+    from .decryption.efs import efs_volume
 
     report_progress = progress.build_callback(0, job.tally)
     source_state = volume_image.read_state(job.source.src)

@@ -29,26 +29,26 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, cast
 
-from .._certification.certificate_option import read_certificate
-from .._data import directory_contents, earlier_outcomes
-from .._data.cms.decryptor import Decryptor
-from .._data.item_outcomes import MAX_LISTED_FAILURES, Source
-from .._data.mail import maildir_contents
-from .._data.sealed import sealed_directory, sealed_files, sealed_outputs
-from .._data.streamed_output import FileState
-from .._errors import FormatError, KeyopsError, OptionError, RecoveryError, Refusal, RequestMismatch, StateError
-from .._formats import times
-from .._formats.record import check_id
-from .._host_task import AnyFlowResult, FlowResult, HostTask
-from .._key_access.key_files import choose_lock_directory, read_private_key
-from .._key_recovery import in_memory_recovery
-from .._keys import file as key_file
-from .._keys.identity import key_id_of_certificate, key_id_of_private_key
+from .._base.errors import FormatError, KeyopsError, OptionError, RecoveryError, Refusal, RequestMismatch, StateError
+from .._base.formats import times
+from .._base.formats.record import check_id
+from .._base.host_task import AnyFlowResult, FlowResult, HostTask
+from .._custody.release import approved_keys, archived_certificates, pending_requests
+from .._lifecycle.certification.certificate_option import read_certificate
+from .._lifecycle.key_access.key_files import choose_lock_directory, read_private_key
+from .._lifecycle.recovery import in_memory_recovery
+from .._pki.keys import file as key_file
+from .._pki.keys.identity import key_id_of_certificate, key_id_of_private_key
 from .._protocol import data_recovery as protocol
 from .._protocol.approvals import CLOSE, LAYER_KEY, UsedKeyRow
-from .._recovery import approved_keys, archived_certificates, pending_requests
 from .data_paths import TaskPaths
 from .data_report import Report
+from .decryption import directory_contents, earlier_outcomes
+from .decryption.cms.decryptor import Decryptor
+from .decryption.item_outcomes import MAX_LISTED_FAILURES, Source
+from .decryption.mail import maildir_contents
+from .decryption.sealed import sealed_directory, sealed_files, sealed_outputs
+from .decryption.streamed_output import FileState
 from .source_work import DecryptionRun
 
 

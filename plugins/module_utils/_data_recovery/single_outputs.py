@@ -10,11 +10,11 @@ from __future__ import annotations
 
 import os
 
-from .._data import earlier_outcomes, plaintext_guard, streamed_output
-from .._data.item_outcomes import Source
-from .._data.mail import single_messages
-from .._errors import FileError, KeyopsError
-from .._fs import safe_files
+from .._base.errors import FileError, KeyopsError
+from .._base.fs import safe_files
+from .decryption import earlier_outcomes, plaintext_guard, streamed_output
+from .decryption.item_outcomes import Source
+from .decryption.mail import single_messages
 
 
 def needs_writing(state_dir: str, single: single_messages.SingleFileResult) -> bool:

@@ -8,9 +8,9 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
-from .._data.cms.decryptor import Decryptor
-from .._data.item_outcomes import Source, Tally
-from .._data.streamed_output import FileState
+from .decryption.cms.decryptor import Decryptor
+from .decryption.item_outcomes import Source, Tally
+from .decryption.streamed_output import FileState
 
 
 @dataclass

@@ -13,20 +13,21 @@ from __future__ import annotations
 import functools
 from collections.abc import Iterator, Mapping, Sequence
 
-from .._data import earlier_outcomes, optional_programs, process_pool, streamed_output
-from .._data.cms import opaque_content
-from .._data.cms.decryptor import Decryptor
-from .._data.earlier_outcomes import SourceOutcome
-from .._data.item_outcomes import ItemOutcome, Source, SourceOutputs, Tally, describe_failure, format_report_line
-from .._data.mail import single_messages
-from .._data.progress import Progress
-from .._data.streamed_output import FileState
-from .._errors import FileError, HostError, KeyopsError
-from .._host_task import FlowResult, HostTask
+from .._base import process_pool
+from .._base.errors import FileError, HostError, KeyopsError
+from .._base.host_task import FlowResult, HostTask
 from .._protocol.data_recovery import Options, Row
 from . import data_sources, single_outputs
 from .data_paths import TaskPaths
 from .data_report import Report
+from .decryption import earlier_outcomes, optional_programs, streamed_output
+from .decryption.cms import opaque_content
+from .decryption.cms.decryptor import Decryptor
+from .decryption.earlier_outcomes import SourceOutcome
+from .decryption.item_outcomes import ItemOutcome, Source, SourceOutputs, Tally, describe_failure, format_report_line
+from .decryption.mail import single_messages
+from .decryption.progress import Progress
+from .decryption.streamed_output import FileState
 
 #: The kinds of source that consist of one item.
 _SINGLE_ITEM_KINDS = ("message", "cms")
@@ -189,7 +190,7 @@ class DecryptionRun:
 
         # An earlier run decrypted the source, and was killed before it sealed the directory.
         # Imported lazily, because few sources are directories.
-        from .._data import directory_tree
+        from .decryption import directory_tree
 
         return directory_tree.list_outputs(source.dest, earlier_outcomes.get_journal_path(self._state_dir, source))
 
@@ -405,7 +406,7 @@ class DecryptionRun:
             return False
 
         # Imported lazily, because few tasks request an overview.
-        from .._data import overview
+        from .decryption import overview
 
         text = overview.format_overview(rows, self._task.params["report"], self.request_facts)
         return self._overview.update_text(text, self._task.check_mode)

@@ -8,9 +8,9 @@ Mailboxes and other large files are handled here; directories and volumes are pa
 
 from __future__ import annotations
 
-from .._data import earlier_outcomes, streamed_files, streamed_output
-from .._data.progress import Progress
-from .._data.streamed_files import FileJob
+from .decryption import earlier_outcomes, streamed_files, streamed_output
+from .decryption.progress import Progress
+from .decryption.streamed_files import FileJob
 from .source_job import SourceJob
 
 

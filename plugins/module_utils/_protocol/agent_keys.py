@@ -3,7 +3,7 @@
 
 """Declare the options that name a recovery agent's own keys, and what the controller relays to an agent.
 
-The options mirror the argument specs in _options.py.
+The options mirror the argument specs in _base/option_specs.py.
 """
 
 from __future__ import annotations

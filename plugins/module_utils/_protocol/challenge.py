@@ -1,7 +1,7 @@
 # Copyright: keyops.lifecycle contributors
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Declare the challenge with which a host proves possession of a private key (_keys/possession.py)."""
+"""Declare the challenge with which a host proves possession of a private key (_pki/keys/possession.py)."""
 
 from __future__ import annotations
 

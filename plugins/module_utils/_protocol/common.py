@@ -1,7 +1,7 @@
 # Copyright: keyops.lifecycle contributors
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Declare the options and return values that many modules share. They mirror the argument specs in _options.py."""
+"""Declare the options and return values that many modules share. They mirror the argument specs in option_specs.py."""
 
 from __future__ import annotations
 
@@ -58,7 +58,7 @@ class RecoveryGroupOptions(TypedDict):
 
 
 class Presealing(TypedDict):
-    """How the host seals keys that it is about to import into a token (_archiving/presealed_keys.py)."""
+    """How the host seals keys that it is about to import into a token (_lifecycle/archiving/presealed_keys.py)."""
 
     recovery_groups: list[GroupOption]
     #: By key reference.
@@ -84,6 +84,6 @@ ErrorRow = TypedDict("ErrorRow", {"class": str, "message": str})
 
 
 class PatternOption(TypedDict, total=False):
-    """The option with which an item's ``key`` is a directory of key files (_keys/key_patterns.py)."""
+    """The option with which an item's ``key`` is a directory of key files (_pki/keys/key_patterns.py)."""
 
     match: str | None

@@ -24,7 +24,7 @@ class NameOptions(TypedDict):
 
 
 class RequestOptions(NameOptions):
-    """The CSR options for any key (``_options.CSR_CONTENT``)."""
+    """The CSR options for any key (``option_specs.CSR_CONTENT``)."""
 
     extended_key_usage: list[str]
     extensions: list[ExtensionOption]
@@ -38,14 +38,14 @@ class NameConstraintsOption(TypedDict):
 
 
 class LimitOptions(TypedDict, total=False):
-    """The limits of a CA (``_options.CA_LIMITS``)."""
+    """The limits of a CA (``option_specs.CA_LIMITS``)."""
 
     path_length: int | None
     name_constraints: NameConstraintsOption | None
 
 
 class SignerRequestOptions(RequestOptions, LimitOptions):
-    """The CSR options for a signing key (``_options.SIGNING_CSR_CONTENT``)."""
+    """The CSR options for a signing key (``option_specs.SIGNING_CSR_CONTENT``)."""
 
     certificate_authority: bool
     tls_feature: list[str]

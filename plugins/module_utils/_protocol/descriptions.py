@@ -1,7 +1,7 @@
 # Copyright: keyops.lifecycle contributors
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Declare the public facts of certificates and CSRs, as _discovery/describe.py returns them."""
+"""Declare the public facts of certificates and CSRs, as _pki/discovery/describe.py returns them."""
 
 from __future__ import annotations
 

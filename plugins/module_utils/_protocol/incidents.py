@@ -9,7 +9,7 @@ from typing import Any, TypedDict
 
 
 class IncidentOptions(TypedDict):
-    """The recovery groups, and the options of ``_options.REVOCATIONS``."""
+    """The recovery groups, and the options of ``option_specs.REVOCATIONS``."""
 
     recovery_groups: list[dict[str, Any]]
     reason: str

@@ -243,7 +243,7 @@ class ProveReply(TypedDict):
 
 
 class RelayedReceipt(TypedDict):
-    """The members of ``_model.Receipt``."""
+    """The members of ``model.Receipt``."""
 
     key_id: str
     usage: str

@@ -1,7 +1,7 @@
 # Copyright: keyops.lifecycle contributors
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Declare what the controller and a host exchange about logins to tokens, in addition to any step (_logins.py)."""
+"""Declare what the controller and a host exchange about logins to tokens, besides any step (rejected_pins.py)."""
 
 from __future__ import annotations
 

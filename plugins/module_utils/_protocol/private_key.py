@@ -145,7 +145,7 @@ class ProvisionReply(TypedDict, total=False):
     irreplaceable: list[str]
     #: The rows are a prediction.
     announced: bool
-    #: By key ID, the base64 proof of each new signing key (_statements/signing_proof.py).
+    #: By key ID, the base64 proof of each new signing key (_pki/statements/signing_proof.py).
     proofs: dict[str, str]
     #: By key reference, the ID of each missing key that a receipt, or a CA's own certificate, expects.
     receipted: dict[str, str]

@@ -9,7 +9,7 @@ from typing import Any, TypedDict
 
 
 class EvidenceMessage(TypedDict):
-    """A value of _key_access/removal_evidence.py: the name of its class, and its fields."""
+    """A value of _lifecycle/key_access/removal_evidence.py: the name of its class, and its fields."""
 
     kind: str
     fields: dict[str, Any]

@@ -8,15 +8,15 @@ can, and an operation that it lacks fails with one error. Other differences are 
 
 | operation                 | protocol        | lifecycle                                       |
 |---------------------------|-----------------|-------------------------------------------------|
-| generate, remove          | GeneratingStore | _generation/, with _key_access/key_removal.py   |
-| prove                     | ProvingStore    | _certification/                                 |
-| seal                      | SealingStore    | _archiving/                                     |
-| install                   | InstallingStore | _key_recovery/                                  |
-| activate                  | RotatingStore   | _rotation/key_switch.py                         |
-| restore                   | RestoringStore  | _rotation/key_restore.py                        |
-| inspect                   | InspectingStore | _inspection/                                    |
+| generate, remove          | GeneratingStore | _lifecycle/generation/, with _lifecycle/key_access/key_removal.py   |
+| prove                     | ProvingStore    | _lifecycle/certification/                                 |
+| seal                      | SealingStore    | _lifecycle/archiving/                                     |
+| install                   | InstallingStore | _lifecycle/recovery/                                  |
+| activate                  | RotatingStore   | _lifecycle/rotation/key_switch.py                         |
+| restore                   | RestoringStore  | _lifecycle/rotation/key_restore.py                        |
+| inspect                   | InspectingStore | _lifecycle/inspection/                                    |
 
-A store without InspectingStore is inspected through RotatingStore (_inspection/rotating_stores.py).
+A store without InspectingStore is inspected through RotatingStore (_lifecycle/inspection/rotating_stores.py).
 
 Every store keeps these promises, which tests/unit/stores/ checks with a kill after each durable step:
 
@@ -32,11 +32,11 @@ from __future__ import annotations
 
 from typing import Protocol, runtime_checkable
 
-from .._archiving.store import SealingStore
-from .._certification.store import ProvingStore
-from .._generation.store import GeneratingStore
-from .._key_recovery.store import InstallingStore
-from .._rotation.store import RestoringStore, RotatingStore
+from .._lifecycle.archiving.store import SealingStore
+from .._lifecycle.certification.store import ProvingStore
+from .._lifecycle.generation.store import GeneratingStore
+from .._lifecycle.recovery.store import InstallingStore
+from .._lifecycle.rotation.store import RestoringStore, RotatingStore
 
 
 @runtime_checkable

@@ -12,8 +12,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
-from .batches import StoreContext
-from .location import KINDS, StoreKind
+from .._base.locations.batches import StoreContext
+from .._base.locations.location import KINDS, StoreKind
 
 _STORES: dict[StoreKind, Callable[[StoreContext], Any]] = {}
 

@@ -14,18 +14,18 @@ import os
 from collections.abc import Callable, Iterable, Iterator
 from functools import partial
 
-from .. import _receipts
-from .._certification import refused_certificates
-from .._errors import KeyopsError, StateError
-from .._formats import canonical, times
-from .._fs import safe_files
-from .._host_task import AnyFlowResult, FlowResult, HostTask
-from .._people import address_book, delivery_receipts, releases, table_files
-from .._people.layout import Layout, is_work_name, list_names
-from .._people.work_directories import WorkDirectory
+from .._base import receipt_files
+from .._base.errors import KeyopsError, StateError
+from .._base.formats import canonical, times
+from .._base.fs import safe_files
+from .._base.host_task import AnyFlowResult, FlowResult, HostTask
+from .._base.remedy_rows import offer
+from .._lifecycle.certification import refused_certificates
+from .._lifecycle.people import address_book, delivery_receipts, releases, table_files
+from .._lifecycle.people.layout import Layout, is_work_name, list_names
+from .._lifecycle.people.work_directories import WorkDirectory
 from .._protocol import _people_keys as protocol
 from .._protocol.common import ErrorRow
-from .._remedies import offer
 
 #: Seconds to wait for a step of another run.
 _LOCK_TIMEOUT = 120.0
@@ -33,7 +33,7 @@ _LOCK_TIMEOUT = 120.0
 
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
     """Inspect the station, write people's files and pages, or hand them over."""
-    layout = Layout.from_options(_receipts.choose_state_dir(task.params["state_dir"]), task.params["directory"])
+    layout = Layout.from_options(receipt_files.choose_state_dir(task.params["state_dir"]), task.params["directory"])
     if task.step == protocol.PACK.name:
         return _pack(layout, task.read_relay(protocol.PACK), task.check_mode)
     if task.step == protocol.CHANGE.name:
@@ -76,7 +76,7 @@ def _find_refusals(layout: Layout, directories: Iterable[protocol.Work]) -> dict
 
 def _pack(layout: Layout, request: protocol.PackRequest, check_mode: bool) -> FlowResult[None, protocol.PackRow]:
     # Imported lazily: a run with nothing to deliver only inspects.
-    from .._people import packing
+    from .._lifecycle.people import packing
 
     if check_mode:
         return FlowResult(bool(request["packages"]), [])

@@ -18,18 +18,18 @@ import datetime
 from collections.abc import Callable
 from typing import Any
 
-from .._certification import agent_key_checks
-from .._errors import FormatError, KeyNotFound, OptionError, record_missing_library
-from .._formats import times, x509_loading
-from .._fs import safe_files
-from .._host_task import FlowResult, HostTask
-from .._key_access import personal_keys
-from .._key_access.key_files import MAX_KEY_FILE_SIZE
-from .._keys import certificate_signing, identity, pem, reference
+from .._base.errors import FormatError, KeyNotFound, OptionError, record_missing_library
+from .._base.formats import times, x509_loading
+from .._base.fs import safe_files
+from .._base.host_task import FlowResult, HostTask
+from .._base.locations.location import KeyLocation
+from .._custody.sealing import agent_certificate
+from .._lifecycle.certification import agent_key_checks
+from .._lifecycle.key_access import personal_keys
+from .._lifecycle.key_access.key_files import MAX_KEY_FILE_SIZE
+from .._pki.keys import certificate_signing, identity, pem, reference
+from .._pki.usage import csr_profiles
 from .._protocol import agent_certificates as protocol
-from .._sealing import agent_certificate
-from .._stores.location import KeyLocation
-from .._usage import csr_profiles
 
 try:
     from cryptography import x509

@@ -12,17 +12,17 @@ from __future__ import annotations
 import datetime
 from typing import Any
 
-from .. import _mistaken_secrets
-from .._errors import FormatError, KeyopsError, MissingLibrary, OptionError, record_missing_library
-from .._formats import times, x509_loading
-from .._fs import safe_files
-from .._host_task import FlowResult, HostTask
-from .._key_access import personal_keys
-from .._key_access.key_files import MAX_KEY_FILE_SIZE, check_new_passphrase
-from .._keys import certificate_signing
-from .._keys import file as key_file
+from .._base import mistaken_secrets
+from .._base.errors import FormatError, KeyopsError, MissingLibrary, OptionError, record_missing_library
+from .._base.formats import times, x509_loading
+from .._base.fs import safe_files
+from .._base.host_task import FlowResult, HostTask
+from .._custody.sealing import agent_certificate, post_quantum_keys, post_quantum_layer
+from .._lifecycle.key_access import personal_keys
+from .._lifecycle.key_access.key_files import MAX_KEY_FILE_SIZE, check_new_passphrase
+from .._pki.keys import certificate_signing
+from .._pki.keys import file as key_file
 from .._protocol import agent_post_quantum_key as protocol
-from .._sealing import agent_certificate, post_quantum_keys, post_quantum_layer
 
 try:
     from cryptography import x509
@@ -58,7 +58,7 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
             key = _load_private_key(existing_key.content, params)
         else:
             key = post_quantum_keys.generate(params["algorithm"])
-            _mistaken_secrets.check_new_secret("passphrase", params["passphrase"])
+            mistaken_secrets.check_new_secret("passphrase", params["passphrase"])
             new_files.append(
                 safe_files.NewFile(params["key"], _serialize_private_key(key, params["passphrase"]), 0o600)
             )

@@ -8,16 +8,16 @@ No decrypted share leaves the machine.
 
 from __future__ import annotations
 
-from .._errors import AgentUnknown, FormatError, OptionError, RecoveryError
-from .._formats import canonical, times
-from .._host_task import AnyFlowResult, FlowResult, HostTask
-from .._key_access import keys_of_agent, personal_keys
-from .._keys import identity, possession
+from .._base.errors import AgentUnknown, FormatError, OptionError, RecoveryError
+from .._base.formats import canonical, times
+from .._base.host_task import AnyFlowResult, FlowResult, HostTask
+from .._custody.release import release, revisions
+from .._custody.sealing import wrapped_key_open
+from .._lifecycle.key_access import keys_of_agent, personal_keys
+from .._pki.keys import identity, possession
+from .._pki.statements import proof_statement
 from .._protocol import agent_proof as protocol
 from .._protocol.agent_keys import RecordsAndShares
-from .._recovery import release, revisions
-from .._sealing import wrapped_key_open
-from .._statements import proof_statement
 
 
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:

@@ -25,21 +25,21 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from .. import _receipts
-from .._certification import csr_keys as keys
-from .._certification import new_directories, own_files
-from .._certification.store import ProvingKey
-from .._errors import FileError, FormatError, KeyopsError, NotArchivedRefused, OptionError
-from .._fs import safe_files
-from .._host_task import AnyFlowResult, FlowResult, HostTask
-from .._key_access.key_files import choose_next_protection
-from .._keys import reference
+from .._base import receipt_files
+from .._base.errors import FileError, FormatError, KeyopsError, NotArchivedRefused, OptionError
+from .._base.fs import safe_files
+from .._base.host_task import AnyFlowResult, FlowResult, HostTask
+from .._base.locations.batches import StoreContext, group_by_kind
+from .._base.locations.location import KeyLocation
+from .._lifecycle.certification import csr_keys as keys
+from .._lifecycle.certification import new_directories, own_files
+from .._lifecycle.certification.store import ProvingKey
+from .._lifecycle.key_access.key_files import choose_next_protection
+from .._pki.keys import reference
+from .._pki.usage import csr_profiles, usages
 from .._protocol import csr as protocol
 from .._protocol.common import Diff
-from .._stores.batches import StoreContext, group_by_kind
-from .._stores.location import KeyLocation
 from .._stores.openers.signing import open_store
-from .._usage import csr_profiles, usages
 
 #: Even a CSR with thousands of names is smaller.
 _MAX_CSR_SIZE = 1024 * 1024
@@ -101,7 +101,7 @@ class _CsrPlan:
 
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
     """Write the CSRs of the task's keys, or return the keys whose archiving the controller must confirm first."""
-    state_dir = _receipts.choose_state_dir(task.params["state_dir"])
+    state_dir = receipt_files.choose_state_dir(task.params["state_dir"])
     _check_paths(task.params["keys"])
     with contextlib.ExitStack() as stack:
         stores = _open_stores(task, state_dir, stack)
@@ -181,7 +181,7 @@ def _list_unconfirmed_archives(
         if plan.key is None or not plan.needs_archive:
             continue
         key_id = plan.key.facts.key_id
-        receipt = _receipts.read_receipt(state_dir, key_id)
+        receipt = receipt_files.read_receipt(state_dir, key_id)
         # In check mode the receipt may be missing; the plan then has a warning.
         if receipt is not None and confirmed.get(key_id) != receipt.sealed_key:
             unconfirmed.append({"key": plan.item["key"], "key_id": key_id, "sealed_key": receipt.sealed_key})

@@ -21,12 +21,12 @@ Check mode also decrypts everything, but writes nothing, so it shows what can be
 
 from __future__ import annotations
 
+from .._base.errors import OptionError, StateError
+from .._base.fs import file_locks
+from .._base.host_task import AnyFlowResult, HostTask
 from .._data_recovery import data_paths
 from .._data_recovery.source_work import DecryptionRun
-from .._errors import OptionError, StateError
-from .._fs import file_locks
-from .._host_task import AnyFlowResult, HostTask
-from .._key_access.key_files import choose_lock_directory
+from .._lifecycle.key_access.key_files import choose_lock_directory
 from .._protocol import data_recovery as protocol
 from .._protocol.approvals import CLOSE, LAYER_KEY
 

@@ -10,19 +10,19 @@ pending on this host, the work is not finished.
 
 from __future__ import annotations
 
-from .. import _receipts
-from .._certification.certificate_option import read_certificate
-from .._data.sealed import sealed_directory
-from .._errors import KeyopsError, OptionError
-from .._host_task import FlowResult, HostTask
-from .._keys.identity import key_id_of_certificate
+from .._base import receipt_files
+from .._base.errors import KeyopsError, OptionError
+from .._base.host_task import FlowResult, HostTask
+from .._custody.release import pending_requests
+from .._data_recovery.decryption.sealed import sealed_directory
+from .._lifecycle.certification.certificate_option import read_certificate
+from .._pki.keys.identity import key_id_of_certificate
 from .._protocol import data_recovery_info as protocol
-from .._recovery import pending_requests
 
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
     """Verify that each directory of recovered data is unchanged since its checksums were signed; report on each."""
-    state_dir = _receipts.choose_state_dir(task.params["state_dir"])
+    state_dir = receipt_files.choose_state_dir(task.params["state_dir"])
     rows = [_inspect_directory(item, state_dir) for item in task.params["folders"]]
     return FlowResult(False, rows)
 

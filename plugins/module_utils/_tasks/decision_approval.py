@@ -20,16 +20,16 @@ from __future__ import annotations
 
 from typing import cast
 
-from .._errors import AgentUnknown, OptionError, RequesterApproves, ShareMismatch
-from .._formats import canonical, times
-from .._host_task import AnyFlowResult, FlowResult, HostTask
-from .._key_access import keys_of_agent, personal_keys
-from .._keys.identity import key_id_of_certificate, key_id_of_private_key
+from .._base.errors import AgentUnknown, OptionError, RequesterApproves, ShareMismatch
+from .._base.formats import canonical, times
+from .._base.host_task import AnyFlowResult, FlowResult, HostTask
+from .._custody.sealing import post_quantum_layer_open
+from .._lifecycle.key_access import keys_of_agent, personal_keys
+from .._pki.keys.identity import key_id_of_certificate, key_id_of_private_key
+from .._pki.statements import decision_statement
+from .._pki.statements.decision_statement import DecisionApproval
 from .._protocol import decision_approval as protocol
 from .._protocol.agent_keys import AgentKeyOptions
-from .._sealing import post_quantum_layer_open
-from .._statements import decision_statement
-from .._statements.decision_statement import DecisionApproval
 from .agent_proof import check_own_shares
 
 

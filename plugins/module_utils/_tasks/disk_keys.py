@@ -16,21 +16,21 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from .. import _fips, _receipts
-from .._archiving import key_sealing
-from .._disks import disk_key, headers, keyslots, relayed_keys
-from .._errors import KeyopsError, OptionError
-from .._formats import canonical, times
-from .._fs import file_locks
-from .._host_task import AnyFlowResult, FlowResult, HostTask
-from .._keys import file as key_file
-from .._keys import identity
-from .._model import Receipt
+from .._base import fips, receipt_files
+from .._base.errors import KeyopsError, OptionError
+from .._base.formats import canonical, times
+from .._base.fs import file_locks
+from .._base.host_task import AnyFlowResult, FlowResult, HostTask
+from .._base.model import Receipt
+from .._custody.sealing import shares_split
+from .._custody.sealing.groups import parse_groups
+from .._lifecycle.archiving import key_sealing
+from .._pki.disks import disk_key, headers, keyslots, relayed_keys
+from .._pki.keys import file as key_file
+from .._pki.keys import identity
 from .._protocol import disk_keys as protocol
 from .._protocol.disk_keys import Change, DiskItem, Outcome
 from .._protocol.key_archive import SealReply
-from .._sealing import shares_split
-from .._sealing.groups import parse_groups
 
 _Task = HostTask[protocol.Options]
 _Work = Callable[[_Task, DiskItem, Change], Outcome]
@@ -55,7 +55,7 @@ def run(task: _Task) -> AnyFlowResult:
 
 
 def _get_state_dir(task: _Task) -> str:
-    return _receipts.choose_state_dir(task.params["state_dir"])
+    return receipt_files.choose_state_dir(task.params["state_dir"])
 
 
 def _explain_timeout(_subject: str, _holder: str) -> KeyopsError:
@@ -64,7 +64,7 @@ def _explain_timeout(_subject: str, _holder: str) -> KeyopsError:
 
 def _change_volumes(task: _Task, work: _Work) -> FlowResult[list[Outcome], None]:
     request = task.read_relay(protocol.ENROL)
-    _receipts.write_receipts(_get_state_dir(task), [Receipt(**receipt) for receipt in request["receipts"]])
+    receipt_files.write_receipts(_get_state_dir(task), [Receipt(**receipt) for receipt in request["receipts"]])
     outcomes = []
     for item, change in zip(task.params["disks"], request["changes"]):
         try:
@@ -83,7 +83,7 @@ def _generate(task: _Task, item: DiskItem, change: Change) -> Outcome:
     if task.check_mode:
         return Outcome()
     # The controller's mode counts too, because it challenges the key.
-    is_fips = _fips.is_enabled() or task.read_relay(protocol.GENERATE)["is_controller_fips"]
+    is_fips = fips.is_enabled() or task.read_relay(protocol.GENERATE)["is_controller_fips"]
     algorithm = disk_key.P256 if is_fips else disk_key.X25519
     return Outcome(new_key=relayed_keys.generate(_get_state_dir(task), volume["uuid"], algorithm))
 

@@ -14,18 +14,18 @@ from __future__ import annotations
 
 import contextlib
 
-from .._errors import AgentUnknown, ApprovalMismatch, FormatError
-from .._formats import canonical, freeze, names, record, times
-from .._host_task import FlowResult, HostTask
-from .._key_access import personal_keys
-from .._keys.identity import key_id_of_certificate, key_id_of_private_key
+from .._base.errors import AgentUnknown, ApprovalMismatch, FormatError
+from .._base.formats import canonical, freeze, names, record, times
+from .._base.host_task import FlowResult, HostTask
+from .._custody.release import revisions
+from .._lifecycle.key_access import personal_keys
+from .._pki.keys.identity import key_id_of_certificate, key_id_of_private_key
+from .._pki.statements import lift_statement as lifts
+from .._pki.statements.codec import Head, check_reason
+from .._pki.statements.quorum import has_voted
 from .._protocol import freeze_lift as protocol
 from .._protocol.approvals import KeyLocation
 from .._protocol.common import LogHead
-from .._recovery import revisions
-from .._statements import lift_statement as lifts
-from .._statements.codec import Head, check_reason
-from .._statements.quorum import has_voted
 
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.UnfreezeReply, protocol.UnfreezeRow]:

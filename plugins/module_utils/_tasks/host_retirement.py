@@ -9,11 +9,11 @@ import contextlib
 import os
 import re
 
-from .. import _receipts
-from .._discovery import mounts
-from .._formats.names import join_first
-from .._fs import safe_files
-from .._host_task import FlowResult, HostTask
+from .._base import receipt_files
+from .._base.formats.names import join_first
+from .._base.fs import safe_files
+from .._base.host_task import FlowResult, HostTask
+from .._pki.discovery import mounts
 from .._protocol import host_retirement as protocol
 
 _DIRECTORIES = (
@@ -50,7 +50,7 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.StorageReply | 
         kinds = mounts.classify(task.read_relay(protocol.INSPECT_STORAGE)["paths"])
         return FlowResult(False, [], relay=protocol.StorageReply(hostname=os.uname().nodename, kinds=kinds))
 
-    state_dir = _receipts.choose_state_dir(task.params["state_dir"])
+    state_dir = receipt_files.choose_state_dir(task.params["state_dir"])
     candidates = [os.path.join(state_dir, name) for name in _DIRECTORIES]
     directories = [path for path in candidates if os.path.isdir(path)]
     files = _list_state_files(state_dir, directories)

@@ -15,21 +15,21 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Any
 
-from .. import _receipts
-from .._certification import certificate_files
-from .._errors import FileMissing, FormatError, KeyNotFound, OptionError, record_missing_library
-from .._formats import times, x509_loading
-from .._host_task import FlowResult, HostTask
-from .._key_access.key_files import choose_lock_directory
-from .._key_access.open_tokens import OpenToken, OpenTokens, RequestedKey, key_in_errors
-from .._keys import identity, reference, token_facts
+from .._base import receipt_files
+from .._base.errors import FileMissing, FormatError, KeyNotFound, OptionError, record_missing_library
+from .._base.formats import times, x509_loading
+from .._base.host_task import FlowResult, HostTask
+from .._base.locations import uri as uris
+from .._base.locations.location import KeyLocation
+from .._custody.sealing.agent_certificate import get_validity_time
+from .._lifecycle.certification import certificate_files
+from .._lifecycle.key_access.key_files import choose_lock_directory
+from .._lifecycle.key_access.open_tokens import OpenToken, OpenTokens, RequestedKey, key_in_errors
+from .._pki.keys import identity, reference, token_facts
+from .._pki.tokens import session
+from .._pki.tokens.objects import TokenObject
 from .._protocol import hsm_certificate as protocol
-from .._sealing.agent_certificate import get_validity_time
-from .._stores.location import KeyLocation
 from .._stores.tokens import certificates, destruction
-from .._tokens import session
-from .._tokens import uri as uris
-from .._tokens.objects import TokenObject
 
 try:
     from cryptography.hazmat.primitives.serialization import Encoding
@@ -58,7 +58,7 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
     Raises:
         KeyopsError: The message names the key. Nothing is changed until every certificate is matched with its key.
     """
-    state_dir = _receipts.choose_state_dir(task.params["state_dir"])
+    state_dir = receipt_files.choose_state_dir(task.params["state_dir"])
     requested = [_read_item(item) for item in task.params["keys"]]
     with OpenTokens(requested, choose_lock_directory(state_dir, task.check_mode), missing_ok=task.check_mode) as tokens:
         for token in tokens.all:
@@ -153,7 +153,7 @@ def _build_result_row(pair: _KeyAndCertificate, changed: bool, state_dir: str) -
         "object": key.label if key else None,
         "id": key.object_id if key else None,
         "key_id": key_id,
-        "archived": _receipts.read_receipt(state_dir, key_id) is not None,
+        "archived": receipt_files.read_receipt(state_dir, key_id) is not None,
         "signs": token_facts.may_sign(key.attributes) if key else None,
         "subject": pair.certificate.subject.rfc4514_string(),
         "serial_number": f"{pair.certificate.serial_number:x}",

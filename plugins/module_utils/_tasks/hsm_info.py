@@ -15,18 +15,18 @@ from __future__ import annotations
 from contextlib import AbstractContextManager, nullcontext
 from typing import Any
 
-from .. import _receipts
-from .._errors import KeyopsError
-from .._host_task import FlowResult, HostTask
-from .._key_access.leftover_notes import LeftoverNotes
-from .._key_access.removal_reasons import Reason
-from .._key_access.token_items import TOKEN_PARTS, build_token_facts_row, lock_for_logins, read_token
+from .._base import receipt_files
+from .._base.errors import KeyopsError
+from .._base.host_task import FlowResult, HostTask
+from .._base.locations.uri import TokenUri
+from .._lifecycle.key_access.leftover_notes import LeftoverNotes
+from .._lifecycle.key_access.removal_reasons import Reason
+from .._lifecycle.key_access.token_items import TOKEN_PARTS, build_token_facts_row, lock_for_logins, read_token
+from .._pki.tokens import capabilities, objects, probe, session
+from .._pki.tokens import library as libraries
+from .._pki.tokens.library import TokenFacts
+from .._pki.tokens.objects import TokenObject
 from .._protocol import hsm_info as protocol
-from .._tokens import capabilities, objects, probe, session
-from .._tokens import library as libraries
-from .._tokens.library import TokenFacts
-from .._tokens.objects import TokenObject
-from .._tokens.uri import TokenUri
 
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
@@ -44,7 +44,7 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
         requested.append((item, token_uri, pin))
 
     logins = [(item["uri"], item["pin"]) for item in task.params["tokens"]]
-    state_dir = _receipts.choose_state_dir(task.params["state_dir"])
+    state_dir = receipt_files.choose_state_dir(task.params["state_dir"])
     notes_dir = None if task.check_mode else state_dir
     warnings: list[str] = []
     with lock_for_logins(logins, state_dir, task.check_mode):
@@ -60,7 +60,7 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
 def _rehearse(token_uri: TokenUri, pin: str, state_dir: str, warnings: list[str]) -> list[protocol.RehearsalRow]:
     """Take test keys through their lifecycle on the one token that a URI names."""
     # Not at the top: an audit needs none of the stores.
-    from .._rehearsal import report, workspace
+    from .._stores.rehearsal import report, workspace
 
     path = str(token_uri.module_path)
     parts = {part: getattr(token_uri, part) for part in TOKEN_PARTS}

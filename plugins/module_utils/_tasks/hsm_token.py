@@ -22,8 +22,8 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, Literal
 
-from .. import _logins, _mistaken_secrets, _receipts
-from .._errors import (
+from .._base import mistaken_secrets, receipt_files, rejected_pins
+from .._base.errors import (
     KeyopsError,
     OptionError,
     TokenAmbiguous,
@@ -33,15 +33,16 @@ from .._errors import (
     TokenNotEmpty,
     WrongPin,
 )
-from .._host_task import AnyFlowResult, FlowResult, HostTask
-from .._key_access.key_files import choose_lock_directory
-from .._key_access.token_items import build_token_facts_row
+from .._base.host_task import AnyFlowResult, FlowResult, HostTask
+from .._base.locations import uri
+from .._lifecycle.key_access.key_files import choose_lock_directory
+from .._lifecycle.key_access.token_items import build_token_facts_row
+from .._pki.tokens import calls, objects, session
+from .._pki.tokens import library as libraries
+from .._pki.tokens.library import TokenFacts
 from .._protocol import hsm_token as protocol
 from .._protocol.common import Diff, ErrorRow
 from .._stores.tokens import token_contents
-from .._tokens import calls, objects, session, uri
-from .._tokens import library as libraries
-from .._tokens.library import TokenFacts
 
 _PinName = Literal["pin", "so_pin", "old_pin", "old_so_pin"]
 #: The PINs that each action sets.
@@ -112,7 +113,7 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
     if len(distinct_tokens) < len(specs):
         raise OptionError("tokens: two items have the same library and label; name each token once")
 
-    state_dir = _receipts.choose_state_dir(task.params["state_dir"])
+    state_dir = receipt_files.choose_state_dir(task.params["state_dir"])
     rows = []
     diffs = []
     with libraries.locked(choose_lock_directory(state_dir, task.check_mode), [spec.library for spec in specs]):
@@ -254,7 +255,7 @@ def _refuse_mistaken_secrets(decision: _Decision) -> None:
     A token's existing PINs are not checked.
     """
     for name in _NEW_PINS.get(decision.action, ()):
-        _mistaken_secrets.check_new_secret(name, decision.spec.pins[name])
+        mistaken_secrets.check_new_secret(name, decision.spec.pins[name])
 
 
 def _decide_for_new_token(spec: _TokenSpec, tokens: list[tuple[TokenFacts, Any]]) -> _Decision:
@@ -352,11 +353,11 @@ def _apply_decision(decision: _Decision) -> tuple[protocol.Row, Diff | None]:
 def _initialize(decision: _Decision) -> None:
     """Call C_InitToken. It counts as a login of the security officer, so a rejected PIN is not tried again."""
     so_pin = _choose_initial_so_pin(decision)
-    if _logins.is_rejected(decision.facts, session.SECURITY_OFFICER, so_pin):
+    if rejected_pins.is_rejected(decision.facts, session.SECURITY_OFFICER, so_pin):
         raise _build_init_error(decision, _PIN_ERRORS[0])
     return_value = calls.init_token(decision.spec.library, decision.facts.slot_id, so_pin, decision.spec.label)
     if return_value in _PIN_ERRORS:
-        _logins.record(decision.facts, session.SECURITY_OFFICER, so_pin, is_accepted=False)
+        rejected_pins.record(decision.facts, session.SECURITY_OFFICER, so_pin, is_accepted=False)
     if return_value:
         raise _build_init_error(decision, return_value)
 
@@ -434,7 +435,7 @@ def _change_pins(spec: _TokenSpec, token: Any) -> str:
                 raise
             first_error = error
 
-        _mistaken_secrets.check_new_secret(option, new_pin)
+        mistaken_secrets.check_new_secret(option, new_pin)
         try:
             # This login is not tried if only one try is left: two wrong PINs of one task must not lock the token.
             with session.opened(token, old_pin, user_type, writable=True) as opened:

@@ -19,27 +19,27 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from .. import _receipts
-from .._archiving import new_receipts
-from .._archiving.examined_keys import ExaminedKey, apply_refusals_to_copies, examine_keys
-from .._archiving.keys_to_archive import is_only_a_copy
-from .._archiving.store import open_stores
-from .._errors import KeyopsError, OptionError, SigningAttributeRefused
-from .._formats import canonical
-from .._fs import presence
-from .._host_task import AnyFlowResult, FlowResult, HostTask
-from .._keys import certificate_parts
+from .._base import receipt_files
+from .._base.errors import KeyopsError, OptionError, SigningAttributeRefused
+from .._base.formats import canonical
+from .._base.fs import presence
+from .._base.host_task import AnyFlowResult, FlowResult, HostTask
+from .._base.locations.location import KeyLocation
+from .._base.remedy_rows import offer
+from .._lifecycle.archiving import new_receipts
+from .._lifecycle.archiving.examined_keys import ExaminedKey, apply_refusals_to_copies, examine_keys
+from .._lifecycle.archiving.keys_to_archive import is_only_a_copy
+from .._lifecycle.archiving.store import open_stores
+from .._pki.keys import certificate_parts
+from .._pki.usage import eligibility, explicit_usage
+from .._pki.usage.key_evidence import Evidence
 from .._protocol import key_archive as protocol
 from .._protocol.common import ErrorRow
 from .._protocol.presence import CHECK_PRESENCE
-from .._remedies import offer
-from .._stores.location import KeyLocation
 from .._stores.openers.sealing import open_store
-from .._usage import eligibility, explicit_usage
-from .._usage.key_evidence import Evidence
 
 if TYPE_CHECKING:
-    from .._archiving.matched_keys import MatchedKeys
+    from .._lifecycle.archiving.matched_keys import MatchedKeys
 
 
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
@@ -48,13 +48,13 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
         return _gather_facts(task)
     if task.step == protocol.SEAL.name:
         # Imported here, so that a host whose keys are all archived loads no sealing code.
-        from .._archiving import key_sealing
+        from .._lifecycle.archiving import key_sealing
 
         with open_stores(task, open_store) as stores:
             return key_sealing.run(task, stores)
     if task.step == protocol.PROVE.name:
         # Imported here, because few tasks have a key that signs.
-        from .._archiving import refused_signing_keys
+        from .._lifecycle.archiving import refused_signing_keys
 
         with open_stores(task, open_store) as stores:
             return refused_signing_keys.run(task, stores)
@@ -67,13 +67,13 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
 def _gather_facts(task: HostTask[protocol.Options]) -> FlowResult[protocol.FactsReply, protocol.FactsRow]:
     """Examine the task's keys and the old keys that they replaced, and report whether each may be archived."""
     request = task.read_relay(protocol.FACTS)
-    state_dir = _receipts.choose_state_dir(task.params["state_dir"])
+    state_dir = receipt_files.choose_state_dir(task.params["state_dir"])
     patterns = [item for item in task.params["keys"] if item.get("match") is not None]
     items = [item for item in task.params["keys"] if item.get("match") is None]
     task = replace(task, params={**task.params, "keys": items})
     # Only the location of a key that has a file to itself is an existing path.
     may_be_lost = [item["key"] for item in items if not os.path.exists(KeyLocation.of_item(item).text)]
-    expected_by_receipts = _receipts.read_expected_keys(state_dir, may_be_lost)
+    expected_by_receipts = receipt_files.read_expected_keys(state_dir, may_be_lost)
     expected = [*request.get("belongs", ()), *expected_by_receipts]
 
     found = None
@@ -91,7 +91,7 @@ def _gather_facts(task: HostTask[protocol.Options]) -> FlowResult[protocol.Facts
         opened = stores.collect_certificates().opened
         if task.params["predecessors"]:
             # Imported here: few tasks ask for predecessors.
-            from .._archiving import rotated_keys
+            from .._lifecycle.archiving import rotated_keys
 
             key_ids = {key.evidence.facts.key_id for key in examined if key.evidence}
             found = rotated_keys.find_predecessors(items, stores, key_ids)
@@ -109,7 +109,7 @@ def _gather_facts(task: HostTask[protocol.Options]) -> FlowResult[protocol.Facts
     pattern_facts: list[protocol.PatternFacts] = []
     if patterns:
         # Imported here: few tasks have a pattern.
-        from .._archiving import matched_keys
+        from .._lifecycle.archiving import matched_keys
 
         found_matches = matched_keys.examine(task, patterns, request.get("unmatched", ()), open_store)
         warnings += found_matches.warnings
@@ -129,7 +129,7 @@ def _gather_facts(task: HostTask[protocol.Options]) -> FlowResult[protocol.Facts
         relay["patterns"] = pattern_facts
     if request.get("other_files"):
         # Imported here: only the role archive asks for these.
-        from .._archiving import other_signing_keys
+        from .._lifecycle.archiving import other_signing_keys
 
         relay["signing_keys"], unread = other_signing_keys.describe(request["other_files"], task.params["other_keys"])
         warnings += unread
@@ -167,7 +167,7 @@ def _refuse_copies(state_dir: str, examined: list[ExaminedKey], reserved: Mappin
     """
     found = {key.item["key"]: key.evidence.facts for key in examined if key.evidence}
     unseen = [location for location in reserved if location not in found]
-    by_receipts = _receipts.read_expected_keys(state_dir, unseen, found)
+    by_receipts = receipt_files.read_expected_keys(state_dir, unseen, found)
     homes = {key_id: location for location, key_id in by_receipts.items()}
     homes.update({reserved[location]: location for location in unseen})
     for location, facts in found.items():
@@ -189,7 +189,7 @@ def _relocate_receipts(state_dir: str, examined: list[ExaminedKey]) -> None:
         if key.evidence and not key.refusal and not is_only_a_copy(key.evidence.facts.container):
             location = KeyLocation.of_item(key.item).locate_key(key.evidence.facts.key_id)
             locations.append((key.receipt, location))
-    _receipts.update_locations(state_dir, locations)
+    receipt_files.update_locations(state_dir, locations)
 
 
 def describe_evidence(examined: list[ExaminedKey]) -> protocol.FactsReply:

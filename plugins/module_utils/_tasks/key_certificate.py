@@ -12,7 +12,7 @@ backed up first (installed_certificates.py). Refused certificates are stored, to
 those that cannot be written (uninstalled_certificates.py). A token gets its copy first (stored_certificates.py).
 A certificate that is far from valid on this host's clock replaces none that is valid there (clocks.py).
 
-Step ``prove``: keys that cannot sign their CSRs answer a possession challenge (_keys/possession.py).
+Step ``prove``: keys that cannot sign their CSRs answer a possession challenge (_pki/keys/possession.py).
 
 Step ``self_sign``: signing keys sign their own certificates (self_signing.py). Nothing is written.
 
@@ -27,8 +27,17 @@ import os
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
-from .. import _receipts
-from .._certification import (
+from .._base import receipt_files
+from .._base.errors import CertificateRefused, FileError, KeyopsError, KeyUnreadable, OptionError, TokenMissing
+from .._base.formats import clocks, times
+from .._base.fs import safe_directories, safe_files
+from .._base.fs.safe_directories import explain_error
+from .._base.host_task import AnyFlowResult, FlowResult, HostTask
+from .._base.locations.batches import StoreContext
+from .._base.locations.location import SUCCESSOR_SUFFIX, KeyLocation
+from .._base.model import KeyFacts
+from .._base.remedy_rows import offer
+from .._lifecycle.certification import (
     certificate_files,
     held_requests,
     installed_certificates,
@@ -37,25 +46,16 @@ from .._certification import (
     refused_certificates,
     uninstalled_certificates,
 )
-from .._certification.certificate_files import CertificateFile
-from .._errors import CertificateRefused, FileError, KeyopsError, KeyUnreadable, OptionError, TokenMissing
-from .._formats import clocks, times
-from .._fs import safe_directories, safe_files
-from .._fs.safe_directories import explain_error
-from .._host_task import AnyFlowResult, FlowResult, HostTask
-from .._key_access import key_bundles
-from .._key_access.key_files import path_in_errors, read_facts
-from .._keys import certificate_parts, pem
-from .._model import KeyFacts
+from .._lifecycle.certification.certificate_files import CertificateFile
+from .._lifecycle.key_access import key_bundles
+from .._lifecycle.key_access.key_files import path_in_errors, read_facts
+from .._lifecycle.rotation import issued_files
+from .._pki.keys import certificate_parts, pem
+from .._pki.usage import certificate_reading
+from .._pki.usage.key_evidence import CertificateFacts
 from .._protocol import key_certificate as protocol
 from .._protocol.common import ErrorRow
 from .._protocol.csr import KeyAccess
-from .._remedies import offer
-from .._rotation import issued_files
-from .._stores.batches import StoreContext
-from .._stores.location import SUCCESSOR_SUFFIX, KeyLocation
-from .._usage import certificate_reading
-from .._usage.key_evidence import CertificateFacts
 
 
 @dataclass(frozen=True)
@@ -80,7 +80,7 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
         _update_challenges(task)
         return FlowResult(False, [])
 
-    state_dir = _receipts.choose_state_dir(task.params["state_dir"])
+    state_dir = receipt_files.choose_state_dir(task.params["state_dir"])
     items = task.params["keys"]
     if task.step != protocol.WRITE.name:
         _check_paths(items)
@@ -122,7 +122,7 @@ def _describe_error(error: KeyopsError) -> ErrorRow:
 
 def _prove_possession(task: HostTask[protocol.Options]) -> list[protocol.ProofRow]:
     """Answer each of the controller's challenges with the key of its item."""
-    state_dir = _receipts.choose_state_dir(task.params["state_dir"])
+    state_dir = receipt_files.choose_state_dir(task.params["state_dir"])
     items_by_path = {item["certificate"]: item for item in task.params["keys"]}
     rows: list[protocol.ProofRow] = []
     for request in task.read_relay(protocol.PROVE):
@@ -137,7 +137,7 @@ def _prove_possession(task: HostTask[protocol.Options]) -> list[protocol.ProofRo
 def _answer_challenge(item: protocol.KeyItem, request: protocol.ProofRequest, state_dir: str) -> protocol.ProofRow:
     """Open the store of an item's key, and return the key's answer to a challenge."""
     # Not at the top: most keys sign their CSRs.
-    from .._certification.store import explain_missing_key
+    from .._lifecycle.certification.store import explain_missing_key
     from .._stores.openers.signing import open_store
 
     access = KeyAccess(key=item["key"] or "", passphrase=item["passphrase"], pin=item["pin"])
@@ -159,7 +159,7 @@ def _answer_challenge(item: protocol.KeyItem, request: protocol.ProofRequest, st
 
 def _self_sign(task: HostTask[protocol.Options]) -> list[protocol.SelfSigningRow]:
     """Have the key of each requested item sign its own certificate."""
-    state_dir = _receipts.choose_state_dir(task.params["state_dir"])
+    state_dir = receipt_files.choose_state_dir(task.params["state_dir"])
     items_by_path = {item["certificate"]: item for item in task.params["keys"]}
     rows: list[protocol.SelfSigningRow] = []
     for request in task.read_relay(protocol.SELF_SIGN):
@@ -175,8 +175,8 @@ def _issue_self_signed(
 ) -> protocol.SelfSigningRow:
     """Open the store of an item's key, and return the key's new self-signed certificate."""
     # Not at the top: most certificates come from a CA.
-    from .._certification import self_signing
-    from .._certification.store import explain_missing_key
+    from .._lifecycle.certification import self_signing
+    from .._lifecycle.certification.store import explain_missing_key
     from .._stores.openers.signing import open_store
 
     if not item["key"]:
@@ -200,7 +200,7 @@ def _lacks_pin(item: protocol.KeyItem) -> bool:
 def _update_challenges(task: HostTask[protocol.Options]) -> None:
     """Publish or withdraw the ACME challenges in the webroot."""
     # Not at the top: only an ACME order needs it.
-    from .._certification import webroot_challenges
+    from .._lifecycle.certification import webroot_challenges
 
     request = task.read_relay(protocol.PUBLISH)  # both steps have the same relay
     if task.step == protocol.PUBLISH.name:
@@ -453,7 +453,7 @@ def _update_stores(
     if not paths:
         return {}
     # Not at the top: key files need no store.
-    from .._certification import stored_certificates
+    from .._lifecycle.certification import stored_certificates
     from .._stores.openers.signing import open_store
 
     # The notes come first, because they tell this host's certificates in a store from those of other hosts.
@@ -498,7 +498,7 @@ def _plan_installation(new: protocol.NewCertificate, item: protocol.KeyItem, sta
     former_ca_name = None
     if old and chain[0].is_authority and not path.endswith(SUCCESSOR_SUFFIX):
         # Not at the top: few certificates are a CA's.
-        from .._ca import ca_history
+        from .._pki.ca import ca_history
 
         former_ca_name = ca_history.plan_former_name(path, old.certificates, chain[0])
     return _Installation(new_ders[0], new_file, existing, [*backups, note_file], backup_path, former_ca_name)
@@ -515,7 +515,7 @@ def _require_no_clock_conflict(path: str, new: CertificateFacts, installed: Cert
 
 def _read_validity(certificate: CertificateFacts) -> clocks.Validity | None:
     # Not at the top: only a renewal needs it.
-    from .._discovery import describe
+    from .._pki.discovery import describe
 
     description = describe.describe_certificate(certificate)
     return clocks.parse_validity(description["not_before"], description["not_after"])

@@ -25,25 +25,25 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from .. import _exports, _receipts
-from .._delivery import envelope, passwords, pkcs12_mac, pkcs12_write
-from .._errors import FormatError, KeyExists, OptionError, WrongKeyRecovered
-from .._export import export_options, export_plan, export_recipients, export_sources
-from .._export.export_failures import ExportFailures
-from .._export.export_options import ExportSpec
-from .._export.export_plan import Plan
-from .._export.export_sources import Export, ExportFacts, SourceKey
-from .._exports import ExportVersion
-from .._formats import canonical, times
-from .._fs import safe_files
-from .._fs.safe_files import ExistingFile, NewFile
-from .._host_task import AnyFlowResult, FlowResult, HostTask
-from .._key_access.key_files import choose_next_protection, load_validated
-from .._keys import pem, reference
-from .._model import PrivateKey
+from .._base import export_history, receipt_files
+from .._base.errors import FormatError, KeyExists, OptionError, WrongKeyRecovered
+from .._base.export_history import ExportVersion
+from .._base.formats import canonical, times
+from .._base.fs import safe_files
+from .._base.fs.safe_files import ExistingFile, NewFile
+from .._base.host_task import AnyFlowResult, FlowResult, HostTask
+from .._base.model import PrivateKey
+from .._base.remedy_rows import offer
+from .._lifecycle.export import export_options, export_plan, export_recipients, export_sources
+from .._lifecycle.export.export_failures import ExportFailures
+from .._lifecycle.export.export_options import ExportSpec
+from .._lifecycle.export.export_plan import Plan
+from .._lifecycle.export.export_sources import Export, ExportFacts, SourceKey
+from .._lifecycle.key_access.key_files import choose_next_protection, load_validated
+from .._lifecycle.pkcs12 import envelope, passwords, pkcs12_mac, pkcs12_write
+from .._pki.keys import pem, reference
 from .._protocol import key_export as protocol
 from .._protocol.common import Diff
-from .._remedies import offer
 
 _MEDIA_TYPES = {"pkcs12": "application/x-pkcs12", "pkcs8": "application/pkcs8-encrypted"}
 _CHANGING_ACTIONS = ("created", "replaced", "adjusted")
@@ -55,7 +55,7 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
     The controller also calls this beforehand to list the keys' IDs and usages, and afterwards to mark the exports as
     logged.
     """
-    state_dir = _receipts.choose_state_dir(task.params["state_dir"])
+    state_dir = receipt_files.choose_state_dir(task.params["state_dir"])
     if task.step == protocol.CLOSE.name:
         return _mark_recorded(state_dir, task.read_relay(protocol.CLOSE)["told"])
 
@@ -165,9 +165,9 @@ def _mark_recorded(state_dir: str, destinations: Sequence[str]) -> FlowResult[No
     The exported files' encrypted passwords, which the history kept for the controller until then, are deleted.
     """
     for dest in destinations:
-        history = _exports.read(state_dir, dest)
+        history = export_history.read(state_dir, dest)
         updated = tuple(replace(export, pending="", told=True) for export in history)
-        _exports.write(state_dir, dest, updated)
+        export_history.write(state_dir, dest, updated)
     return FlowResult(False, [])
 
 
@@ -175,7 +175,7 @@ def _find_unrecorded(specs: Sequence[ExportSpec], state_dir: str) -> list[protoc
     """Return the exports to these destinations that are not in the vault's event log yet."""
     unrecorded = []
     for spec in specs:
-        for export in _exports.read(state_dir, spec.dest):
+        for export in export_history.read(state_dir, spec.dest):
             if not export.told:
                 key_ids = sorted(key["key_id"] for key in export.keys)
                 entry = protocol.UnrecordedExport(
@@ -202,7 +202,7 @@ def _apply_plan(plan: Plan, state_dir: str, tokens: Any) -> ExportVersion | None
     keys = [_load_key(source) for source in plan.sources]
     if spec.format == "token":
         version = _build_history_entry(plan, "")
-        _exports.write(state_dir, spec.dest, (*plan.history, version))
+        export_history.write(state_dir, spec.dest, (*plan.history, version))
         tokens.write(spec, plan.sources[0], keys[0])
         return version
 
@@ -219,7 +219,7 @@ def _apply_plan(plan: Plan, state_dir: str, tokens: Any) -> ExportVersion | None
         if not delivery.dest:
             version = replace(version, pending=canonical.encode_base64(message))
 
-    _exports.write(state_dir, spec.dest, (*plan.history, version))
+    export_history.write(state_dir, spec.dest, (*plan.history, version))
     if delivery and delivery.dest:
         _write(spec, delivery.dest, message, plan.existing_password_file)
     _write(spec, spec.dest, content, plan.existing)

@@ -7,16 +7,16 @@ from __future__ import annotations
 
 import os
 
-from .. import _exports, _receipts
-from .._host_task import FlowResult, HostTask
-from .._keys import reference
+from .._base import export_history, receipt_files
+from .._base.host_task import FlowResult, HostTask
+from .._base.locations.location import KeyLocation
+from .._pki.keys import reference
 from .._protocol import key_export_info as protocol
-from .._stores.location import KeyLocation
 
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
     """Report for each key whether it is on this host, was exported and then removed, or is missing."""
-    state_dir = _receipts.choose_state_dir(task.params["state_dir"])
+    state_dir = receipt_files.choose_state_dir(task.params["state_dir"])
     rows = [_inspect_key(item["key"], item["exported_to"], state_dir) for item in task.params["keys"]]
     return FlowResult(False, rows)
 
@@ -49,7 +49,7 @@ def _find_key_id(path: str, dest: str, state_dir: str) -> str | None:
     """
     if KeyLocation.parse(dest).file is not None:
         dest = reference.parse_path(dest).path
-    history = _exports.read(state_dir, dest)
+    history = export_history.read(state_dir, dest)
     if not history:
         return None
 

@@ -15,18 +15,24 @@ from collections.abc import Callable, Iterator
 from functools import partial
 from typing import TypeVar
 
-from .. import _receipts
-from .._archiving import import_files, import_plan, imported_keys, key_sealing, new_receipts, refused_signing_keys
-from .._archiving.import_files import ImportSource
-from .._data import process_pool
-from .._errors import KeyopsError, StateError
-from .._formats import times
-from .._host_task import AnyFlowResult, FlowResult, HostTask
-from .._keys import file as key_file
+from .._base import process_pool, receipt_files
+from .._base.errors import KeyopsError, StateError
+from .._base.formats import times
+from .._base.host_task import AnyFlowResult, FlowResult, HostTask
+from .._custody.sealing.groups import parse_groups
+from .._lifecycle.archiving import (
+    import_files,
+    import_plan,
+    imported_keys,
+    key_sealing,
+    new_receipts,
+    refused_signing_keys,
+)
+from .._lifecycle.archiving.import_files import ImportSource
+from .._pki.keys import file as key_file
+from .._pki.usage import untrusted_files
 from .._protocol import key_import as protocol
 from .._protocol.key_archive import FactsReply, ProveReply, RelayedKey, SealReply
-from .._sealing.groups import parse_groups
-from .._usage import untrusted_files
 from . import key_archive
 
 #: The number of file groups that one process takes at a time.
@@ -71,7 +77,7 @@ def _plan_file_groups(source: ImportSource) -> FlowResult[protocol.PlanReply, No
 
 def _gather_facts(task: HostTask[protocol.Options], source: ImportSource) -> FlowResult[FactsReply, protocol.FactsRow]:
     """Examine a batch of PKCS#12 files to import, and report each key in each file, and each file without a key."""
-    state_dir = _receipts.choose_state_dir(task.params["state_dir"])
+    state_dir = receipt_files.choose_state_dir(task.params["state_dir"])
     request = task.read_relay(protocol.FACTS)
 
     rows: list[protocol.FactsRow] = []
@@ -117,7 +123,7 @@ def _seal_keys(task: HostTask[protocol.Options], source: ImportSource) -> FlowRe
     private key.
     """
     recovery_groups = parse_groups(task.params["recovery_groups"], task.params["minimum_threshold"], times.now())
-    state_dir = _receipts.choose_state_dir(task.params["state_dir"])
+    state_dir = receipt_files.choose_state_dir(task.params["state_dir"])
     request = task.read_relay(protocol.SEAL)
     challenges = request["challenges"]
 

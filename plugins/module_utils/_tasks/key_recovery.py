@@ -26,27 +26,27 @@ import os
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 
-from .. import _platform, _receipts
-from .._certification import certificate_files
-from .._certification.store import WantedCertificate
-from .._errors import FormatError, FrozenRefused, KeyopsError, KeyUnreadable, OptionError, RecoveryError
-from .._formats import times
-from .._formats.record import check_id
-from .._fs import safe_files
-from .._host_task import AnyFlowResult, FlowResult, HostTask
-from .._key_access import key_file_facts
-from .._key_recovery import expected_locations, in_memory_recovery, recovered_certificates
-from .._key_recovery.disk_key_files import DiskKeyFiles
-from .._key_recovery.recovered_chains import ChainFinder
-from .._key_recovery.store import InstallingStore, KeyToInstall
-from .._keys import reference
-from .._model import Receipt
+from .._base import portability, receipt_files
+from .._base.errors import FormatError, FrozenRefused, KeyopsError, KeyUnreadable, OptionError, RecoveryError
+from .._base.formats import times
+from .._base.formats.record import check_id
+from .._base.fs import safe_files
+from .._base.host_task import AnyFlowResult, FlowResult, HostTask
+from .._base.locations.batches import StoreContext, group_by_kind
+from .._base.locations.location import KINDS, KeyLocation
+from .._base.model import Receipt
+from .._custody.release import approved_keys, pending_requests
+from .._lifecycle.certification import certificate_files
+from .._lifecycle.certification.store import WantedCertificate
+from .._lifecycle.key_access import key_file_facts
+from .._lifecycle.recovery import expected_locations, in_memory_recovery, recovered_certificates
+from .._lifecycle.recovery.disk_key_files import DiskKeyFiles
+from .._lifecycle.recovery.recovered_chains import ChainFinder
+from .._lifecycle.recovery.store import InstallingStore, KeyToInstall
+from .._pki.keys import reference
 from .._protocol import key_recovery as protocol
 from .._protocol.approvals import LAYER_KEY
 from .._protocol.common import Diff, LogHead
-from .._recovery import approved_keys, pending_requests
-from .._stores.batches import StoreContext, group_by_kind
-from .._stores.location import KINDS, KeyLocation
 from .._stores.openers.installation import open_store
 
 
@@ -72,7 +72,7 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
     One step returns, in encrypted form, the ephemeral ML-KEM key that the host generated for this recovery. Another
     decrypts and writes the recovered keys, and the last removes the ephemeral keys.
     """
-    state_dir = _receipts.choose_state_dir(task.params["state_dir"])
+    state_dir = receipt_files.choose_state_dir(task.params["state_dir"])
     request_id = task.params["request_id"]
     if task.step == LAYER_KEY.name:
         return in_memory_recovery.export_post_quantum_key(state_dir, request_id, task.read_relay(LAYER_KEY))
@@ -189,7 +189,7 @@ def _recover(
         rows.append(row)
     changed = any(row["changed"] for row in rows)
     diff = _build_diff(to_write) + recovered_certificates.build_diff(certificates)
-    reply = protocol.RecoverReply(unclosed=unclosed, user=_platform.get_user_name(os.geteuid()))
+    reply = protocol.RecoverReply(unclosed=unclosed, user=portability.get_user_name(os.geteuid()))
     present = [target.options for target in targets if target.key_id in recovered_ids]
     installed = {} if task.check_mode else recovered_certificates.read_installed(present)
     if installed:
@@ -264,17 +264,17 @@ def _write_receipts(
     """
     earlier_locations = {}
     if receipts:
-        existing_receipts, _problems = _receipts.read_all(state_dir)
+        existing_receipts, _problems = receipt_files.read_all(state_dir)
         earlier_locations = {receipt.key_id: receipt.place for receipt in existing_receipts}
 
     located_receipts = []
     for receipt, key_location in zip(receipts, key_locations):
-        location = _receipts.normalize_location(key_location)
+        location = receipt_files.normalize_location(key_location)
         earlier = earlier_locations.get(receipt.key_id)
         if earlier and (location in earlier_locations.values() or not _has_moved(task, earlier, location)):
             location = earlier
         located_receipts.append(replace(receipt, place=location))
-    _receipts.write_receipts(state_dir, located_receipts)
+    receipt_files.write_receipts(state_dir, located_receipts)
 
 
 def _has_moved(task: HostTask[protocol.Options], earlier: str, destination: str) -> bool:

@@ -1,7 +1,7 @@
 # Copyright: keyops.lifecycle contributors
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The host side of key_rotation: rotate keys in any kind of store. _rotation/store.py declares what a store does.
+"""The host side of key_rotation: rotate keys in any kind of store. rotation/store.py declares what a store does.
 
 - The step ``look`` inspects each key, its successor, its predecessors and their certificates. It changes nothing, and
   is the only step of key_rotation_info.
@@ -20,15 +20,15 @@ import contextlib
 from collections.abc import Sequence
 from dataclasses import replace
 
-from .. import _receipts
-from .._errors import OptionError
-from .._host_task import AnyFlowResult, FlowResult, HostTask
+from .._base import receipt_files
+from .._base.errors import OptionError
+from .._base.host_task import AnyFlowResult, FlowResult, HostTask
+from .._base.locations.batches import StoreContext, map_by_kind
+from .._base.locations.location import KeyLocation, StoreKind
+from .._base.remedy_rows import offer
+from .._lifecycle.rotation import key_inspection, key_switch, rotation_lock, rotation_relay, switch_files
+from .._lifecycle.rotation.store import RotatingStore, Rotation
 from .._protocol import key_rotation as protocol
-from .._remedies import offer
-from .._rotation import key_inspection, key_switch, rotation_lock, rotation_relay, switch_files
-from .._rotation.store import RotatingStore, Rotation
-from .._stores.batches import StoreContext, map_by_kind
-from .._stores.location import KeyLocation, StoreKind
 from .._stores.openers.rotation import open_store
 
 _Task = HostTask[protocol.RotationOptions]
@@ -37,7 +37,7 @@ _Keys = Sequence[tuple[RotatingStore, Rotation]]
 
 def run(task: _Task) -> AnyFlowResult:
     """Run the step that the controller requests."""
-    state_dir = _receipts.choose_state_dir(task.params["state_dir"])
+    state_dir = receipt_files.choose_state_dir(task.params["state_dir"])
     items = task.params["keys"]
     switch_files.check_directories(items)
 

@@ -17,24 +17,24 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING
 
-from .. import _receipts
-from .._errors import KeyopsError
-from .._host_task import AnyFlowResult, FlowResult, HostTask
+from .._base import receipt_files
+from .._base.errors import KeyopsError
+from .._base.host_task import AnyFlowResult, FlowResult, HostTask
+from .._base.locations.batches import StoreContext
+from .._base.locations.location import KeyLocation
+from .._lifecycle.rotation import served_notes, service_updates
+from .._lifecycle.rotation.served_notes import ServedNote
 from .._protocol import key_services as protocol
-from .._rotation import served_notes, service_updates
-from .._rotation.served_notes import ServedNote
-from .._stores.batches import StoreContext
-from .._stores.location import KeyLocation
 
 if TYPE_CHECKING:
-    from .._rotation.store import RestoringStore
+    from .._lifecycle.rotation.store import RestoringStore
 
 _Task = HostTask[protocol.Options]
 
 
 def run(task: _Task) -> AnyFlowResult:
     """Run the step that the controller requests."""
-    state_dir = _receipts.choose_state_dir(task.params["state_dir"])
+    state_dir = receipt_files.choose_state_dir(task.params["state_dir"])
     if task.step == protocol.ATTEMPT.name:
         return _record_attempt(task, state_dir)
     if task.step == protocol.CONFIRM.name:
@@ -43,7 +43,7 @@ def run(task: _Task) -> AnyFlowResult:
         return _restore(task, state_dir)
     if task.step == protocol.TRUST.name:
         # Not at the top: only items with ca_file or crl_file need the X.509 library.
-        from .._rotation import trust_files
+        from .._lifecycle.rotation import trust_files
 
         return trust_files.update(task, state_dir)
     return service_updates.run(task)
@@ -78,7 +78,7 @@ def _record_attempt(task: _Task, state_dir: str) -> FlowResult[dict[str, list[st
 def _confirm(task: _Task, state_dir: str) -> FlowResult[None, protocol.ConfirmationRow]:
     """Verify the notified services, and record what they have loaded."""
     # Not at the top: most runs notify no service.
-    from .._rotation import service_checks
+    from .._lifecycle.rotation import service_checks
 
     warnings: list[str] = []
     with contextlib.ExitStack() as stack:
@@ -92,7 +92,7 @@ def _confirm(task: _Task, state_dir: str) -> FlowResult[None, protocol.Confirmat
 def _restore(task: _Task, state_dir: str) -> FlowResult[protocol.UpdateReply, protocol.Row]:
     """Restore the previous version of each key, and update its copies."""
     # Not at the top: most runs restore nothing.
-    from .._rotation import service_checks
+    from .._lifecycle.rotation import service_checks
 
     versions = task.read_relay(protocol.RESTORE)
     failed_rows = {}

@@ -10,18 +10,18 @@ from __future__ import annotations
 
 import contextlib
 
-from .. import _receipts
-from .._errors import AlgorithmUnavailable, KeyopsError
-from .._formats import times
-from .._host_task import FlowResult, HostTask
-from .._key_access.key_reader import KeyReader
+from .._base import receipt_files
+from .._base.errors import AlgorithmUnavailable, KeyopsError
+from .._base.formats import times
+from .._base.host_task import FlowResult, HostTask
+from .._base.locations import spellings
+from .._base.locations.batches import StoreContext
+from .._base.locations.location import KeyLocation
+from .._custody.release import pending_requests
+from .._lifecycle.key_access.key_reader import KeyReader
+from .._pki.statements.request_statement import RecoveryRequest
 from .._protocol import lost_key_info as protocol
 from .._protocol import private_key_info as inspection
-from .._recovery import pending_requests
-from .._statements.request_statement import RecoveryRequest
-from .._stores import spellings
-from .._stores.batches import StoreContext
-from .._stores.location import KeyLocation
 from .._stores.openers.installation import open_destination
 from . import private_key_info
 
@@ -34,7 +34,7 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.InspectReply, p
     inspected = private_key_info.run(HostTask(_build_inspection_options(task.params), task.check_mode))
     rows = [_build_row(item, row) for item, row in zip(task.params["keys"], inspected.results)]
 
-    state_dir = _receipts.choose_state_dir(task.params["state_dir"])
+    state_dir = receipt_files.choose_state_dir(task.params["state_dir"])
     stored_requests, warnings = pending_requests.load_all(state_dir)
     now = times.now()
     unexpired: list[protocol.PendingRequest] = []
@@ -52,7 +52,9 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.InspectReply, p
             unusable_ids.append(pending.request_id)
 
     key_locations = task.read_relay(protocol.INSPECT)
-    receipted = _receipts.read_expected_keys(state_dir, key_locations, [item["key"] for item in task.params["keys"]])
+    receipted = receipt_files.read_expected_keys(
+        state_dir, key_locations, [item["key"] for item in task.params["keys"]]
+    )
     relay = protocol.InspectReply(
         requests=unexpired, purposes=purposes, unusable_request_ids=unusable_ids, receipted=receipted
     )

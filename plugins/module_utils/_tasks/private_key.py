@@ -4,7 +4,7 @@
 """The host side of private_key: generate, keep, replace or remove a host's keys in one pass.
 
 1. Validate every option.
-2. Have each store find its existing keys (_generation/store.py).
+2. Have each store find its existing keys (_lifecycle/generation/store.py).
 3. Decide what to do with each key (key_plan.py).
 4. Ask the controller about keys that may be destroyed only if their archive is confirmed, or only if no other host
    uses them (key_removal.py). Nothing is changed until it has answered. A key without a permit stays (permits.py).
@@ -20,19 +20,19 @@ import contextlib
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 
-from .. import _receipts
-from .._errors import KeyExists, OptionError
-from .._formats import canonical
-from .._generation import key_report, permits
-from .._generation.key_plan import add_removals, decide, read_key_specs
-from .._generation.store import AppliedDecision, ExistingKey, GeneratingStore, KeySpec, PlannedAction
-from .._host_task import AnyFlowResult, FlowResult, HostTask
-from .._key_access import key_removal
-from .._model import Receipt
+from .._base import receipt_files
+from .._base.errors import KeyExists, OptionError
+from .._base.formats import canonical
+from .._base.host_task import AnyFlowResult, FlowResult, HostTask
+from .._base.locations import spellings
+from .._base.locations.batches import StoreContext, group_by_kind, map_by_kind
+from .._base.locations.location import KeyLocation, StoreKind
+from .._base.model import Receipt
+from .._lifecycle.generation import key_report, permits
+from .._lifecycle.generation.key_plan import add_removals, decide, read_key_specs
+from .._lifecycle.generation.store import AppliedDecision, ExistingKey, GeneratingStore, KeySpec, PlannedAction
+from .._lifecycle.key_access import key_removal
 from .._protocol import private_key as protocol
-from .._stores import spellings
-from .._stores.batches import StoreContext, group_by_kind, map_by_kind
-from .._stores.location import KeyLocation, StoreKind
 from .._stores.openers.generation import open_store
 
 _Stores = Mapping[StoreKind, GeneratingStore]
@@ -44,7 +44,7 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
     Raises:
         KeyopsError: Nothing was changed, unless the disk or a token failed.
     """
-    state_dir = _receipts.choose_state_dir(task.params["state_dir"])
+    state_dir = receipt_files.choose_state_dir(task.params["state_dir"])
     items = task.params["keys"]
     read_only = task.check_mode or task.step == protocol.PROVE.name
     with contextlib.ExitStack() as stack:
@@ -79,11 +79,11 @@ def _provision(
     receipts: list[Receipt] = []
     warnings: list[str] = []
     if missing:
-        receipts, warnings = _receipts.read_all(state_dir)
+        receipts, warnings = receipt_files.read_all(state_dir)
     declared = [*(spec.key for spec in specs), *request.get("others", ())]
     namesakes = _find_namesakes(specs, stores, declared)
     declared += namesakes
-    receipted = _receipts.find_expected_keys(receipts, missing, declared)
+    receipted = receipt_files.find_expected_keys(receipts, missing, declared)
     receipted.update(_find_certified_ca_keys(task.params["keys"], missing))
     expected_locations.update(receipted)
 
@@ -145,7 +145,7 @@ def _require_secret_sharing(decisions: Sequence[PlannedAction], locations: Colle
     for decision in decisions:
         if decision.action in ("create", "replace") and decision.spec.key in locations:
             # Not at the top: it loads Cryptodome, which a run without new keys does not need.
-            from .._sealing import shares_split
+            from .._custody.sealing import shares_split
 
             shares_split.require_library(decision.spec.key)
 
@@ -166,7 +166,7 @@ def _find_certified_ca_keys(items: Sequence[protocol.KeyItem], missing: Collecti
         if not (item["certificate_authority"] and path and item["state"] == "present" and item["key"] in missing):
             continue
         # Not at the top: few keys are a CA's.
-        from .._certification import certificate_files
+        from .._lifecycle.certification import certificate_files
 
         file = certificate_files.read(path, item["passphrase"])
         if file and file.certificates:
@@ -182,7 +182,7 @@ def _read_certificates(decisions: Sequence[PlannedAction]) -> list[str]:
         if decision.action not in ("keep", "adjust") or not spec.certificate:
             continue
         # Not at the top: many keys name no certificate.
-        from .._certification import certificate_files
+        from .._lifecycle.certification import certificate_files
 
         key_id = decision.required_key.facts.key_id
         for certificate in certificate_files.read_key_certificates(spec.certificate, key_id, spec.passphrase):
@@ -216,15 +216,15 @@ def _release_receipts(
     freed = [decision for decision in decisions if decision.action in ("create", "replace", "remove", "none", "leave")]
     destroyed_ids = {decision.existing.facts.key_id for decision in freed if decision.existing}
     if destroyed_ids:
-        receipts, _warnings = _receipts.read_all(state_dir)
+        receipts, _warnings = receipt_files.read_all(state_dir)
 
-    matches = spellings.match(declared, _receipts.map_locations(receipts))
+    matches = spellings.match(declared, receipt_files.map_locations(receipts))
     locations = {matches[decision.spec.key] for decision in freed if decision.spec.key in matches}
     moves = []
     for receipt in receipts:
         if receipt.place in locations or (receipt.place is None and receipt.key_id in destroyed_ids):
             moves.append((receipt, ""))
-    _receipts.update_locations(state_dir, moves)
+    receipt_files.update_locations(state_dir, moves)
 
 
 def _expand_specs(specs: Sequence[KeySpec], stores: _Stores, expected: Collection[str]) -> list[KeySpec]:

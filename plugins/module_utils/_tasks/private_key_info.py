@@ -1,7 +1,7 @@
 # Copyright: keyops.lifecycle contributors
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Inspect private keys and the evidence of their usage, without changing anything. The files are in _inspection/.
+"""Inspect private keys and the evidence of their usage, without changing anything. The files are in inspection/.
 
 1. Search the given directories for private keys, certificates, CSRs and authorized_keys entries (host_search.py).
 2. Have each store read the public facts of its keys (store.py). Errors are reported per key. With ``search``, the
@@ -22,24 +22,24 @@ import contextlib
 from collections.abc import Sequence
 from dataclasses import replace
 
-from .. import _receipts
-from .._errors import FileError, WrongPin
-from .._fs import presence
-from .._host_task import FlowResult, HostTask
-from .._inspection import host_search, key_listing, key_rows
-from .._inspection.store import Inspection
-from .._model import Receipt
+from .._base import receipt_files
+from .._base.errors import FileError, WrongPin
+from .._base.fs import presence
+from .._base.host_task import FlowResult, HostTask
+from .._base.locations.batches import StoreContext
+from .._base.model import Receipt
+from .._lifecycle.inspection import host_search, key_listing, key_rows
+from .._lifecycle.inspection.store import Inspection
+from .._pki.usage import directory_certificates, evidence_gathering, ssh
 from .._protocol import private_key_info as protocol
-from .._stores.batches import StoreContext
 from .._stores.openers import inspection as openers
-from .._usage import directory_certificates, evidence_gathering, ssh
 
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
     """Report the public data of the named keys and of all keys that a search finds, and what they are used for."""
     task, matches, unlisted = _expand_patterns(task)
     params = task.params
-    state_dir = _receipts.choose_state_dir(params["state_dir"])
+    state_dir = receipt_files.choose_state_dir(params["state_dir"])
     ssh_paths = ssh.SshPaths(extra=tuple(params["authorized_keys"]))
 
     search_options = params["search"]
@@ -61,7 +61,7 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
     if searched:
         problems += searched.findings.not_looked_at
         problems += host_search.explain_omitted_rows(searched)
-        receipts, receipt_problems = _receipts.read_all(state_dir)
+        receipts, receipt_problems = receipt_files.read_all(state_dir)
         extra.update(_describe_records(searched, host, receipts, state_dir, problems))  # 4
         request = task.read_relay(protocol.INSPECT)
         if request and request["waiting"]:
@@ -86,10 +86,10 @@ def _expand_patterns(task: HostTask[protocol.Options]) -> tuple[HostTask[protoco
     if not patterns:
         return task, [], []
     # Imported here, because few tasks have a pattern.
-    from .._keys import key_patterns
+    from .._pki.keys import key_patterns
 
     items = [item for item in task.params["keys"] if item.get("match") is None]
-    declared = {_receipts.normalize_location(item["key"]) for item in items}
+    declared = {receipt_files.normalize_location(item["key"]) for item in items}
     matches = []
     problems = []
     for item, pattern in zip(patterns, key_patterns.list_patterns(patterns)):
@@ -142,7 +142,7 @@ def _describe_records(
 ) -> protocol.ReturnValues:
     """Return the receipts, the files that are kept on purpose, and the validity of the named keys' certificates."""
     # Imported here, because only a search needs them.
-    from .._inspection import certificate_validity, kept_files
+    from .._lifecycle.inspection import certificate_validity, kept_files
 
     key_ids = {key.facts.key_id for key in host.named + host.others if key.facts}
     return {
@@ -155,7 +155,7 @@ def _describe_records(
 def _add_deliveries(extra: protocol.ReturnValues, searched: host_search.SearchResult, waiting: Sequence[str]) -> None:
     """Report which of people's files and pages are gone, and list the other files as kept on purpose."""
     # Imported here, because only a station needs it.
-    from .._inspection import waiting_files
+    from .._lifecycle.inspection import waiting_files
 
     extra["_taken"] = waiting_files.list_taken(waiting)
     extra["kept_files"] += waiting_files.build_rows(searched.inventory, waiting)
@@ -185,7 +185,7 @@ def _build_proposals(
     examined are appended to ``problems``.
     """
     # Imported here, because audits do not need it.
-    from .._inspection import proposals
+    from .._stores import proposals
 
     evidence_by_key_id = {evidence.facts.key_id: evidence for evidence in gathered.evidence}
     return proposals.propose(searched.inventory, evidence_by_key_id, state_dir, problems)
@@ -194,13 +194,13 @@ def _build_proposals(
 def _inspect_volumes(options: protocol.VolumeOptions, problems: list[str]) -> protocol.Volumes:
     """Return the headers of the named devices and of those in crypttab."""
     # Imported here, because only audits and incidents need it.
-    from .._disks import crypttab
+    from .._pki.disks import crypttab
 
     listed = crypttab.list_headers(options["crypttab"], problems) if options["crypttab"] else []
     devices = dict.fromkeys(options["devices"] + listed)
     if not devices:
         return {"headers": [], "crypttab": []}
 
-    from .._disks import headers
+    from .._pki.disks import headers
 
     return {"headers": [headers.inspect(device) for device in devices], "crypttab": listed}

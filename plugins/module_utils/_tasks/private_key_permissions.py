@@ -12,12 +12,12 @@ An item that cannot be fixed gets an error in its result row; the other items ar
 
 from __future__ import annotations
 
-from .._discovery import file_contents
-from .._errors import FileMissing, KeyopsError, KeyUnreadable, WrongPassphrase
-from .._fs import safe_files
-from .._host_task import FlowResult, HostTask
-from .._key_access.key_files import MAX_KEY_FILE_SIZE, read_mode
-from .._keys import file as key_file
+from .._base.errors import FileMissing, KeyopsError, KeyUnreadable, WrongPassphrase
+from .._base.fs import safe_files
+from .._base.host_task import FlowResult, HostTask
+from .._lifecycle.key_access.key_files import MAX_KEY_FILE_SIZE, read_mode
+from .._pki.discovery import file_contents
+from .._pki.keys import file as key_file
 from .._protocol import private_key_permissions as protocol
 from .._protocol.common import Diff
 from .._protocol.private_key_info import AGE, TSS2

@@ -14,9 +14,10 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, cast
 
-from .._errors import KeyopsError
-from .._host_task import AnyFlowResult, FlowResult, HostTask
-from .._options import KEYS_OPTION_BY_MODULE
+from .._base.errors import KeyopsError
+from .._base.host_task import AnyFlowResult, FlowResult, HostTask
+from .._base.option_specs import KEYS_OPTION_BY_MODULE
+from .._lifecycle.rotation import new_keys
 from .._protocol.batch import BatchReply, BatchRequest, BatchStep, StepReply
 from .._protocol.csr import KeyItem as CsrItem
 from .._protocol.csr import PossessionOption
@@ -24,7 +25,6 @@ from .._protocol.disk_keys import DiskItem, Volume
 from .._protocol.key_archive import RECEIPT
 from .._protocol.private_key import KeyItem
 from .._protocol.provisioned_keys import BATCH, Options, Reply
-from .._rotation import new_keys
 
 Flow = Callable[[HostTask[Any]], AnyFlowResult]
 
@@ -49,7 +49,7 @@ def inspect_disks(items: Sequence[DiskItem]) -> list[Volume]:
     if not items:
         return []
     # Imported here, because many hosts have no disks.
-    from .._disks import headers
+    from .._pki.disks import headers
 
     return [headers.report(item["device"]) for item in items]
 
@@ -98,7 +98,7 @@ def run_steps(task: HostTask[Any], request: BatchRequest, reply: BatchReply, loa
 
 def _check_possession(item: CsrItem, options: PossessionOption, key: KeyItem) -> None:
     # Not at the top: most keys sign their own CSRs.
-    from .._certification import planned_csrs
+    from .._lifecycle.certification import planned_csrs
     from .._stores.files.signing import FileKeys
 
     planned_csrs.check_possession(item, options, key, FileKeys())
@@ -109,7 +109,7 @@ def read_certificates(paths: Mapping[str, str], passphrases: Mapping[str, str | 
     if not paths:
         return {}
     # Not at the top: many keys name no certificate.
-    from .._certification import certificate_files
+    from .._lifecycle.certification import certificate_files
 
     texts = {}
     for key, path in paths.items():
@@ -151,7 +151,7 @@ def load_flow(step: BatchStep) -> Flow:
 
         return private_key.run
     if module == "key_archive" and step["step"] == RECEIPT.name:
-        from .._archiving import new_receipts
+        from .._lifecycle.archiving import new_receipts
 
         return new_receipts.store_receipts
     if module == "key_archive":
@@ -166,6 +166,6 @@ def load_flow(step: BatchStep) -> Flow:
         from . import key_certificate
 
         return key_certificate.run
-    from .._rotation import service_updates
+    from .._lifecycle.rotation import service_updates
 
     return service_updates.run

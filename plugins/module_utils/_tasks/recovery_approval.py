@@ -22,7 +22,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field, replace
 
-from .._errors import (
+from .._base.errors import (
     AgentUnknown,
     FormatError,
     FrozenRefused,
@@ -32,19 +32,19 @@ from .._errors import (
     RecoveryError,
     RequestMismatch,
 )
-from .._formats import canonical, names, record, times
-from .._formats.owners import suggest_similar_name
-from .._host_task import FlowResult, HostTask
-from .._key_access import keys_of_agent
+from .._base.formats import canonical, names, record, times
+from .._base.formats.owners import suggest_similar_name
+from .._base.host_task import FlowResult, HostTask
+from .._custody.release import release, revisions
+from .._custody.sealing import layer_requirement
+from .._lifecycle.key_access import keys_of_agent
+from .._pki.statements import approval_statement as approvals
+from .._pki.statements import request_statement as requests
+from .._pki.statements.codec import Head
+from .._pki.statements.request_statement import RecoveryRequest
 from .._protocol import recovery_approval as protocol
 from .._protocol.approvals import KeyLocation, RelayedKey
 from .._protocol.common import LogHead
-from .._recovery import release, revisions
-from .._sealing import layer_requirement
-from .._statements import approval_statement as approvals
-from .._statements import request_statement as requests
-from .._statements.codec import Head
-from .._statements.request_statement import RecoveryRequest
 
 
 @dataclass(frozen=True)
@@ -116,7 +116,7 @@ def _drop_unsupported_post_quantum_key(request: RecoveryRequest) -> tuple[Recove
     if not request.post_quantum_key:
         return request, []
     # Imported here, because many recovery requests have no such key.
-    from .._sealing import post_quantum_keys
+    from .._custody.sealing import post_quantum_keys
 
     try:
         post_quantum_keys.import_library()

@@ -19,24 +19,24 @@ import secrets
 from collections.abc import Iterator
 from dataclasses import replace
 
-from .. import _platform, _predictions, _receipts
-from .._errors import AlgorithmUnavailable, FormatError, KeyNotFound, OptionError, record_missing_library
-from .._formats import canonical, periods, times
-from .._formats.record import check_id
-from .._fs import safe_files
-from .._host_task import FlowResult, HostTask
-from .._key_access import personal_keys
-from .._key_access.key_files import choose_lock_directory
-from .._key_recovery.store import UnwrappingStore
-from .._keys import availability, pem, post_quantum, reference
-from .._keys.identity import key_id_of_certificate, key_id_of_private_key
+from .._base import portability, predictions, receipt_files
+from .._base.errors import AlgorithmUnavailable, FormatError, KeyNotFound, OptionError, record_missing_library
+from .._base.formats import canonical, periods, times
+from .._base.formats.record import check_id
+from .._base.fs import safe_files
+from .._base.host_task import FlowResult, HostTask
+from .._base.locations.batches import StoreContext, group_by_kind
+from .._base.locations.location import KeyLocation
+from .._custody.release import pending_requests
+from .._custody.sealing.agent_certificate import check_can_sign, read_certificate
+from .._lifecycle.key_access import personal_keys
+from .._lifecycle.key_access.key_files import choose_lock_directory
+from .._lifecycle.recovery.store import UnwrappingStore
+from .._pki.keys import availability, pem, post_quantum, reference
+from .._pki.keys.identity import key_id_of_certificate, key_id_of_private_key
+from .._pki.statements import request_statement as requests
+from .._pki.statements.request_statement import RecoveryRequest
 from .._protocol import recovery_request as protocol
-from .._recovery import pending_requests
-from .._sealing.agent_certificate import check_can_sign, read_certificate
-from .._statements import request_statement as requests
-from .._statements.request_statement import RecoveryRequest
-from .._stores.batches import StoreContext, group_by_kind
-from .._stores.location import KeyLocation
 from .._stores.openers.installation import open_destination
 
 try:
@@ -48,12 +48,12 @@ except ImportError as error:
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.CreateReply, protocol.Row]:
     """Create and sign a request to recover archived keys onto this host, or return an equivalent pending one."""
-    state_dir = _receipts.choose_state_dir(task.params["state_dir"])
+    state_dir = receipt_files.choose_state_dir(task.params["state_dir"])
     _check_algorithms(task)
     try:
         return _create_or_reuse_request(task, state_dir)
     except KeyNotFound as error:  # in check mode, an earlier task may only have predicted the requester's key
-        _predictions.raise_unless_check_mode(error)
+        predictions.raise_unless_check_mode(error)
         _build_unsigned_request(task.params, task.read_relay(protocol.CREATE)["host"], b"")  # validates the options
         return _build_result(None, "", True, state_dir, [])
 
@@ -263,7 +263,7 @@ def _build_result(
     """Return the module's result; ``pending`` is None if check mode only predicts the recovery request."""
     _stored, file_problems = pending_requests.load_all(state_dir)
     warnings = file_problems + expiry_warnings
-    user = _platform.get_user_name(os.geteuid())
+    user = portability.get_user_name(os.geteuid())
     if pending is None:
         relay = protocol.CreateReply(envelope="", signer_id=signer_id, user=user)
         return FlowResult(changed, [], relay=relay, warnings=warnings, extra={"request_id": None, "expires": None})

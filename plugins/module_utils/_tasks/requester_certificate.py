@@ -13,15 +13,15 @@ from __future__ import annotations
 import datetime
 from typing import Any
 
-from .. import _algorithms
-from .._errors import OptionError, record_missing_library
-from .._formats import times, x509_loading
-from .._fs import safe_files
-from .._host_task import FlowResult, HostTask
-from .._key_access.key_files import MAX_KEY_FILE_SIZE, read_private_key
-from .._keys import identity, reference
+from .._base import algorithms
+from .._base.errors import OptionError, record_missing_library
+from .._base.formats import times, x509_loading
+from .._base.fs import safe_files
+from .._base.host_task import FlowResult, HostTask
+from .._custody.sealing.agent_certificate import get_validity_time, read_certificate
+from .._lifecycle.key_access.key_files import MAX_KEY_FILE_SIZE, read_private_key
+from .._pki.keys import identity, reference
 from .._protocol import requester_certificate as protocol
-from .._sealing.agent_certificate import get_validity_time, read_certificate
 
 try:
     from cryptography import x509
@@ -106,7 +106,7 @@ def _issue_self_signed(name: str, key: Any, now: datetime.datetime) -> bytes:
     builder = builder.add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
     builder = builder.add_extension(usage, critical=True)
 
-    is_pure = _algorithms.find_signature_scheme(key, "Private") in _algorithms.PURE_SCHEMES
+    is_pure = algorithms.find_signature_scheme(key, "Private") in algorithms.PURE_SCHEMES
     signature_hash = None if is_pure else hashes.SHA256()
     pem: bytes = builder.sign(key, signature_hash).public_bytes(serialization.Encoding.PEM)
     return pem

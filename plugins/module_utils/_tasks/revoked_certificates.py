@@ -5,7 +5,7 @@
 
 1. A certificate belongs to the CA if its signature verifies; no record is needed. If none does, nothing else happens.
 2. For ``keyCompromise``, the other recorded certificates of the same key are revoked, too.
-3. The revocations are recorded, and then the CRL is written, unless it would undo a revocation (_ca/crl_update.py).
+3. The revocations are recorded, and then the CRL is written, unless it would undo a revocation (_pki/ca/crl_update.py).
    The key is loaded only if a new CRL is due.
 
 A certificate counts as revoked only when the CRL lists it. Without certificates, the CRL is refreshed if that is due;
@@ -19,7 +19,21 @@ import os
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
-from .._ca import (
+from .._base.errors import (
+    FileError,
+    FormatError,
+    IssuerRefused,
+    KeyopsError,
+    OptionError,
+    StateError,
+    record_missing_library,
+)
+from .._base.formats import canonical, times, x509_loading
+from .._base.fs import safe_files
+from .._base.host_task import FlowResult, HostTask
+from .._lifecycle.certification import former_ca_keys
+from .._lifecycle.key_access import personal_keys
+from .._pki.ca import (
     ca_copy,
     ca_replies,
     ca_settings,
@@ -29,24 +43,10 @@ from .._ca import (
     revocation_index,
     shared_revocations,
 )
-from .._ca.authority import CertificateAuthority
-from .._ca.ca_records import CRL_PEM, KEY_COMPROMISE, Records, Revocation
-from .._ca.crl_update import CrlUpdate, NotesNeeded, has_new_notes, require_notes
-from .._certification import former_ca_keys
-from .._errors import (
-    FileError,
-    FormatError,
-    IssuerRefused,
-    KeyopsError,
-    OptionError,
-    StateError,
-    record_missing_library,
-)
-from .._formats import canonical, times, x509_loading
-from .._fs import safe_files
-from .._host_task import FlowResult, HostTask
-from .._key_access import personal_keys
-from .._keys import identity, pem
+from .._pki.ca.authority import CertificateAuthority
+from .._pki.ca.ca_records import CRL_PEM, KEY_COMPROMISE, Records, Revocation
+from .._pki.ca.crl_update import CrlUpdate, NotesNeeded, has_new_notes, require_notes
+from .._pki.keys import identity, pem
 from .._protocol import revoked_certificates as protocol
 from .._protocol.issuer_types import RevocationRow
 from .._protocol.revocation_notes import BANS_NEEDED, NOTES_NEEDED

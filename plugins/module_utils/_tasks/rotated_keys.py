@@ -14,15 +14,15 @@ import os
 from collections.abc import Sequence
 from typing import Any
 
-from .. import _receipts
-from .._fs import presence, safe_files
-from .._host_task import AnyFlowResult, FlowResult, HostTask
+from .._base import receipt_files
+from .._base.fs import presence, safe_files
+from .._base.host_task import AnyFlowResult, FlowResult, HostTask
+from .._base.locations.location import KeyLocation
+from .._lifecycle.rotation import rotation_lock
 from .._protocol import rotated_keys as protocol
 from .._protocol.batch import BatchStep
 from .._protocol.key_certificate import WriteRow
 from .._protocol.presence import CHECK_PRESENCE
-from .._rotation import rotation_lock
-from .._stores.location import KeyLocation
 from . import provisioned_keys
 
 _Task = HostTask[protocol.Options]
@@ -41,7 +41,7 @@ def run(task: _Task) -> AnyFlowResult:
 def _run_batch(task: _Task) -> FlowResult[protocol.Reply, None]:
     """Run the batch that the controller has sent, and return the replies."""
     request = task.read_relay(protocol.BATCH)
-    state_dir = _receipts.choose_state_dir(task.params["state_dir"])
+    state_dir = receipt_files.choose_state_dir(task.params["state_dir"])
     watched = request["watched"]
     is_first_call = not any(key["fingerprint"] for key in watched)
     volumes = provisioned_keys.inspect_disks(task.params["disks"])
@@ -97,21 +97,21 @@ def _read_certificates(task: HostTask[Any]) -> FlowResult[dict[str, str], None]:
 
 def _install_supplied(task: HostTask[Any]) -> FlowResult[None, WriteRow]:
     """Install the certificate that the operator has supplied for one key. Its file stays, in case of a rollback."""
-    from .._rotation import rotation_certificates
+    from .._lifecycle.rotation import rotation_certificates
     from . import key_certificate
 
     (item,) = task.params["keys"]
     request = task.read_relay(protocol.INSTALL_SUPPLIED)
     supplied = rotation_certificates.read_supplied(item, request["key_id"], request["digest"])
     warnings = rotation_certificates.warn_of_dropped_names(item)
-    state_dir = _receipts.choose_state_dir(task.params["state_dir"])
+    state_dir = receipt_files.choose_state_dir(task.params["state_dir"])
     row = key_certificate.install(item, supplied.text, state_dir, warnings)
     return FlowResult(not row["error"], [row], warnings=warnings)
 
 
 def _remove_supplied(task: HostTask[Any]) -> FlowResult[None, None]:
     """Remove the file of one key's supplied certificate, unless it has changed since it was found installed."""
-    from .._rotation import rotation_certificates
+    from .._lifecycle.rotation import rotation_certificates
 
     (item,) = task.params["keys"]
     request = task.read_relay(protocol.REMOVE_SUPPLIED)

@@ -4,25 +4,25 @@
 """The host side of share_handover: re-encrypt a departing agent's shares to their successor, on the agent's machine.
 
 For each revision that lists this agent with these keys, the share is decrypted, compared with the record, and encrypted
-to the successor (_membership/handed_shares.py). Anything else that the agent's keys decrypt is not passed on.
+to the successor (_custody/membership/handed_shares.py). Anything else that the agent's keys decrypt is not passed on.
 """
 
 from __future__ import annotations
 
 import contextlib
 
-from .._errors import FormatError, OptionError
-from .._formats import canonical
-from .._host_task import AnyFlowResult, FlowResult, HostTask
-from .._key_access import keys_of_agent
-from .._membership import handed_shares
-from .._membership.change_options import parse_kem_certificate, parse_successor
+from .._base.errors import FormatError, OptionError
+from .._base.formats import canonical
+from .._base.host_task import AnyFlowResult, FlowResult, HostTask
+from .._custody.membership import handed_shares
+from .._custody.membership.change_options import parse_kem_certificate, parse_successor
+from .._custody.release import release, revisions
+from .._lifecycle.key_access import keys_of_agent
+from .._pki.statements.handover_statement import sign_handover
+from .._pki.statements.successors import Successor
 from .._protocol import share_handover as protocol
 from .._protocol.agent_keys import SharesRequest
 from .._protocol.share_transfer import IdentifyReply
-from .._recovery import release, revisions
-from .._statements.handover_statement import sign_handover
-from .._statements.successors import Successor
 
 
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:

@@ -14,21 +14,21 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 
-from .._errors import FormatError, OptionError, RecoveryError, ShareMismatch
-from .._formats import canonical
-from .._formats.record import Record, RecordedAgent, RecordedGroup
-from .._host_task import AnyFlowResult, FlowResult, HostTask
-from .._key_access import keys_of_agent
-from .._membership import change_options, handed_shares, new_shares, released_shares, successions
-from .._membership.outgoing_shares import OutgoingShares
-from .._membership.released_shares import ReleasedShares
+from .._base.errors import FormatError, OptionError, RecoveryError, ShareMismatch
+from .._base.formats import canonical
+from .._base.formats.record import Record, RecordedAgent, RecordedGroup
+from .._base.host_task import AnyFlowResult, FlowResult, HostTask
+from .._custody.membership import change_options, handed_shares, new_shares, released_shares, successions
+from .._custody.membership.outgoing_shares import OutgoingShares
+from .._custody.membership.released_shares import ReleasedShares
+from .._custody.release import release, revisions
+from .._custody.sealing import layer_requirement, share_text, shares_combine
+from .._custody.sealing.sealed_keys import Share
+from .._lifecycle.key_access import keys_of_agent
+from .._pki.statements.successors import NewGroup, Successor
 from .._protocol import share_repair as protocol
 from .._protocol.agent_keys import RecordsAndShares
 from .._protocol.share_transfer import IdentifyReply
-from .._recovery import release, revisions
-from .._sealing import layer_requirement, share_text, shares_combine
-from .._sealing.sealed_keys import Share
-from .._statements.successors import NewGroup, Successor
 
 
 @dataclass(frozen=True)
@@ -208,7 +208,7 @@ def _reconstruct_share(
     if not share.wrapped:
         return share
     # Imported lazily, because only keys from tokens need it.
-    from .._sealing import wrapped_key_open
+    from .._custody.sealing import wrapped_key_open
 
     session_key = wrapped_key_open.decrypt_session_key(own, keys.wrapping_key)
     return wrapped_key_open.rewrap_for_agent(share, session_key, successor.agent_id, successor.wrapping_certificate)

@@ -11,20 +11,20 @@
 
 from __future__ import annotations
 
-from .._data import process_pool
-from .._errors import FormatError, KeyopsError, RecoveryError, ShareMismatch, SignatureInvalid
-from .._formats import canonical, record
-from .._host_task import AnyFlowResult, FlowResult, HostTask
-from .._key_access import keys_of_agent
-from .._keys.identity import key_id_of_certificate
-from .._membership import handed_shares, new_share_takeover, successions
+from .._base import process_pool
+from .._base.errors import FormatError, KeyopsError, RecoveryError, ShareMismatch, SignatureInvalid
+from .._base.formats import canonical, record
+from .._base.host_task import AnyFlowResult, FlowResult, HostTask
+from .._base.locations.location import KeyLocation
+from .._custody.membership import handed_shares, new_share_takeover, successions
+from .._custody.release import release, revisions
+from .._lifecycle.key_access import keys_of_agent
+from .._pki.keys.identity import key_id_of_certificate
+from .._pki.statements.handover_statement import HandedShare, Handover
+from .._pki.statements.successors import NewGroup, Successor
+from .._pki.statements.takeover_statement import TakenShare, sign_takeover
 from .._protocol import share_takeover as protocol
 from .._protocol.share_transfer import IdentifyReply
-from .._recovery import release, revisions
-from .._statements.handover_statement import HandedShare, Handover
-from .._statements.successors import NewGroup, Successor
-from .._statements.takeover_statement import TakenShare, sign_takeover
-from .._stores.location import KeyLocation
 
 
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:

@@ -3,13 +3,13 @@
 
 """Issue certificates with a CA key that is in a file on this host or on a token.
 
-1. Before anything is signed, every CSR is checked against the CA's limits (_ca/authority.py) and against the keys that
+1. Before anything is signed, every CSR is checked against the CA's limits (ca/authority.py) and against the keys that
    were revoked as compromised. Check mode stops here.
 2. The certificates are recorded before they are returned, and the CRL is refreshed if that is due. A CRL that would
-   undo a revocation is withheld with a warning (_ca/crl_update.py).
+   undo a revocation is withheld with a warning (_pki/ca/crl_update.py).
 
 If the default directory of the records is read-only, step 2 is skipped with a warning. All revocations are read only
-if the CRL is due, or their index (_ca/revocation_index.py) is not current.
+if the CRL is due, or their index (_pki/ca/revocation_index.py) is not current.
 
 Step ``describe`` only reports the CA's key, which the controller compares with a policy.
 """
@@ -19,18 +19,18 @@ from __future__ import annotations
 import contextlib
 from typing import Any
 
-from .._ca import ca_copy, ca_settings, crl_dates, foreign_csrs, former_keys, former_names, revocation_index
-from .._ca.authority import CertificateAuthority, build_url_extensions
-from .._ca.ca_records import Records
-from .._ca.crl_update import CrlUpdate, NotesNeeded, require_notes
-from .._errors import IssuerRefused, KeyopsError, record_missing_library
-from .._host_task import AnyFlowResult, FlowResult, HostTask
-from .._key_access import key_file_facts, personal_keys
-from .._keys import certificate_signing
+from .._base.errors import IssuerRefused, KeyopsError, record_missing_library
+from .._base.host_task import AnyFlowResult, FlowResult, HostTask
+from .._base.remedy_rows import offer
+from .._lifecycle.key_access import key_file_facts, personal_keys
+from .._pki.ca import ca_copy, ca_settings, crl_dates, foreign_csrs, former_keys, former_names, revocation_index
+from .._pki.ca.authority import CertificateAuthority, build_url_extensions
+from .._pki.ca.ca_records import Records
+from .._pki.ca.crl_update import CrlUpdate, NotesNeeded, require_notes
+from .._pki.keys import certificate_signing
 from .._protocol import signed_certificates as protocol
 from .._protocol.issuer_types import IssuedRow
 from .._protocol.revocation_notes import NOTES_NEEDED, LateRevocations
-from .._remedies import offer
 
 try:
     from cryptography import x509

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from ...module_utils._errors import OptionError
+from ...module_utils._base.errors import OptionError
 from .variable_scope import VariableScope
 
 VARIABLE = "keyops_policy"

@@ -68,9 +68,9 @@ from ansible.utils.collection_loader._collection_finder import _get_collection_r
 from ansible.vars.hostvars import HostVars
 from ansible.vars.plugins import get_vars_from_inventory_sources
 
-from ...module_utils import _sync_points
-from ...module_utils._errors import AnsibleNotKnown, HostError, OptionError
-from ...module_utils._formats.names import escape_controls
+from ...module_utils._base import sync_points
+from ...module_utils._base.errors import AnsibleNotKnown, HostError, OptionError
+from ...module_utils._base.formats.names import escape_controls
 from ...module_utils._protocol.common import TaskResult
 from . import host_output, host_process, scheduled_run, step_deadlines, sudo_settings
 from .variable_names import KEYS, REUSE_PROCESS, STEP_TIMEOUT, list_key_lists
@@ -158,7 +158,7 @@ class ModuleRunner(ActionBase):
                 return {_UNEVALUATED: failure[1]}
             raise
 
-    @_sync_points.afterwards()
+    @sync_points.afterwards()
     def run_module(self, name: str, options: dict[str, Any], task_vars: dict[str, Any]) -> TaskResult:
         """Run a module on the task's host, and return its result without members that set facts or add hosts."""
         filtered: list[list[str]] = []
@@ -189,7 +189,7 @@ class ModuleRunner(ActionBase):
             raise HostError(f"the facts for the names in keyops_keys were not gathered: {result.get('msg')}")
         return host_output.read_facts(self._raw_output)
 
-    @_sync_points.afterwards()
+    @sync_points.afterwards()
     def run_action(
         self,
         name: str,

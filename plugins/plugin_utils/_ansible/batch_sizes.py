@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Mapping
 
-from ...module_utils._errors import InventoryMistake
+from ...module_utils._base.errors import InventoryMistake
 
 VARIABLE = "keyops_serial"
 #: The playbooks set this variable while their role runs in batches, of ``keyops_serial`` or of a scheduled job.

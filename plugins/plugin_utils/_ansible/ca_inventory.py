@@ -16,9 +16,9 @@ from collections.abc import Iterator, Mapping
 from dataclasses import asdict, dataclass, replace
 from typing import Any
 
-from ...module_utils._errors import OptionError
-from ...module_utils._formats import canonical
-from ...module_utils._stores.location import KeyLocation
+from ...module_utils._base.errors import OptionError
+from ...module_utils._base.formats import canonical
+from ...module_utils._base.locations.location import KeyLocation
 from .._items import typed
 from .._items.declarations import Declaration
 from . import controller_paths, key_lists, named_hosts, run_logins, run_notes

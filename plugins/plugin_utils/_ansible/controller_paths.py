@@ -15,8 +15,8 @@ import re
 from collections.abc import Sequence
 from pathlib import Path
 
-from ...module_utils._errors import OptionError
-from ...module_utils._stores.location import KeyLocation
+from ...module_utils._base.errors import OptionError
+from ...module_utils._base.locations.location import KeyLocation
 
 #: A URL, or a pasted key or PIN. Its reader recognizes it, and keeps it out of messages.
 _NOT_A_PATH = re.compile(r"^\w+://|pin-value=|-----|\n", re.IGNORECASE)

@@ -10,10 +10,10 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Generic
 
-from ...module_utils._errors import NotOnOwnMachine
-from ...module_utils._host_task import OptionsT_co
+from ...module_utils._base.errors import NotOnOwnMachine
+from ...module_utils._base.host_task import OptionsT_co
 from ...module_utils._protocol.step import ReplyT, RequestT, RowT, Step
-from .._log.task_log import TaskLog
+from .._state.log.task_log import TaskLog
 from .host_connection import HostConnection
 from .host_reply import HostReply, SendStep
 from .hsm_keys import ReadSharedKeys

@@ -13,10 +13,10 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from ...module_utils._errors import OptionError
-from ...module_utils._formats import canonical
-from ...module_utils._remedies import offer
-from ...module_utils._stores.location import KeyLocation
+from ...module_utils._base.errors import OptionError
+from ...module_utils._base.formats import canonical
+from ...module_utils._base.locations.location import KeyLocation
+from ...module_utils._base.remedy_rows import offer
 from .._items import declarations
 from . import key_lists, named_hosts, role_drift, run_logins, run_notes
 from .ansible_internals import iterate_host_variables, read_host_variables

@@ -17,9 +17,9 @@ from typing import Any
 
 from ansible.module_utils.parsing.convert_bool import boolean
 
-from ...module_utils._errors import OptionError
-from ...module_utils._formats import canonical
-from ...module_utils._stores.location import KeyLocation
+from ...module_utils._base.errors import OptionError
+from ...module_utils._base.formats import canonical
+from ...module_utils._base.locations.location import KeyLocation
 from . import fact_names, key_lists, run_logins, run_notes
 from .ansible_internals import iterate_host_variables
 from .declared_cas import CaAddress, build_address

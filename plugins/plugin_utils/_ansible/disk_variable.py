@@ -15,7 +15,7 @@ from typing import Any
 
 from ansible.errors import AnsibleError
 
-from ...module_utils._errors import OptionError
+from ...module_utils._base.errors import OptionError
 from .variable_scope import NOT_SEARCHED, VariableScope
 
 VARIABLE = "keyops_disks"

@@ -13,9 +13,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Protocol
 
-from ...module_utils._errors import OptionError
-from ...module_utils._masking import format_option_name
-from ...module_utils._remedies import offer
+from ...module_utils._base.errors import OptionError
+from ...module_utils._base.masking import format_option_name
+from ...module_utils._base.remedy_rows import offer
 
 VARIABLE = "keyops_vault"
 EVERYDAY_DUTIES = ("archiver", "restorer", "auditor")

@@ -16,13 +16,13 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from ...module_utils._errors import FormatError, OptionError
-from ...module_utils._formats import paths
-from ...module_utils._formats.canonical import check_digest
-from ...module_utils._remedies import offer
-from ...module_utils._statements.codec import Head
-from .._log import event_log, known_heads
-from .._vault.contract import Vault
+from ...module_utils._base.errors import FormatError, OptionError
+from ...module_utils._base.formats import paths
+from ...module_utils._base.formats.canonical import check_digest
+from ...module_utils._base.remedy_rows import offer
+from ...module_utils._pki.statements.codec import Head
+from .._state.log import event_log, known_heads
+from .._state.vault.contract import Vault
 from . import run_notes
 from .ansible_internals import read_host_variables
 from .host_vaults import HostVaults

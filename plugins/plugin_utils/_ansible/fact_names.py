@@ -14,7 +14,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-from ...module_utils._errors import OptionError
+from ...module_utils._base.errors import OptionError
 from .._items import declarations, unknown_names
 from .._items.declarations import Declaration
 from .._items.unknown_names import Names

@@ -13,7 +13,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, TypedDict
 
-from ...module_utils import _errors, _remedies
+from ...module_utils._base import errors as error_classes
+from ...module_utils._base import remedy_rows
 from ...module_utils._protocol.common import ErrorRow, TaskResult
 from . import quoted_variables
 from .host_reply import HostFailed
@@ -30,7 +31,7 @@ class FailureValues(TypedDict, total=False):
     fails_later: bool
     msg: str
     error_class: str
-    remedies: list[_remedies.Remedy]
+    remedies: list[remedy_rows.Remedy]
 
 
 @dataclass(frozen=True)
@@ -46,15 +47,15 @@ class Failure:
     message: str = ""
     error_class: str = ""
     key: str = ""
-    remedies: Sequence[_remedies.Remedy] = field(default=(), compare=False)
+    remedies: Sequence[remedy_rows.Remedy] = field(default=(), compare=False)
 
     @classmethod
-    def of_error(cls, error: _errors.KeyopsError) -> Failure:
+    def of_error(cls, error: error_classes.KeyopsError) -> Failure:
         """Return the failure for an error on the controller or on the host."""
         error_class = type(error).__name__
         if isinstance(error, HostFailed):
             error_class = error.result.get("error_class") or ""
-        return cls(str(error), error_class, remedies=_remedies.find([str(error)]))
+        return cls(str(error), error_class, remedies=remedy_rows.find([str(error)]))
 
     @classmethod
     def of_row(cls, error: ErrorRow, key: str = "") -> Failure:
@@ -94,26 +95,26 @@ class Failure:
         *earlier, last = dict.fromkeys(failure.message or _NO_MESSAGE for failure in failures)
         sentences = [message.removesuffix(".") for message in earlier]
         error_class = next((failure.error_class for failure in failures if failure.error_class), "")
-        remedies: list[_remedies.Remedy] = []
+        remedies: list[remedy_rows.Remedy] = []
         for failure in failures:
             remedies += failure.remedies
         return cls(". ".join([*sentences, last]), error_class, remedies=remedies)
 
-    def add_context(self, context: str, default_class: type[_errors.KeyopsError] | None = None) -> Failure:
+    def add_context(self, context: str, default_class: type[error_classes.KeyopsError] | None = None) -> Failure:
         """Return a copy whose message begins with ``context``."""
         error_class = self.error_class
         if default_class and not error_class:
             error_class = default_class.__name__
         return replace(self, message=f"{context}: {self.message}", error_class=error_class)
 
-    def is_any_of(self, *classes: type[_errors.KeyopsError]) -> bool:
+    def is_any_of(self, *classes: type[error_classes.KeyopsError]) -> bool:
         """Return whether it has one of these error classes, or a subclass."""
-        error_class = getattr(_errors, self.error_class, None)
+        error_class = getattr(error_classes, self.error_class, None)
         return isinstance(error_class, type) and issubclass(error_class, classes)
 
     def build_row(self) -> ErrorRow:
         """Return it as the error of one key."""
-        return {"class": self.error_class or _errors.HostError.__name__, "message": self.message}
+        return {"class": self.error_class or error_classes.HostError.__name__, "message": self.message}
 
     def build_result(self) -> TaskResult:
         """Return the members that make a module's result a failure. Its action adds the remedies."""

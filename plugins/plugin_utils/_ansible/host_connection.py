@@ -5,7 +5,7 @@
 """The typed connection through which operations reach a host.
 
 An operation does not know whether each of its steps is a call of its own, as in a single module, or shares a call with
-the steps of other operations (_operations/batch_connection.py).
+the steps of other operations (_lifecycle/operations/batch_connection.py).
 """
 
 from __future__ import annotations

@@ -17,7 +17,7 @@ import re
 from collections.abc import Mapping
 from typing import Any
 
-from ...module_utils._formats import names
+from ...module_utils._base.formats import names
 from ...module_utils._protocol.common import TaskResult
 
 _MAX_WARNINGS = 100

@@ -10,9 +10,9 @@ import re
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from ...module_utils._errors import InventoryMistake
-from ...module_utils._remedies import offer
-from .._vault.suggestion import list_unknown
+from ...module_utils._base.errors import InventoryMistake
+from ...module_utils._base.remedy_rows import offer
+from .._state.vault.suggestion import list_unknown
 from .ansible_internals import list_matches, split_pattern
 
 _PLAIN_NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.-]*")

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from ...module_utils._errors import PolicyError
+from ...module_utils._base.errors import PolicyError
 from .ansible_internals import evaluate, iterate_host_variables
 
 _VARIABLE = "keyops_policy"

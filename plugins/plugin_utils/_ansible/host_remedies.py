@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 
-from ...module_utils import _remedies
+from ...module_utils._base import remedy_rows
 
 _NAME = re.compile("[a-z_]+")
 #: Each text costs a search of the result, so a host cannot make the controller's work grow without a limit.
@@ -28,7 +28,7 @@ def offer_again(remedies: object) -> None:
         texts.add(remedy["text"])
         if len(texts) > _MAX_TEXTS:
             return
-        _remedies.offer(**remedy)
+        remedy_rows.offer(**remedy)
 
 
 def _is_well_formed(remedy: object) -> bool:

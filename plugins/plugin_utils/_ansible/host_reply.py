@@ -11,7 +11,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Generic, Protocol
 
-from ...module_utils._errors import FormatError, KeyopsError
+from ...module_utils._base.errors import FormatError, KeyopsError
 from ...module_utils._protocol.common import TaskResult
 from ...module_utils._protocol.step import ReplyT, RequestT, RowT, Step
 

@@ -15,8 +15,8 @@ import os
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from ...module_utils._errors import OptionError
-from .._vault.servers.server_options import locate_server
+from ...module_utils._base.errors import OptionError
+from .._state.vault.servers.server_options import locate_server
 from . import duty_logins, host_samples, named_hosts, run_notes
 from .ansible_internals import evaluate, read_host_variables
 from .variable_scope import VariableScope

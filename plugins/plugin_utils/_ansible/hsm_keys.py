@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass
 
-from ...module_utils._stores.location import KeyLocation
+from ...module_utils._base.locations.location import KeyLocation
 
 
 @dataclass(frozen=True)

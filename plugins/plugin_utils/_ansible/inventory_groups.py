@@ -14,9 +14,9 @@ import json
 from collections.abc import Mapping
 from typing import Any
 
-from ...module_utils._errors import OptionError, RecoveryGroupError
-from ...module_utils._remedies import offer
-from ...module_utils._sealing.groups import get_lost_agents
+from ...module_utils._base.errors import OptionError, RecoveryGroupError
+from ...module_utils._base.remedy_rows import offer
+from ...module_utils._custody.sealing.groups import get_lost_agents
 from . import host_samples, run_notes
 from .ansible_internals import iterate_host_variables, read_host_variables
 from .variable_scope import VariableScope

@@ -19,7 +19,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from ...module_utils._errors import KeyLost
+from ...module_utils._base.errors import KeyLost
 from .rotation_statistics import RotatedKey, read_disk_outcomes, read_rotated_keys
 
 FORMAT = "keyops-job-statistics/1"

@@ -21,9 +21,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from ...module_utils._errors import FileError, OptionError
-from ...module_utils._masking import has_pasted_secret
-from ...module_utils._stores.location import KeyLocation
+from ...module_utils._base.errors import FileError, OptionError
+from ...module_utils._base.locations.location import KeyLocation
+from ...module_utils._base.masking import has_pasted_secret
 from .._items import declarations
 from . import ansible_internals, fact_names, role_lists, written_values
 from .role_lists import RoleList

@@ -36,8 +36,8 @@ from typing import TYPE_CHECKING, Any, ClassVar, Protocol
 from ansible import constants as C
 from ansible.errors import AnsibleConnectionFailure
 
-from ...module_utils import _masking, _mistaken_secrets, _options, _remedies, _supported
-from ...module_utils._errors import (
+from ...module_utils._base import masking, mistaken_secrets, option_specs, remedy_rows, supported
+from ...module_utils._base.errors import (
     DigestMismatch,
     FormatError,
     KeyopsError,
@@ -46,15 +46,15 @@ from ...module_utils._errors import (
     VaultError,
     require_libraries,
 )
-from ...module_utils._fs import extended_attributes
-from ...module_utils._key_access.key_files import read_private_key
+from ...module_utils._base.fs import extended_attributes
+from ...module_utils._lifecycle.key_access.key_files import read_private_key
 from ...module_utils._module import compute_result_digest
 from ...module_utils._protocol.common import ArgumentSpec, TaskResult
 from .._items import unknown_names
 from .._items.declarations import Declaration
-from .._vault.contract import Vault
-from .._vault.named import rename_option_in_errors
-from .._vault.open import build_creation_warning, find_path_to_create, open_vault
+from .._state.vault.contract import Vault
+from .._state.vault.named import rename_option_in_errors
+from .._state.vault.open import build_creation_warning, find_path_to_create, open_vault
 from . import (
     advisory_policy,
     batch_sizes,
@@ -101,7 +101,7 @@ _imports = worker_imports.WorkerImports([*worker_imports.list_modules(), *LATE_I
 
 
 class Guard(Protocol):
-    """The interface of ``_archive.vault_guard.VaultGuard``."""
+    """The interface of ``_custody.archive.vault_guard.VaultGuard``."""
 
     #: Warnings about the host's other keys, which were archived in a different vault.
     warnings: list[str]
@@ -264,7 +264,7 @@ class LifecycleAction(ModuleRunner):
 
     def _explain_unreachable(self, error: AnsibleConnectionFailure) -> str:
         """Return the message for a host that does not answer."""
-        return f"{_remedies.offer('the host is unreachable', 'reach_host', host=self._get_target_host())}: {error}"
+        return f"{remedy_rows.offer('the host is unreachable', 'reach_host', host=self._get_target_host())}: {error}"
 
     def _run_entry_file(self, task: ControllerTask[Any]) -> TaskResult:
         """Run the module's controller-side code, ``process``. An action that needs play variables overrides this."""
@@ -291,7 +291,7 @@ class LifecycleAction(ModuleRunner):
 
     def _mask(self, options: dict[str, Any]) -> dict[str, Any]:
         """Return a copy of the options without secrets."""
-        return _masking.mask(self.argument_spec, options)
+        return masking.mask(self.argument_spec, options)
 
     def _build_controller_task(self, open_vaults: contextlib.ExitStack) -> ControllerTask[Any]:
         """Validate the options, open the vaults, and return the input for the module's controller-side code.
@@ -300,7 +300,7 @@ class LifecycleAction(ModuleRunner):
         """
         params = self._validate_options()
         self._option_warnings = [*self._option_warnings, *self._warn_of_ignored_variables()]
-        vault_options = {name: params.pop(name, None) for name in _options.list_vault_options(self.argument_spec)}
+        vault_options = {name: params.pop(name, None) for name in option_specs.list_vault_options(self.argument_spec)}
         signing_key = _load_log_signing_key(vault_options)
         host = self._get_target_host()
         inventory = _list_inventory_arguments(self._variables)
@@ -444,11 +444,11 @@ class LifecycleAction(ModuleRunner):
     def mask_module_options(self, options: dict[str, Any]) -> None:
         """Mask the secrets in a module's options in place, once Ansible has built the payload for the host."""
         own = {name: value for name, value in options.items() if name in self.argument_spec}
-        options.update(_masking.mask(self.argument_spec, own))
+        options.update(masking.mask(self.argument_spec, own))
         if "relay" in options:  # the key of a post-quantum layer may be in it
-            options["relay"] = _masking.MASK
+            options["relay"] = masking.MASK
         if "logins" in options:  # with its keys, PINs could be guessed from the host's reply
-            options["logins"] = _masking.MASK
+            options["logins"] = masking.MASK
 
     def _validate_options(self) -> dict[str, Any]:
         """Return the task's validated options with their defaults, and keep the warnings for the result.
@@ -498,7 +498,7 @@ class LifecycleAction(ModuleRunner):
 
     def _open_named_vault(self, open_vaults: contextlib.ExitStack, name: str, options: dict[str, Any] | None) -> Any:
         """Open the vault that one option names, and register it with ``open_vaults``. Return None if it is not set."""
-        _mistaken_secrets.check_header_secret(f"{name}.token", (options or {}).get("token"))
+        mistaken_secrets.check_header_secret(f"{name}.token", (options or {}).get("token"))
         with rename_option_in_errors(name):
             vault = self._open_vault(name, options)
         if vault is not None:
@@ -553,7 +553,7 @@ class LifecycleAction(ModuleRunner):
         result = {name: value for name, value in result.items() if name not in internal}
         result["invocation"] = {"module_args": self._mask(self._user_options)}
 
-        warnings = list(_supported.list_version_warnings("the controller", _supported.CONTROLLERS))
+        warnings = list(supported.list_version_warnings("the controller", supported.CONTROLLERS))
         warnings += self._option_warnings
         warnings += self._guard_warnings
         warnings += self._attribute_warnings
@@ -561,7 +561,7 @@ class LifecycleAction(ModuleRunner):
             warnings += vault.warnings()
         if warnings:
             result["warnings"] = [*warnings, *(result.get("warnings") or [])]
-        result = _remedies.attach(result)
+        result = remedy_rows.attach(result)
         if self._host_vaults is None:
             return result
         return vault_remedies.redirect(result, self._host_vaults, SELECTOR in self._variables)

@@ -13,10 +13,10 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
-from ...module_utils._errors import FormatError, OptionError, SignatureInvalid
-from ...module_utils._formats import dsse
-from ...module_utils._sealing.agent_certificate import read_certificates
-from ...module_utils._statements import event_statement
+from ...module_utils._base.errors import FormatError, OptionError, SignatureInvalid
+from ...module_utils._base.formats import dsse
+from ...module_utils._custody.sealing.agent_certificate import read_certificates
+from ...module_utils._pki.statements import event_statement
 from .variable_scope import VariableScope
 
 _CERTIFICATES = "keyops_log_signing_certificates"

@@ -11,8 +11,8 @@ from dataclasses import dataclass, field
 from typing import Any, Generic, Optional, TypeVar
 
 from ...module_utils._protocol.step import ReplyT, RequestT, RowT, Step
-from .._ledger.undeclared_keys import Coverage
-from .._log.task_log import TaskLog
+from .._state.ledger.undeclared_keys import Coverage
+from .._state.log.task_log import TaskLog
 from .host_connection import HostConnection
 from .host_reply import HostReply
 from .hsm_keys import ReadSharedKeys

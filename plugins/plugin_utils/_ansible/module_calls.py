@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The types with which a routine or an errand calls a module. _errands/calls.py declares the calls.
+"""The types with which a routine or an errand calls a module. _roles/errands/calls.py declares the calls.
 
 A call passes through the module's action, which validates the options and applies the guards, the policy and the
 masking. As with a ``Step``, the types are not checked at run time.

@@ -13,14 +13,14 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, Generic, TypeVar
 
-from ...module_utils import _errors
+from ...module_utils._base import errors
 from ...module_utils._protocol.common import Diff, ErrorRow, TaskResult
 from ...module_utils._protocol.step import RowT
 from .failures import Failure
 from .host_reply import HostFailed, HostReply
 
 OutcomeT = TypeVar("OutcomeT", bound="Outcome[Any]")
-ErrorClasses = tuple[type[_errors.KeyopsError], ...]
+ErrorClasses = tuple[type[errors.KeyopsError], ...]
 
 #: The return values that are attributes of an Outcome or of its Failure.
 _TYPED_VALUES = ("changed", "results", "diff", "warnings", "failed", "msg", "error_class")
@@ -66,7 +66,7 @@ class Outcome(Generic[RowT]):
                 failure=Failure.of_error(error),
                 further_values=_select_further(error.result),
             )
-        except _errors.KeyopsError as error:
+        except errors.KeyopsError as error:
             return cls(failure=Failure.of_error(error))
 
     def add_warnings(self: OutcomeT, warnings: Iterable[str]) -> OutcomeT:
@@ -112,7 +112,7 @@ class Outcome(Generic[RowT]):
         return result
 
 
-def build_error_row(error: _errors.KeyopsError) -> ErrorRow:
+def build_error_row(error: errors.KeyopsError) -> ErrorRow:
     """Return the class and message of an error."""
     return {"class": type(error).__name__, "message": str(error)}
 

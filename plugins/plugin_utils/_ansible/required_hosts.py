@@ -15,9 +15,9 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from ...module_utils._errors import InventoryMistake
-from ...module_utils._remedies import offer
-from .._vault.suggestion import list_unknown
+from ...module_utils._base.errors import InventoryMistake
+from ...module_utils._base.remedy_rows import offer
+from .._state.vault.suggestion import list_unknown
 from . import host_patterns, named_hosts, variable_names
 from .ansible_internals import list_matches, split_pattern
 

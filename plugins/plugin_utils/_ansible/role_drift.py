@@ -14,7 +14,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from ...module_utils._errors import InventoryMistake, OptionError
+from ...module_utils._base.errors import InventoryMistake, OptionError
 from .._items import declarations
 from . import ansible_internals, key_lists, role_files, role_lists, run_files, written_values
 from .variable_names import KEYS, list_key_lists

@@ -21,7 +21,7 @@ from typing import Any
 from ansible import constants as C
 from ansible.errors import AnsibleError
 
-from ...module_utils._errors import FileError, OptionError
+from ...module_utils._base.errors import FileError, OptionError
 from . import ansible_internals
 
 _MAIN_EXTENSIONS = (".yml", ".yaml", ".json", "")

@@ -18,7 +18,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from ...module_utils._errors import OptionError
+from ...module_utils._base.errors import OptionError
 from . import ansible_internals, role_files, written_values
 from .variable_scope import VariableScope
 

@@ -12,8 +12,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, TypedDict
 
-from ...module_utils._errors import FormatError
-from ...module_utils._formats import times
+from ...module_utils._base.errors import FormatError
+from ...module_utils._base.formats import times
 
 _REPLACED = ("rotated", "renewed")
 _UNFINISHED = ("waiting", "failed")

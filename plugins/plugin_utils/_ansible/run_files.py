@@ -14,9 +14,9 @@ import json
 import os
 from typing import Any
 
-from ...module_utils._errors import StateError
-from ...module_utils._logins import compute_digest
-from ...module_utils._remedies import offer
+from ...module_utils._base.errors import StateError
+from ...module_utils._base.rejected_pins import compute_digest
+from ...module_utils._base.remedy_rows import offer
 from . import run_logins
 
 

@@ -8,9 +8,9 @@ from __future__ import annotations
 
 import os
 
-from ...module_utils._formats import canonical
-from ...module_utils._statements.codec import Head
-from .._vault.contract import Vault
+from ...module_utils._base.formats import canonical
+from ...module_utils._pki.statements.codec import Head
+from .._state.vault.contract import Vault
 from . import run_notes
 
 _TOPIC = "log heads"

@@ -5,7 +5,7 @@
 """Keep a run from trying a rejected PIN again: on the same host, or on any host that shares the HSM.
 
 Every call to a host passes through ``call``. The host gets the rejections that concern it, refuses to repeat them
-(module_utils/_logins.py), and returns its own verdicts.
+(module_utils/_base/rejected_pins.py), and returns its own verdicts.
 
 - No two calls try a PIN at once. A task holds the locks of its shared HSMs (shared_hsms.py), and a call holds that of
   its host, to which several hosts may have delegated a task.
@@ -26,14 +26,14 @@ import tempfile
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from ...module_utils import _sync_points
-from ...module_utils._errors import FormatError, KeyReferenceError
-from ...module_utils._formats.canonical import check_digest
-from ...module_utils._logins import compute_digest
+from ...module_utils._base import sync_points
+from ...module_utils._base.errors import FormatError, KeyReferenceError
+from ...module_utils._base.formats.canonical import check_digest
+from ...module_utils._base.locations import uri
+from ...module_utils._base.locations.location import KeyLocation
+from ...module_utils._base.rejected_pins import compute_digest
 from ...module_utils._protocol.common import TaskResult
 from ...module_utils._protocol.logins import Scope, Verdict
-from ...module_utils._stores.location import KeyLocation
-from ...module_utils._tokens import uri
 from .host_reply import explain_malformed_reply
 from .hsm_keys import SharedKey
 
@@ -87,7 +87,7 @@ class RunMemory:
         """Hold the lock for a digest, which is one byte of the file. Its holder only waits for one call to a host."""
         offset = int(name[:12], 16)
         fcntl.lockf(self._descriptor, fcntl.LOCK_EX, 1, offset)
-        _sync_points.mark()
+        sync_points.mark()
         try:
             yield
         finally:

@@ -14,7 +14,7 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager
 from typing import Any
 
-from ...module_utils._formats import canonical
+from ...module_utils._base.formats import canonical
 from . import run_logins
 
 

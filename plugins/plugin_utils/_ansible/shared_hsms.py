@@ -16,14 +16,14 @@ from typing import Any
 
 from ansible import constants as C
 
-from ...module_utils._errors import OptionError, TokenError
-from ...module_utils._formats.names import escape_controls
-from ...module_utils._fs import file_locks
-from ...module_utils._keys.key_patterns import KeyPattern
-from ...module_utils._remedies import offer
-from ...module_utils._stores.location import KeyLocation
-from .._ledger.undeclared_keys import Coverage
-from .._log import known_heads
+from ...module_utils._base.errors import OptionError, TokenError
+from ...module_utils._base.formats.names import escape_controls
+from ...module_utils._base.fs import file_locks
+from ...module_utils._base.locations.location import KeyLocation
+from ...module_utils._base.remedy_rows import offer
+from ...module_utils._pki.keys.key_patterns import KeyPattern
+from .._state.ledger.undeclared_keys import Coverage
+from .._state.log import known_heads
 from . import key_lists
 from .ansible_internals import iterate_host_variables
 from .hsm_keys import SharedKey, read_item

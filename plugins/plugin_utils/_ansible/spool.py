@@ -22,7 +22,7 @@ import secrets
 from collections.abc import Collection, Mapping
 from typing import Any
 
-from ...module_utils._errors import FileError
+from ...module_utils._base.errors import FileError
 from ...module_utils._protocol.common import TaskResult
 
 _ID = "spool_id"

@@ -17,7 +17,7 @@ import time
 from collections.abc import Iterator, Mapping
 from typing import Any, NoReturn
 
-from ...module_utils._errors import OptionError
+from ...module_utils._base.errors import OptionError
 from . import run_notes
 from .scheduled_run import ScheduledRun
 from .variable_names import STEP_TIMEOUT

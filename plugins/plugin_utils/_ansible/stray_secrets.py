@@ -13,8 +13,8 @@ from __future__ import annotations
 import os
 from pathlib import Path
 
-from ...module_utils._formats.names import escape_controls
-from ...module_utils._remedies import offer
+from ...module_utils._base.formats.names import escape_controls
+from ...module_utils._base.remedy_rows import offer
 
 _PLAYBOOKS = Path(__file__).parents[3] / "playbooks"
 _MAX_NAMED_FILES = 3

@@ -11,8 +11,8 @@ from typing import Any
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from ansible.module_utils.errors import UnsupportedError
 
-from ...module_utils import _masking, _mistaken_secrets, _options
-from ...module_utils._errors import OptionError
+from ...module_utils._base import masking, mistaken_secrets, option_specs
+from ...module_utils._base.errors import OptionError
 from ...module_utils._protocol.common import ArgumentSpec
 from .._items import typed
 from . import duty_logins
@@ -24,19 +24,19 @@ def read(spec: ArgumentSpec, given: dict[str, Any]) -> tuple[dict[str, Any], lis
     Raises:
         OptionError: An option is invalid.
     """
-    for name in _options.list_vault_options(spec):
+    for name in option_specs.list_vault_options(spec):
         duty_logins.refuse_unselected(name, given.get(name))
-    for name, secret in _masking.find_secrets(spec, given):
+    for name, secret in masking.find_secrets(spec, given):
         # Converting a number such as 0123 to a string would silently change the passphrase.
-        if not isinstance(secret, str) or secret == _masking.MASK:
+        if not isinstance(secret, str) or secret == masking.MASK:
             raise OptionError(f"{name}: it must be a string; put it in quotes (a masked value is not a passphrase)")
     options, warnings = typed.read(spec, given)
     validation = ArgumentSpecValidator(_unmark_dictionaries(spec)).validate(options)
     if validation.error_messages:
         # Validate again without the secrets, because Ansible's messages quote values.
-        masked = ArgumentSpecValidator(spec).validate(_masking.mask(spec, options))
+        masked = ArgumentSpecValidator(spec).validate(masking.mask(spec, options))
         raise OptionError("; ".join(map(_format_validation_error, masked.errors)) or "a secret is malformed")
-    return validation.validated_parameters, [*warnings, *_mistaken_secrets.list_warnings(spec, given)]
+    return validation.validated_parameters, [*warnings, *mistaken_secrets.list_warnings(spec, given)]
 
 
 def _unmark_dictionaries(spec: ArgumentSpec) -> ArgumentSpec:

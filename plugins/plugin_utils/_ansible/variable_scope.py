@@ -16,8 +16,8 @@ from typing import Any
 
 from ansible.errors import AnsibleError, AnsibleUndefinedVariable
 
-from ...module_utils._errors import OptionError
-from ...module_utils._masking import format_option_name
+from ...module_utils._base.errors import OptionError
+from ...module_utils._base.masking import format_option_name
 
 #: Large variables in which the user writes no template.
 NOT_SEARCHED = frozenset(("ansible_facts", "groups", "hostvars", "vars"))

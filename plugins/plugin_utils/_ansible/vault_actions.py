@@ -9,9 +9,9 @@ from __future__ import annotations
 import os
 from typing import Any
 
-from ...module_utils._errors import OptionError
-from .._vault.servers.server import Server
-from .._vault.servers.server_options import read_server_options
+from ...module_utils._base.errors import OptionError
+from .._state.vault.servers.server import Server
+from .._state.vault.servers.server_options import read_server_options
 from .lifecycle_action import LifecycleAction
 
 

@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any
 
-from ...module_utils._errors import OptionError
-from .._vault.suggestion import suggest
+from ...module_utils._base.errors import OptionError
+from .._state.vault.suggestion import suggest
 from . import duty_logins, host_vaults, named_hosts
 from .ansible_internals import read_host_variables
 from .variable_scope import VariableScope

@@ -24,7 +24,7 @@ import sys
 from collections.abc import Sequence
 from pathlib import Path
 
-from ...module_utils._errors import has_missing_libraries
+from ...module_utils._base.errors import has_missing_libraries
 
 #: A file that a single worker has needed may never be needed again, as in a run for one host.
 _MINIMUM_WORKERS = 2

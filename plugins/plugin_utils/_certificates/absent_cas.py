@@ -14,19 +14,19 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import Any
 
-from ...module_utils._errors import FileMissing, FormatError, HostError, KeyNotFound, TokenMissing
-from ...module_utils._formats import times
-from ...module_utils._formats.names import escape_controls
+from ...module_utils._base.errors import FileMissing, FormatError, HostError, KeyNotFound, TokenMissing
+from ...module_utils._base.formats import times
+from ...module_utils._base.formats.names import escape_controls
+from ...module_utils._base.locations.location import KeyLocation
+from ...module_utils._base.remedy_rows import offer
 from ...module_utils._protocol.common import TaskResult
 from ...module_utils._protocol.issuer_types import CaOptions
-from ...module_utils._remedies import offer
-from ...module_utils._stores.location import KeyLocation
 from .._ansible import named_hosts
-from .._ledger import known_cas, observed_standing, standing
-from .._ledger.commands import format_command
-from .._ledger.entries import ca_copies
-from .._ledger.entries.ca_copies import CaCopy
-from .._vault.contract import Vault
+from .._state.ledger import known_cas, observed_standing, standing
+from .._state.ledger.commands import format_command
+from .._state.ledger.entries import ca_copies
+from .._state.ledger.entries.ca_copies import CaCopy
+from .._state.vault.contract import Vault
 from . import due_dates
 
 #: The classes of the errors that an absent key causes, and those of an absent key, directory or host.

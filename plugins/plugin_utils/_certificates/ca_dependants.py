@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Decide which keys need another pass of a rotation because of their CA's host (_rotation/ca_passes.py)."""
+"""Decide which keys need another pass of a rotation because of their CA's host (_lifecycle/rotation/ca_passes.py)."""
 
 from __future__ import annotations
 

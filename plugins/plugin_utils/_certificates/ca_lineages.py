@@ -17,9 +17,9 @@ import os
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
-from ...module_utils._ca import ca_replies
+from ...module_utils._pki.ca import ca_replies
 from .._ansible import run_notes
-from .._ledger.certificate_chains import MAX_IDENTIFIER_DIGITS
+from .._state.ledger.certificate_chains import MAX_IDENTIFIER_DIGITS
 
 _MAX_LENGTH = 16
 _RENEWALS_TOPIC = "expired CAs to renew"

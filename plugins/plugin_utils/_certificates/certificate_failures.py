@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ...module_utils._discovery import describe
-from ...module_utils._formats import clocks, times
+from ...module_utils._base.formats import clocks, times
+from ...module_utils._base.remedy_rows import offer
+from ...module_utils._pki.discovery import describe
 from ...module_utils._protocol.common import ErrorRow
-from ...module_utils._remedies import offer
 from . import issued
 from .certificate_plans import CertificatePlan
 from .current_certificates import do_clocks_differ

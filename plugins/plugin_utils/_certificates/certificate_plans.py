@@ -11,8 +11,9 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from ...module_utils._discovery import describe
-from ...module_utils._errors import CertificateRefused, FileMissing, OptionError, Refusal
+from ...module_utils._base.errors import CertificateRefused, FileMissing, OptionError, Refusal
+from ...module_utils._lifecycle.rotation import issued_files, rotation_files
+from ...module_utils._pki.discovery import describe
 from ...module_utils._protocol.common import Diff, ErrorRow
 from ...module_utils._protocol.key_certificate import (
     CertificateSummary,
@@ -23,7 +24,6 @@ from ...module_utils._protocol.key_certificate import (
     RefusalNote,
     Row,
 )
-from ...module_utils._rotation import issued_files, rotation_files
 from . import client_limits, constrained_common_names, due_dates, issued, server_names
 from .current_certificates import (
     HostCsr,

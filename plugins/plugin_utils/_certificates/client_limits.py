@@ -13,11 +13,11 @@ import contextlib
 import datetime
 from collections.abc import Sequence
 
-from ...module_utils._errors import CertificateRefused
-from ...module_utils._formats.names import escape_controls
-from ...module_utils._keys import certificate_parts, identity
+from ...module_utils._base.errors import CertificateRefused
+from ...module_utils._base.formats.names import escape_controls
+from ...module_utils._pki.keys import certificate_parts, identity
+from ...module_utils._pki.usage import usages
 from ...module_utils._protocol.issuer_types import IssuedRow
-from ...module_utils._usage import usages
 from . import issued
 
 #: It also applies to private CAs (Apple's support article 103769).

@@ -13,12 +13,12 @@ import contextlib
 import re
 from collections.abc import Sequence
 
-from ...module_utils._ca import name_constraints
-from ...module_utils._errors import CertificateRefused, FormatError, record_missing_library
-from ...module_utils._formats import x509_loading
-from ...module_utils._formats.names import escape_controls
+from ...module_utils._base.errors import CertificateRefused, FormatError, record_missing_library
+from ...module_utils._base.formats import x509_loading
+from ...module_utils._base.formats.names import escape_controls
+from ...module_utils._pki.ca import name_constraints
+from ...module_utils._pki.usage import usages
 from ...module_utils._protocol.issuer_types import IssuedRow
-from ...module_utils._usage import usages
 from . import issued
 
 try:

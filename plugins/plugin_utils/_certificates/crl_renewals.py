@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any, TypedDict
 
-from ...module_utils import _options
+from ...module_utils._base import option_specs
 from .._items.declarations import Declaration
 from . import issuers
 from .issuer_kinds import registry
@@ -51,7 +51,7 @@ def select(issuers_by_index: Mapping[int, Mapping[str, Any]]) -> list[Renewal]:
         settings = issuer["authority"]
         crl_settings = {name: settings[name] for name in _CRL_SETTINGS if name in settings}
         ca = AuthorityIssuer(crl_settings).compute_batch_id("")
-        days = settings.get("days") or _options.SIGNING_CA["days"]["default"]
+        days = settings.get("days") or option_specs.SIGNING_CA["days"]["default"]
         if ca not in renewals or _count_days(days) > _count_days(renewals[ca]["days"]):
             renewals[ca] = Renewal(ca=ca, key_index=index, days=days, leader=None)
     return list(renewals.values())

@@ -11,9 +11,8 @@ import json
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
 
-from ...module_utils._algorithms import cannot_sign
-from ...module_utils._discovery import describe
-from ...module_utils._errors import (
+from ...module_utils._base.algorithms import cannot_sign
+from ...module_utils._base.errors import (
     CertificateRefused,
     FileError,
     FileMissing,
@@ -21,12 +20,13 @@ from ...module_utils._errors import (
     OptionError,
     record_missing_library,
 )
-from ...module_utils._formats import canonical, clocks, times
-from ...module_utils._keys import certificate_parts, identity, post_quantum
-from ...module_utils._keys.usage_attribute import CONFLICT, classify_bits
+from ...module_utils._base.formats import canonical, clocks, times
+from ...module_utils._pki.discovery import describe
+from ...module_utils._pki.keys import certificate_parts, identity, post_quantum
+from ...module_utils._pki.keys.usage_attribute import CONFLICT, classify_bits
+from ...module_utils._pki.usage import ca_limits, csr_profiles, unsigned_csr, usages
 from ...module_utils._protocol.csr_content import ContentOptions, SignerRequestOptions
 from ...module_utils._protocol.key_certificate import InspectionRow, KeyItem
-from ...module_utils._usage import ca_limits, csr_profiles, unsigned_csr, usages
 from . import issued, placeholders, server_names
 from .issued import IssuedCertificate
 from .issuer_kinds.issuer import SubjectKey

@@ -10,15 +10,15 @@ import datetime
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
-from ...module_utils._formats import times
-from .._ledger import archive_defects
-from .._ledger.archive_defects import ArchiveDefect
-from .._ledger.certificate_standing import RevocationCause
-from .._ledger.entries import issuer_notes
-from .._ledger.entries.entry_issuers import EntryIssuer
-from .._ledger.people import People
-from .._ledger.person import DeliveredKey, Delivery, Person
-from .._vault.contract import Vault
+from ...module_utils._base.formats import times
+from .._state.ledger import archive_defects
+from .._state.ledger.archive_defects import ArchiveDefect
+from .._state.ledger.certificate_standing import RevocationCause
+from .._state.ledger.entries import issuer_notes
+from .._state.ledger.entries.entry_issuers import EntryIssuer
+from .._state.ledger.people import People
+from .._state.ledger.person import DeliveredKey, Delivery, Person
+from .._state.vault.contract import Vault
 from .key_facts import InstalledCertificate, KeyFacts, KeyOptions
 
 

@@ -12,8 +12,8 @@ from __future__ import annotations
 import datetime
 import time
 
-from ...module_utils._errors import FormatError, OptionError
-from ...module_utils._formats import periods, times
+from ...module_utils._base.errors import FormatError, OptionError
+from ...module_utils._base.formats import periods, times
 
 #: The default of ``keyops_rotate_ahead``.
 DEFAULT_AHEAD = datetime.timedelta(days=periods.DEFAULT_AHEAD_DAYS)

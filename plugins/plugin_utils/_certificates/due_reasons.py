@@ -4,8 +4,9 @@
 
 """Answer whether a key is still fit to be current, with one list of named checks for hosts and people.
 
-The checks only give reasons. _rotation/key_plans.py decides what they mean for a host, _people/delivery_plans.py for a
-person, and _status/deliveries.py reports them for delivered keys. due_dates.py has the rule for validity periods.
+The checks only give reasons. _lifecycle/rotation/key_plans.py decides what they mean for a host,
+_workflows/people/delivery_plans.py for a person, and _oversight/status/deliveries.py reports them for delivered keys.
+due_dates.py has the rule for validity periods.
 """
 
 from __future__ import annotations
@@ -15,11 +16,11 @@ import enum
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass
 
-from ...module_utils._formats import periods, times
-from ...module_utils._formats.names import escape_controls
-from ...module_utils._remedies import offer
-from .._ledger.archive_defects import ArchiveDefect
-from .._ledger.certificate_standing import RevocationCause
+from ...module_utils._base.formats import periods, times
+from ...module_utils._base.formats.names import escape_controls
+from ...module_utils._base.remedy_rows import offer
+from .._state.ledger.archive_defects import ArchiveDefect
+from .._state.ledger.certificate_standing import RevocationCause
 from . import due_dates, placeholders
 from .ca_lineages import CaChange
 from .key_facts import Criteria, InstalledCertificate, KeyFacts, KeyOptions

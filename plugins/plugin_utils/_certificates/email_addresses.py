@@ -6,8 +6,8 @@
 
 from __future__ import annotations
 
-from ...module_utils._errors import FormatError, record_missing_library
-from ...module_utils._formats import x509_loading
+from ...module_utils._base.errors import FormatError, record_missing_library
+from ...module_utils._base.formats import x509_loading
 
 try:
     from cryptography import x509

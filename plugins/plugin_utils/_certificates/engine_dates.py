@@ -14,16 +14,16 @@ import re
 from collections.abc import Collection
 from typing import TYPE_CHECKING
 
-from ...module_utils._ca import crl_dates
-from ...module_utils._ca.authority import CertificateAuthority, get_utc_time
-from ...module_utils._errors import KeyopsError, VaultError, record_missing_library
-from ...module_utils._formats import times
+from ...module_utils._base.errors import KeyopsError, VaultError, record_missing_library
+from ...module_utils._base.formats import times
+from ...module_utils._pki.ca import crl_dates
+from ...module_utils._pki.ca.authority import CertificateAuthority, get_utc_time
 from ...module_utils._protocol.revoked_certificates import CaDates
-from .._ledger.entries import engine_mounts
-from .._vault.contract import Vault
+from .._state.ledger.entries import engine_mounts
+from .._state.vault.contract import Vault
 
 if TYPE_CHECKING:
-    from .._vault.servers.server import Server
+    from .._state.vault.servers.server import Server
 
 try:
     from cryptography import x509

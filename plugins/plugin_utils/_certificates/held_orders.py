@@ -17,14 +17,14 @@ import re
 from collections.abc import Iterable
 from dataclasses import replace
 
-from ...module_utils._certification import held_requests
-from ...module_utils._certification.held_requests import DENIED, PENDING
-from ...module_utils._errors import CertificateRefused, IssuerRefused
-from ...module_utils._formats import canonical, times
-from ...module_utils._formats.names import escape_controls
+from ...module_utils._base.errors import CertificateRefused, IssuerRefused
+from ...module_utils._base.formats import canonical, times
+from ...module_utils._base.formats.names import escape_controls
+from ...module_utils._base.remedy_rows import offer
+from ...module_utils._lifecycle.certification import held_requests
+from ...module_utils._lifecycle.certification.held_requests import DENIED, PENDING
 from ...module_utils._protocol.key_certificate import HeldNote, HeldRow
-from ...module_utils._remedies import offer
-from .._ledger.entries.open_requests import Finding
+from .._state.ledger.entries.open_requests import Finding
 from . import due_dates
 from .certificate_plans import CertificatePlan
 from .issuing import IssuerReply

@@ -9,7 +9,7 @@
 3. it has no key usage, or one that the CSR does not request, so an archived key never gets a signing certificate.
    A certificate for TLS alone may add what CAs commonly add (``usages.is_for_tls``);
 4. it has an extended key usage that the key's usage does not allow, or lacks one that the CSR requests
-   (for encryption keys, see _usage/usages.py);
+   (for encryption keys, see _pki/usage/usages.py);
 5. it is a CA certificate, and none was requested;
 6. its issuer has not signed it, where the issuer's certificate is known. An algorithm that the library cannot verify
    causes a warning;
@@ -27,17 +27,17 @@ import re
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 
-from ...module_utils._ca import ca_replies, name_constraints
-from ...module_utils._discovery import describe
-from ...module_utils._errors import CertificateRefused, FormatError, record_missing_library
-from ...module_utils._formats import clocks, times, x509_loading
-from ...module_utils._keys import certificate_parts, certificate_signature
-from ...module_utils._keys import pem as pem_format
-from ...module_utils._keys.certificate_signature import Verification
+from ...module_utils._base.errors import CertificateRefused, FormatError, record_missing_library
+from ...module_utils._base.formats import clocks, times, x509_loading
+from ...module_utils._pki.ca import ca_replies, name_constraints
+from ...module_utils._pki.discovery import describe
+from ...module_utils._pki.keys import certificate_parts, certificate_signature
+from ...module_utils._pki.keys import pem as pem_format
+from ...module_utils._pki.keys.certificate_signature import Verification
+from ...module_utils._pki.usage import certificate_reading, usages
+from ...module_utils._pki.usage.csr_profiles import Content, list_alt_names
+from ...module_utils._pki.usage.key_evidence import CertificateFacts
 from ...module_utils._protocol.descriptions import CertificateDescription
-from ...module_utils._usage import certificate_reading, usages
-from ...module_utils._usage.csr_profiles import Content, list_alt_names
-from ...module_utils._usage.key_evidence import CertificateFacts
 from . import due_dates
 
 try:

@@ -9,8 +9,8 @@ import os
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any, cast
 
-from ...module_utils import _masking, _options
-from ...module_utils._errors import OptionError
+from ...module_utils._base import masking, option_specs
+from ...module_utils._base.errors import OptionError
 from ...module_utils._protocol.common import ArgumentSpec
 from ...module_utils._protocol.signed_certificates import Options
 from .._ansible import controller_paths, validation
@@ -28,7 +28,9 @@ def read_ca_options(
     settings: Mapping[str, Any], playbook_dir: str, csrs: Sequence[str] = ()
 ) -> tuple[Options, list[str]]:
     """Return the options of signed_certificates for a CA on the controller, and warnings about them."""
-    validated, warnings = read_options(_options.SIGNING_CA, {**settings, "requests": list(csrs), "on_refusal": "skip"})
+    validated, warnings = read_options(
+        option_specs.SIGNING_CA, {**settings, "requests": list(csrs), "on_refusal": "skip"}
+    )
     params = cast(Options, validated)
     if params["certificate"]:
         params["certificate"] = controller_paths.resolve_near_playbook(params["certificate"], playbook_dir)
@@ -43,7 +45,7 @@ def read_ca_options(
 
 def describe_ca(params: Options) -> str:
     """Return the name of a CA for a message, without a PIN or pasted key material."""
-    return f"the CA with the key {_masking.quote_location(params['key'])}"
+    return f"the CA with the key {masking.quote_location(params['key'])}"
 
 
 def require_dictionary(settings: object) -> Mapping[str, Any]:

@@ -13,8 +13,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any, TypedDict
 
-from ...module_utils._errors import OptionError
-from ...module_utils._options import SELF_SIGNED, SIGNING_CSR_CONTENT
+from ...module_utils._base.errors import OptionError
+from ...module_utils._base.option_specs import SELF_SIGNED, SIGNING_CSR_CONTENT
 from .._items.declarations import Declaration
 from .issuer_kinds import registry
 

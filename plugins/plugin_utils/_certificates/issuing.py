@@ -11,8 +11,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from ...module_utils import _sync_points
-from ...module_utils._errors import IssuerRefused, KeyopsError
+from ...module_utils._base import sync_points
+from ...module_utils._base.errors import IssuerRefused, KeyopsError
 from ...module_utils._protocol.issuer_types import IssuedRow
 from .._ansible.host_reply import HostFailed
 from .issuer_kinds import registry
@@ -35,7 +35,7 @@ class IssuerReply:
     is_denied: bool = False
 
 
-@_sync_points.afterwards()
+@sync_points.afterwards()
 def submit(issuer: Mapping[str, Any], orders: Sequence[Order], context: IssuerContext) -> list[IssuerReply]:
     """Submit CSRs to the CA that ``issuer`` configures, and return the certificate or the error for each."""
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))  # this process is about to hold the issuer's key

@@ -10,10 +10,10 @@ import datetime
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
-from ...module_utils._errors import KeyopsError
-from ...module_utils._formats import clocks
-from .._ledger.archive_defects import ArchiveDefect
-from .._ledger.certificate_standing import RevocationCause
+from ...module_utils._base.errors import KeyopsError
+from ...module_utils._base.formats import clocks
+from .._state.ledger.archive_defects import ArchiveDefect
+from .._state.ledger.certificate_standing import RevocationCause
 from . import due_dates
 from .ca_lineages import CaChange
 

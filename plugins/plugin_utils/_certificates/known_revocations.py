@@ -12,14 +12,14 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from ...module_utils._ca.ca_records import Records
-from ...module_utils._errors import FormatError
-from ...module_utils._keys import certificate_parts
+from ...module_utils._base.errors import FormatError
+from ...module_utils._pki.ca.ca_records import Records
+from ...module_utils._pki.keys import certificate_parts
 from .._ansible.host_reply import explain_malformed_reply
-from .._ledger import certificate_chains, certificate_standing
-from .._ledger.certificate_chains import Leaf
-from .._ledger.certificate_standing import RevocationCause
-from .._vault.contract import Vault
+from .._state.ledger import certificate_chains, certificate_standing
+from .._state.ledger.certificate_chains import Leaf
+from .._state.ledger.certificate_standing import RevocationCause
+from .._state.vault.contract import Vault
 
 #: In bytes. A shorter serial number may not be random, and the installed certificate could then be another CA's.
 _MIN_SERIAL_LENGTH = 8

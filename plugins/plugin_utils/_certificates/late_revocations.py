@@ -9,19 +9,19 @@ a certificate is noted only if the key that has issued it has also signed a CRL 
 
 from __future__ import annotations
 
-from ...module_utils._errors import FormatError, VaultError, record_missing_library
-from ...module_utils._formats import canonical, x509_loading
-from ...module_utils._formats.canonical import check_digest
-from ...module_utils._formats.names import escape_controls, join_first
-from ...module_utils._keys import certificate_signature
+from ...module_utils._base.errors import FormatError, VaultError, record_missing_library
+from ...module_utils._base.formats import canonical, x509_loading
+from ...module_utils._base.formats.canonical import check_digest
+from ...module_utils._base.formats.names import escape_controls, join_first
+from ...module_utils._pki.keys import certificate_signature
 from ...module_utils._protocol.revocation_notes import LateRevocations
 from .._ansible.host_reply import explain_malformed_reply
-from .._ledger import unexpired_certificates
-from .._ledger.entries import key_notes
-from .._ledger.entries.key_notes import KnownCertificate
-from .._ledger.key_evidence import KeyEvidence
-from .._ledger.unexpired_certificates import Certificate
-from .._vault.contract import Vault
+from .._state.ledger import unexpired_certificates
+from .._state.ledger.entries import key_notes
+from .._state.ledger.entries.key_notes import KnownCertificate
+from .._state.ledger.key_evidence import KeyEvidence
+from .._state.ledger.unexpired_certificates import Certificate
+from .._state.vault.contract import Vault
 
 try:
     from cryptography import x509

@@ -8,15 +8,15 @@ The vault gets the dates of a CA's first CRL. So if it has any, new records are 
 
 from __future__ import annotations
 
-from ...module_utils._errors import VaultError
-from ...module_utils._formats import canonical
-from ...module_utils._formats.names import escape_controls
-from ...module_utils._remedies import offer
+from ...module_utils._base.errors import VaultError
+from ...module_utils._base.formats import canonical
+from ...module_utils._base.formats.names import escape_controls
+from ...module_utils._base.remedy_rows import offer
 from .._ansible import run_notes
 from .._ansible.host_reply import explain_malformed_reply
-from .._ledger import known_cas
-from .._ledger.entries import observed_cas
-from .._vault.contract import Vault
+from .._state.ledger import known_cas
+from .._state.ledger.entries import observed_cas
+from .._state.vault.contract import Vault
 
 _TOPIC = "lost CA records"
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import cast
 
-from ...module_utils._formats import canonical
+from ...module_utils._base.formats import canonical
 from ...module_utils._protocol import private_key
 from ...module_utils._protocol.signed_certificates import NewRecords
 from .._ansible import run_notes

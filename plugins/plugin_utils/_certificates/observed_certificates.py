@@ -8,16 +8,16 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
-from ...module_utils._ca import ca_replies
-from ...module_utils._errors import CertificateRefused, FormatError
-from ...module_utils._formats import times
+from ...module_utils._base.errors import CertificateRefused, FormatError
+from ...module_utils._base.formats import times
+from ...module_utils._pki.ca import ca_replies
+from ...module_utils._pki.usage import usages
 from ...module_utils._protocol.key_certificate import Row
-from ...module_utils._usage import usages
-from .._ledger import certificate_chains
-from .._ledger.entries import observed_keys
-from .._ledger.entries.observed_keys import Certificate, ObservedKeys
-from .._ledger.held_request import HeldRequest
-from .._vault.contract import Vault
+from .._state.ledger import certificate_chains
+from .._state.ledger.entries import observed_keys
+from .._state.ledger.entries.observed_keys import Certificate, ObservedKeys
+from .._state.ledger.held_request import HeldRequest
+from .._state.vault.contract import Vault
 from . import email_addresses, issued
 
 

@@ -15,7 +15,7 @@ from collections.abc import Mapping
 from typing import Any
 from urllib.parse import quote
 
-from ...module_utils._errors import (
+from ...module_utils._base.errors import (
     FormatError,
     IssuerRefused,
     KeyopsError,
@@ -24,12 +24,12 @@ from ...module_utils._errors import (
     VaultForbidden,
     VaultUnavailable,
 )
-from ...module_utils._formats import x509_loading
+from ...module_utils._base.formats import x509_loading
 from ...module_utils._protocol.common import TaskResult
 from ...module_utils._protocol.issuer_types import IssuedRow
 from ...module_utils._protocol.vault_certificates import Options
-from .._vault.servers.server import Server
-from .._vault.servers.server_connection import ServerResponse
+from .._state.vault.servers.server import Server
+from .._state.vault.servers.server_connection import ServerResponse
 
 _PATH_SEGMENT = r"[A-Za-z0-9_-][A-Za-z0-9_.-]*"
 

@@ -16,12 +16,12 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 from urllib.parse import quote
 
-from ...module_utils._errors import FormatError, OptionError, VaultError, VaultForbidden, record_missing_library
-from ...module_utils._formats import x509_loading
-from ...module_utils._keys.certificate_signature import is_signed_by
+from ...module_utils._base.errors import FormatError, OptionError, VaultError, VaultForbidden, record_missing_library
+from ...module_utils._base.formats import x509_loading
+from ...module_utils._pki.keys.certificate_signature import is_signed_by
 from ...module_utils._protocol.common import TaskResult
 from .._ansible.host_reply import add_warnings
-from .._vault.servers.server import Server
+from .._state.vault.servers.server import Server
 from . import revocation_outcomes
 from .revocation_outcomes import Outcome
 

@@ -11,7 +11,7 @@ certificate, because ``openssl req -x509`` marks every certificate as a CA's.
 
 from __future__ import annotations
 
-from ...module_utils._options import SELF_SIGNED
+from ...module_utils._base.option_specs import SELF_SIGNED
 
 
 def must_come_from_ca(usage: str | None, wanted_issuer_id: str | None, installed_issuer_id: str | None) -> bool:

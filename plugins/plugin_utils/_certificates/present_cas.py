@@ -11,8 +11,8 @@ from collections.abc import Mapping
 from typing import Any, NamedTuple
 
 from .._ansible import run_notes
-from .._ledger.entries.ca_copies import CaCopy
-from .._vault.contract import Vault
+from .._state.ledger.entries.ca_copies import CaCopy
+from .._state.vault.contract import Vault
 from . import absent_cas, ca_lineages, reported_chains
 
 

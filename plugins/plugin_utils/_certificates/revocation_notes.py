@@ -3,7 +3,7 @@
 
 """Give a CA the vault's notes of revocations, which are read only if the CA asks for them.
 
-The CA decides what follows from them (module_utils/_ca/crl_update.py). It receives only certificates and key IDs.
+The CA decides what follows from them (module_utils/_pki/ca/crl_update.py). It receives only certificates and key IDs.
 """
 
 from __future__ import annotations
@@ -12,12 +12,12 @@ import re
 from collections.abc import Callable
 from typing import Any, TypeVar
 
-from ...module_utils._keys import pem
+from ...module_utils._pki.keys import pem
 from ...module_utils._protocol.revocation_notes import BANS_NEEDED, NOTES_NEEDED, Notes
-from .._ledger import certificate_standing, standing
-from .._ledger.entries import observed_cas
-from .._vault.contract import Vault
-from .._vault.open import EmptyVault
+from .._state.ledger import certificate_standing, standing
+from .._state.ledger.entries import observed_cas
+from .._state.vault.contract import Vault
+from .._state.vault.open import EmptyVault
 from . import late_revocations, lost_records
 
 OutcomeT = TypeVar("OutcomeT")

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from typing import Any, TypedDict
 
-from ...module_utils._errors import OptionError
+from ...module_utils._base.errors import OptionError
 from .issuer_kinds import registry
 
 

@@ -15,9 +15,9 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from typing import TypedDict, cast
 
-from ...module_utils._errors import FormatError, KeyopsError, NotRevoked, VaultUnavailable, record_missing_library
-from ...module_utils._formats import x509_loading
-from ...module_utils._keys import pem
+from ...module_utils._base.errors import FormatError, KeyopsError, NotRevoked, VaultUnavailable, record_missing_library
+from ...module_utils._base.formats import x509_loading
+from ...module_utils._pki.keys import pem
 from ...module_utils._protocol.common import TaskResult
 from ...module_utils._protocol.issuer_types import RevocationRow
 

@@ -13,12 +13,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from ...module_utils._errors import CertificateRefused
-from ...module_utils._remedies import offer
-from .._ledger import certificate_standing
-from .._ledger.certificate_chains import Leaf
-from .._ledger.entries import key_notes
-from .._vault.contract import Vault
+from ...module_utils._base.errors import CertificateRefused
+from ...module_utils._base.remedy_rows import offer
+from .._state.ledger import certificate_standing
+from .._state.ledger.certificate_chains import Leaf
+from .._state.ledger.entries import key_notes
+from .._state.vault.contract import Vault
 from .certificate_plans import CertificatePlan
 from .issued import IssuedCertificate
 

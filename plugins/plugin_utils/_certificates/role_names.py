@@ -13,13 +13,13 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from ...module_utils._ca import trusted_cas
-from ...module_utils._errors import CertificateRefused, FormatError
-from ...module_utils._formats import key_id_placeholder
-from ...module_utils._formats.names import escape_controls
+from ...module_utils._base.errors import CertificateRefused, FormatError
+from ...module_utils._base.formats import key_id_placeholder
+from ...module_utils._base.formats.names import escape_controls
+from ...module_utils._base.remedy_rows import offer
+from ...module_utils._pki.ca import trusted_cas
+from ...module_utils._pki.usage import csr_profiles
 from ...module_utils._protocol import csr
-from ...module_utils._remedies import offer
-from ...module_utils._usage import csr_profiles
 from .._items.declarations import Declaration
 from .._items.unknown_names import Names
 from . import current_certificates

@@ -10,10 +10,10 @@ import re
 from collections.abc import Sequence
 from dataclasses import replace
 
-from ...module_utils._errors import record_missing_library
+from ...module_utils._base.errors import record_missing_library
+from ...module_utils._pki.usage import alternative_names, csr_profiles, usages
+from ...module_utils._pki.usage.csr_profiles import Content
 from ...module_utils._protocol.csr import KeyItem
-from ...module_utils._usage import alternative_names, csr_profiles, usages
-from ...module_utils._usage.csr_profiles import Content
 
 try:
     from cryptography import x509

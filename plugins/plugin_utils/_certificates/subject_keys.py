@@ -17,14 +17,14 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from ...module_utils._algorithms import cannot_sign
-from ...module_utils._discovery import describe
-from ...module_utils._errors import FormatError, KeyopsError, OptionError, PossessionNotProven
-from ...module_utils._formats import canonical
-from ...module_utils._keys import possession
+from ...module_utils._base.algorithms import cannot_sign
+from ...module_utils._base.errors import FormatError, KeyopsError, OptionError, PossessionNotProven
+from ...module_utils._base.formats import canonical
+from ...module_utils._base.locations.location import KeyLocation
+from ...module_utils._pki.discovery import describe
+from ...module_utils._pki.keys import possession
+from ...module_utils._pki.usage import csr_profiles
 from ...module_utils._protocol.key_certificate import PROVE, ProofRequest, ProofRow
-from ...module_utils._stores.location import KeyLocation
-from ...module_utils._usage import csr_profiles
 from .._ansible.host_reply import CallStep, explain_malformed_reply
 from .certificate_plans import CertificatePlan
 from .current_certificates import PredictedKey

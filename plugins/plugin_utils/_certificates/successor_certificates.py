@@ -13,16 +13,16 @@ from __future__ import annotations
 import datetime
 from dataclasses import dataclass, replace
 
-from ...module_utils._ca import ca_replies
-from ...module_utils._discovery import describe
-from ...module_utils._errors import FormatError, Refusal, record_missing_library
-from ...module_utils._formats import canonical, clocks, times
-from ...module_utils._keys.usage_attribute import USAGE_BITS
+from ...module_utils._base.errors import FormatError, Refusal, record_missing_library
+from ...module_utils._base.formats import canonical, clocks, times
+from ...module_utils._base.locations.location import build_successor_name
+from ...module_utils._lifecycle.rotation.rotation_files import build_base_path
+from ...module_utils._pki.ca import ca_replies
+from ...module_utils._pki.discovery import describe
+from ...module_utils._pki.keys.usage_attribute import USAGE_BITS
+from ...module_utils._pki.usage import csr_profiles, usages
+from ...module_utils._pki.usage.csr_profiles import Content
 from ...module_utils._protocol.key_rotation import InspectionReply, InspectionRow, KeyItem, SuccessorCertificate
-from ...module_utils._rotation.rotation_files import build_base_path
-from ...module_utils._stores.location import build_successor_name
-from ...module_utils._usage import csr_profiles, usages
-from ...module_utils._usage.csr_profiles import Content
 from .._ansible.host_reply import HostReply, explain_malformed_reply
 from . import issued
 

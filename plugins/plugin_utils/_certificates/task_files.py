@@ -11,8 +11,8 @@ import os
 
 import yaml
 
-from ...module_utils._errors import FileError, OptionError
-from ...module_utils._fs import safe_files
+from ...module_utils._base.errors import FileError, OptionError
+from ...module_utils._base.fs import safe_files
 
 _MAX_TASK_FILE_SIZE = 64 * 1024 * 1024
 _YAML_NULL = "tag:yaml.org,2002:null"

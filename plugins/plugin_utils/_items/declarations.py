@@ -20,11 +20,11 @@ from functools import cached_property
 from types import MappingProxyType
 from typing import Any, cast
 
-from ...module_utils import _options
-from ...module_utils._algorithms import NONSIGNING
-from ...module_utils._errors import OptionError
-from ...module_utils._keys.key_patterns import KeyPattern
-from ...module_utils._stores.location import KeyLocation
+from ...module_utils._base import option_specs
+from ...module_utils._base.algorithms import NONSIGNING
+from ...module_utils._base.errors import OptionError
+from ...module_utils._base.locations.location import KeyLocation
+from ...module_utils._pki.keys.key_patterns import KeyPattern
 from . import key_schema, short_form, typed, unknown_names
 from .key_schema import DeclaredKey
 from .list_advice import ROLE_LINE
@@ -36,10 +36,10 @@ LIST_MISTAKE = "_mistake"
 
 #: The options that decide which modules receive an item. Those modules normalize the others.
 _SELECTING_OPTIONS = {
-    "usage": {"type": "str", "choices": _options.USAGES},
-    "algorithm": {"type": "str", "choices": _options.ALGORITHMS},
-    "state": _options.NEW_KEYS["keys"]["options"]["state"],
-    "archive": _options.KEY_ON_TOKEN["archive"],
+    "usage": {"type": "str", "choices": option_specs.USAGES},
+    "algorithm": {"type": "str", "choices": option_specs.ALGORITHMS},
+    "state": option_specs.NEW_KEYS["keys"]["options"]["state"],
+    "archive": option_specs.KEY_ON_TOKEN["archive"],
 }
 
 

@@ -17,9 +17,9 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from ...module_utils._errors import OptionError
-from ...module_utils._formats import key_id_placeholder
-from ...module_utils._usage import alternative_names, host_names
+from ...module_utils._base.errors import OptionError
+from ...module_utils._base.formats import key_id_placeholder
+from ...module_utils._pki.usage import alternative_names, host_names
 
 #: ub-common-name (RFC 5280 appendix A.1). Some versions of cryptography count bytes.
 _MAX_COMMON_NAME_BYTES = 64

@@ -15,10 +15,10 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, cast
 
-from ...module_utils import _algorithms, _options
-from ...module_utils._errors import OptionError
-from ...module_utils._stores.location import KeyLocation
-from ...module_utils._usage.purpose_profiles import PROFILES
+from ...module_utils._base import algorithms, option_specs
+from ...module_utils._base.errors import OptionError
+from ...module_utils._base.locations.location import KeyLocation
+from ...module_utils._pki.usage.purpose_profiles import PROFILES
 from . import typed, typed_values, unknown_names
 from .key_schema import PURPOSES, DeclaredKey
 
@@ -97,13 +97,13 @@ def _choose_usage(item: Mapping[str, Any], purpose: str) -> str:
     """Return the key's usage, or raise OptionError if ``usage`` or ``algorithm`` contradicts the purpose."""
     usages = list(PROFILES[purpose].usages)
     if item.get("usage"):
-        declared = _read_choices("usage", [item["usage"]], _options.USAGES)[0]
+        declared = _read_choices("usage", [item["usage"]], option_specs.USAGES)[0]
         if declared not in usages:
             raise OptionError(f"usage: {declared} contradicts purpose: {purpose}; remove usage, or change the purpose")
         usages = [declared]
     if item.get("algorithm"):
-        algorithm = _read_choices("algorithm", [item["algorithm"]], _options.ALGORITHMS)[0]
-        possible = [usage for usage in usages if usage in _algorithms.get_usages(str(algorithm))]
+        algorithm = _read_choices("algorithm", [item["algorithm"]], option_specs.ALGORITHMS)[0]
+        possible = [usage for usage in usages if usage in algorithms.get_usages(str(algorithm))]
         if not possible:
             raise OptionError(
                 f"algorithm: {algorithm} contradicts purpose: {purpose}, whose key has the usage "
@@ -118,7 +118,7 @@ def _build_request(item: Mapping[str, Any], purposes: list[str]) -> dict[str, An
     declared = item.get("request", {})
     if not isinstance(declared, Mapping):
         raise OptionError("request: must be a dictionary of options")
-    misplaced = {name: item[name] for name in _options.SIGNING_CSR_CONTENT if name in item}
+    misplaced = {name: item[name] for name in option_specs.SIGNING_CSR_CONTENT if name in item}
     request = {name: value for name, value in {**misplaced, **declared}.items() if value is not None}
 
     if purposes == ["ca"]:

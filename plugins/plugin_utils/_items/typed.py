@@ -18,8 +18,8 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from ...module_utils import _options
-from ...module_utils._errors import OptionError
+from ...module_utils._base import option_specs
+from ...module_utils._base.errors import OptionError
 from ...module_utils._protocol.common import ArgumentSpec
 
 # Every action and filter that reads keys imports this file, and so knows the kinds of all registered stores.
@@ -82,8 +82,8 @@ def _read_option(option: ArgumentSpec, value: Any, name: str, problems: _Problem
 
     A list is converted item by item, and secrets are left unchanged. Errors and warnings are added to ``problems``.
     """
-    if option.get("type") == "dict" and name.rpartition(".")[2] == "issuer" and value == _options.SELF_SIGNED:
-        return {_options.SELF_SIGNED: {}}
+    if option.get("type") == "dict" and name.rpartition(".")[2] == "issuer" and value == option_specs.SELF_SIGNED:
+        return {option_specs.SELF_SIGNED: {}}
     if value is None or option.get("no_log"):
         return value
     if option.get("type") != "list":

@@ -11,9 +11,9 @@ from collections.abc import Callable, Mapping
 from datetime import datetime, timezone
 from typing import Any
 
-from ...module_utils._errors import OptionError
-from ...module_utils._formats import periods, times
-from ...module_utils._masking import quote_value
+from ...module_utils._base.errors import OptionError
+from ...module_utils._base.formats import periods, times
+from ...module_utils._base.masking import quote_value
 
 Warn = Callable[[str], None]
 

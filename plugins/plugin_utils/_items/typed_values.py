@@ -15,12 +15,12 @@ import unicodedata
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from ...module_utils._errors import OptionError
-from ...module_utils._keys import pem
-from ...module_utils._masking import quote_value
-from ...module_utils._options import ALGORITHMS
+from ...module_utils._base.errors import OptionError
+from ...module_utils._base.masking import quote_value
+from ...module_utils._base.option_specs import ALGORITHMS
+from ...module_utils._pki.keys import pem
+from ...module_utils._pki.usage.usages import EXTENDED_KEY_USAGES
 from ...module_utils._protocol.common import ArgumentSpec
-from ...module_utils._usage.usages import EXTENDED_KEY_USAGES
 from . import typed_times
 
 _LINE_ENDS = "\r\n"

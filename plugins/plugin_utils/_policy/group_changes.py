@@ -13,9 +13,9 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import replace
 
-from ...module_utils._formats.record import RecordedGroup
+from ...module_utils._base.formats.record import RecordedGroup
+from ...module_utils._custody.sealing.sealed_keys import RecoveryGroup
 from ...module_utils._protocol.common import GroupOption
-from ...module_utils._sealing.sealed_keys import RecoveryGroup
 from . import policy_evaluation
 from .policy_rules import Policy, Violation
 

@@ -6,10 +6,10 @@
 
 from __future__ import annotations
 
-from ...module_utils._errors import FormatError
-from ...module_utils._formats.names import escape_controls
+from ...module_utils._base.errors import FormatError
+from ...module_utils._base.formats.names import escape_controls
+from ...module_utils._base.locations.location import KeyLocation
 from ...module_utils._protocol.key_storage import KeyFileFacts
-from ...module_utils._stores.location import KeyLocation
 from .._ansible.host_reply import explain_malformed_reply
 from . import policy_evaluation
 from .policy_evaluation import Violations

@@ -17,13 +17,13 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 from typing import cast
 
-from ...module_utils._errors import PolicyRefused
+from ...module_utils._base.errors import PolicyRefused
+from ...module_utils._base.locations.capabilities import Capabilities
+from ...module_utils._base.locations.location import KeyLocation
+from ...module_utils._custody.sealing.sealed_keys import RecoveryGroup
+from ...module_utils._pki.usage import usages
 from ...module_utils._protocol import csr, private_key
 from ...module_utils._protocol.common import ErrorRow, GroupOption
-from ...module_utils._sealing.sealed_keys import RecoveryGroup
-from ...module_utils._stores.capabilities import Capabilities
-from ...module_utils._stores.location import KeyLocation
-from ...module_utils._usage import usages
 from .._ansible.host_reply import HostReply
 from . import policy_evaluation, policy_loading
 from .policy_rules import Policy, Violation

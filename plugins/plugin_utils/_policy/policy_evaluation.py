@@ -15,11 +15,11 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import datetime, timedelta
 from typing import Any
 
-from ...module_utils._algorithms import SIGNING, is_kem
-from ...module_utils._errors import FormatError
-from ...module_utils._formats import periods
-from ...module_utils._keys import identity, pem
-from ...module_utils._usage.usages import ANY_EXTENDED_KEY_USAGE, EXTENDED_KEY_USAGES, TLS_EXCHANGE_BITS, is_for_tls
+from ...module_utils._base.algorithms import SIGNING, is_kem
+from ...module_utils._base.errors import FormatError
+from ...module_utils._base.formats import periods
+from ...module_utils._pki.keys import identity, pem
+from ...module_utils._pki.usage.usages import ANY_EXTENDED_KEY_USAGE, EXTENDED_KEY_USAGES, TLS_EXCHANGE_BITS, is_for_tls
 from .policy_rules import Policy, Rule, Violation
 
 Violations = tuple[Violation, ...]
@@ -252,7 +252,7 @@ def evaluate_layer_algorithm(policy: Policy, usage: str | None, groups: Iterable
     if rule is None:
         return ()
     # Imported here, because the post-quantum modules take about 30 ms to load, and few policies have this rule.
-    from ...module_utils._sealing import post_quantum_keys
+    from ...module_utils._custody.sealing import post_quantum_keys
 
     remedy = f"have the agent {post_quantum_keys.advise_new_keys(rule.value)}"
     violations = []

@@ -12,8 +12,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
-from ...module_utils._errors import PolicyError
-from ...module_utils._remedies import offer
+from ...module_utils._base.errors import PolicyError
+from ...module_utils._base.remedy_rows import offer
 
 MAX_VALUES = 10_000
 MAX_CHARACTERS = 1_000_000

@@ -22,8 +22,8 @@ from typing import Any, cast
 
 import yaml
 
-from ...module_utils._errors import PolicyError
-from ...module_utils._options import USAGES
+from ...module_utils._base.errors import PolicyError
+from ...module_utils._base.option_specs import USAGES
 from . import policy_limits, policy_schema, policy_spelling
 from .policy_rules import Policy, Rule
 

@@ -17,7 +17,7 @@ from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
-from .._vault.suggestion import suggest
+from .._state.vault.suggestion import suggest
 
 _SCHEMA_PATH = Path(__file__).with_name("policy.schema.json")
 

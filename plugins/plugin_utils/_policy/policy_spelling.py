@@ -15,9 +15,9 @@ import re
 from collections.abc import Mapping
 from typing import Any
 
-from ...module_utils._errors import OptionError
-from ...module_utils._options import ALGORITHMS, USAGES
-from ...module_utils._usage.usages import EXTENDED_KEY_USAGES
+from ...module_utils._base.errors import OptionError
+from ...module_utils._base.option_specs import ALGORITHMS, USAGES
+from ...module_utils._pki.usage.usages import EXTENDED_KEY_USAGES
 from .._ansible import validation
 from .policy_schema import Schema, SchemaProblem
 

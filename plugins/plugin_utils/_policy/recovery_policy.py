@@ -13,7 +13,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 
-from ...module_utils._errors import PolicyError
+from ...module_utils._base.errors import PolicyError
 from ...module_utils._protocol.key_storage import KeyFileFacts
 from . import key_storage, policy_evaluation, policy_loading
 

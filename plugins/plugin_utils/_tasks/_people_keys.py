@@ -4,13 +4,13 @@
 
 """The controller side of _people_keys: make the keys of people match their list.
 
-1. Read the list, the station and the vault, and decide each person's next state (_people/plans.py).
+1. Read the list, the station and the vault, and decide each person's next state (_workflows/people/plans.py).
 2. Store these states, with the returns, bans and departures that follow from them.
 3. Delete what was withdrawn or is finished, and update the address book.
 4. Deliver new keys, and the histories whose keys are recovered. Write the table of what waits.
 5. Record the revocations that are done.
 
-An error in what only steps 3 and 4 need does not hold up the others (_people/obstacles.py).
+An error in what only steps 3 and 4 need does not hold up the others (_workflows/people/obstacles.py).
 
 A file that an interrupted run has written may be outdated or already taken, so the steps are repeated after it.
 
@@ -23,26 +23,26 @@ from __future__ import annotations
 from functools import partial
 from typing import Any, TypedDict
 
-from ...module_utils._algorithms import SIGNING
-from ...module_utils._errors import BannedRefused, OptionError
-from ...module_utils._formats import times
-from ...module_utils._formats.names import join_first
-from ...module_utils._keys.identity import key_id_of_certificate
+from ...module_utils._base.algorithms import SIGNING
+from ...module_utils._base.errors import BannedRefused, OptionError
+from ...module_utils._base.formats import times
+from ...module_utils._base.formats.names import join_first
+from ...module_utils._base.remedy_rows import offer
+from ...module_utils._pki.keys.identity import key_id_of_certificate
+from ...module_utils._pki.statements.codec import check_reason
 from ...module_utils._protocol import _people_keys as protocol
 from ...module_utils._protocol.common import TaskResult
 from ...module_utils._protocol.key_archive import ArchiveSettings
 from ...module_utils._protocol.key_certificate import WaitingRow
-from ...module_utils._remedies import offer
-from ...module_utils._statements.codec import check_reason
 from .._ansible.controller_task import ControllerTask
 from .._ansible.failures import FailureValues
 from .._certificates import due_dates
-from .._ledger import certificates_in_use, history_requests, standing
-from .._ledger.owner_spellings import normalize
-from .._ledger.person import Cause
-from .._log import event_log, known_heads
-from .._operations import archiving
-from .._people import (
+from .._lifecycle.operations import archiving
+from .._state.ledger import certificates_in_use, history_requests, standing
+from .._state.ledger.owner_spellings import normalize
+from .._state.ledger.person import Cause
+from .._state.log import event_log, known_heads
+from .._workflows.people import (
     address_book,
     ca_certificates,
     ca_revocations,
@@ -65,10 +65,10 @@ from .._people import (
     unfit_keys,
     waiting_table,
 )
-from .._people.obstacles import Obstacles
-from .._people.people_run import PeopleRun, Settings
-from .._people.plan_inputs import Wanted
-from .._people.staff_list import StaffList
+from .._workflows.people.obstacles import Obstacles
+from .._workflows.people.people_run import PeopleRun, Settings
+from .._workflows.people.plan_inputs import Wanted
+from .._workflows.people.staff_list import StaffList
 
 _Task = ControllerTask[protocol.Options]
 _MAX_NAMED_PEOPLE = 10

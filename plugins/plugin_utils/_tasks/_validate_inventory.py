@@ -9,12 +9,12 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from ...module_utils._errors import InventoryMistake
+from ...module_utils._base.errors import InventoryMistake
 from ...module_utils._protocol.common import TaskResult
 from .._ansible import variable_names
 from .._items import typed
-from .._validation import ca_checks, findings, hidden_lists, host_checks
-from .._validation.inventory_mistakes import UNARCHIVED_ADVICE, Host, find_unarchived
+from .._workflows.validation import ca_checks, findings, hidden_lists, host_checks
+from .._workflows.validation.inventory_mistakes import UNARCHIVED_ADVICE, Host, find_unarchived
 
 _NEVER_VALIDATED = (
     "all hosts: secrets, keyops_tokens, keyops_exports, the settings of single playbooks such as rotate and audit, "

@@ -11,21 +11,21 @@ from __future__ import annotations
 
 import secrets
 
-from ...module_utils._errors import AgentUnknown, OptionError
-from ...module_utils._formats import canonical
-from ...module_utils._formats.record import Record, RecordedAgent
-from ...module_utils._keys import identity, possession
+from ...module_utils._base.errors import AgentUnknown, OptionError
+from ...module_utils._base.formats import canonical
+from ...module_utils._base.formats.record import Record, RecordedAgent
+from ...module_utils._pki.keys import identity, possession
 from ...module_utils._protocol import agent_proof as protocol
 from ...module_utils._protocol.agent_keys import RecordsAndShares
 from ...module_utils._protocol.common import TaskResult
 from .._ansible.controller_task import ControllerTask
 from .._ansible.host_reply import HostFailed, add_warnings
-from .._approvals import vault_contents
-from .._ledger import current_revisions, destroyed_archives
-from .._ledger.entries import agent_proofs
-from .._ledger.records import ValidRevisions, list_agents
-from .._vault.contract import Vault
-from .._vault.suggestion import suggest
+from .._custody.approvals import vault_contents
+from .._state.ledger import current_revisions, destroyed_archives
+from .._state.ledger.entries import agent_proofs
+from .._state.ledger.records import ValidRevisions, list_agents
+from .._state.vault.contract import Vault
+from .._state.vault.suggestion import suggest
 
 #: Errors that show that one of the agent's keys is missing, damaged or replaced.
 _KEY_LOSS_ERRORS = ("KeyNotFound", "KeyUnreadable", "HalvesDiffer", "FileMissing", "FileError", "AgentUnknown")

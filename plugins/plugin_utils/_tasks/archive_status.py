@@ -10,18 +10,17 @@ import json
 import os
 from collections.abc import Mapping, Sequence
 
-from ...module_utils._errors import ObjectNotFound, OptionError, StateError, VaultForbidden
-from ...module_utils._fs import safe_files
-from ...module_utils._fs.draft_files import NewFile
+from ...module_utils._base.errors import ObjectNotFound, OptionError, StateError, VaultForbidden
+from ...module_utils._base.fs import safe_files
+from ...module_utils._base.fs.draft_files import NewFile
 from ...module_utils._protocol import archive_status as protocol
 from ...module_utils._protocol.common import TaskResult
 from .._ansible.controller_task import ControllerTask
-from .._archive import short_ids
-from .._log import event_index, event_log, known_heads
-from .._recoverability.assessment import Recoverability
-from .._recoverability.collector import pause_garbage_collector
-from .._recoverability.survey import Survey, read_survey
-from .._status import (
+from .._custody.archive import short_ids
+from .._custody.recoverability.assessment import Recoverability
+from .._custody.recoverability.collector import pause_garbage_collector
+from .._custody.recoverability.survey import Survey, read_survey
+from .._oversight.status import (
     activity,
     certificate_states,
     deliveries,
@@ -31,7 +30,8 @@ from .._status import (
     status_data,
     volume_states,
 )
-from .._status.undeclared_items import InventoryItems
+from .._oversight.status.undeclared_items import InventoryItems
+from .._state.log import event_index, event_log, known_heads
 
 _STATUS_FILE_PREFIX = f'{{"format": "{status_data.FORMAT}"'.encode()
 

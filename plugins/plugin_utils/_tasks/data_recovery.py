@@ -17,19 +17,19 @@ from __future__ import annotations
 
 from typing import cast
 
-from ...module_utils._errors import DataError, FormatError, OptionError, StateError
-from ...module_utils._formats import canonical, paths
-from ...module_utils._formats.canonical import check_digest
+from ...module_utils._base.errors import DataError, FormatError, OptionError, StateError
+from ...module_utils._base.formats import canonical, paths
+from ...module_utils._base.formats.canonical import check_digest
+from ...module_utils._base.remedy_rows import offer
+from ...module_utils._pki.statements import event_statement
 from ...module_utils._protocol import data_recovery as protocol
 from ...module_utils._protocol.approvals import CLOSE, KeysRequest
 from ...module_utils._protocol.common import TaskResult
-from ...module_utils._remedies import offer
-from ...module_utils._statements import event_statement
 from .._ansible.controller_task import ControllerTask
 from .._ansible.host_reply import add_warnings
-from .._approvals import approving_agents, disk_requests, other_owners, stored_requests, vault_contents
-from .._log import event_log, known_heads
-from .._vault.contract import Vault
+from .._custody.approvals import approving_agents, disk_requests, other_owners, stored_requests, vault_contents
+from .._state.log import event_log, known_heads
+from .._state.vault.contract import Vault
 from . import key_recovery
 
 #: The number of events that are read at once doubles from the first to the second of these values.

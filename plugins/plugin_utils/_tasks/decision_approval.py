@@ -13,23 +13,23 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
 
-from ...module_utils._errors import ObjectNotFound, RecordMismatch
-from ...module_utils._formats import canonical, paths
-from ...module_utils._formats.names import escape_controls
-from ...module_utils._formats.record import Record, RecordedAgent, check_id
-from ...module_utils._keys.identity import key_id_of_certificate
+from ...module_utils._base.errors import ObjectNotFound, RecordMismatch
+from ...module_utils._base.formats import canonical, paths
+from ...module_utils._base.formats.names import escape_controls
+from ...module_utils._base.formats.record import Record, RecordedAgent, check_id
+from ...module_utils._pki.keys.identity import key_id_of_certificate
+from ...module_utils._pki.statements.decision_statement import RETIRE_REVISION, SHARE_PURPOSES, Target
+from ...module_utils._pki.statements.request_statement import describe_requester
 from ...module_utils._protocol import decision_approval as protocol
 from ...module_utils._protocol.agent_keys import SharesRequest
 from ...module_utils._protocol.common import TaskResult
-from ...module_utils._statements.decision_statement import RETIRE_REVISION, SHARE_PURPOSES, Target
-from ...module_utils._statements.request_statement import describe_requester
 from .._ansible.controller_task import ControllerTask
 from .._ansible.host_reply import add_warnings
-from .._approvals import vault_contents
-from .._ledger import current_revisions, decisions, destroyed_archives, records
-from .._ledger.records import ValidRevisions
-from .._membership.recorded_members import require_agent
-from .._vault.contract import Vault
+from .._custody.approvals import vault_contents
+from .._custody.membership.recorded_members import require_agent
+from .._state.ledger import current_revisions, decisions, destroyed_archives, records
+from .._state.ledger.records import ValidRevisions
+from .._state.vault.contract import Vault
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:

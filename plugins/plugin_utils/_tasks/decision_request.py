@@ -11,23 +11,23 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ...module_utils._errors import FormatError, ObjectNotFound, OptionError
-from ...module_utils._formats import periods, times
-from ...module_utils._formats.names import escape_controls, join_first
-from ...module_utils._key_access.key_files import read_private_key
+from ...module_utils._base.errors import FormatError, ObjectNotFound, OptionError
+from ...module_utils._base.formats import periods, times
+from ...module_utils._base.formats.names import escape_controls, join_first
+from ...module_utils._base.remedy_rows import offer
+from ...module_utils._custody.sealing.agent_certificate import read_certificate
+from ...module_utils._lifecycle.key_access.key_files import read_private_key
+from ...module_utils._pki.statements import decision_statement
+from ...module_utils._pki.statements.decision_statement import Target
 from ...module_utils._protocol import decision_request as protocol
 from ...module_utils._protocol.common import TaskResult
-from ...module_utils._remedies import offer
-from ...module_utils._sealing.agent_certificate import read_certificate
-from ...module_utils._statements import decision_statement
-from ...module_utils._statements.decision_statement import Target
 from .._ansible.controller_task import ControllerTask
-from .._archive import key_history, key_summary
-from .._disks import keys_in_use
-from .._ledger import current_revisions, decisions, destroyed_archives, records, write_offs
-from .._retention import layer_coverage
-from .._retention.replaced_shares import DecisionShares
-from .._vault.contract import Vault
+from .._custody.archive import key_history, key_summary
+from .._custody.disks import keys_in_use
+from .._custody.retention import layer_coverage
+from .._custody.retention.replaced_shares import DecisionShares
+from .._state.ledger import current_revisions, decisions, destroyed_archives, records, write_offs
+from .._state.vault.contract import Vault
 
 #: How many keys' records are read at once.
 _KEYS_PER_BATCH = 500

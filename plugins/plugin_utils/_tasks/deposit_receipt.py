@@ -6,17 +6,17 @@
 
 from __future__ import annotations
 
-from ...module_utils._errors import OptionError
-from ...module_utils._formats import paths
-from ...module_utils._fs import safe_files
+from ...module_utils._base.errors import OptionError
+from ...module_utils._base.formats import paths
+from ...module_utils._base.fs import safe_files
+from ...module_utils._pki.statements.deposit_statement import DepositReceipt
 from ...module_utils._protocol import deposit_receipt as protocol
 from ...module_utils._protocol.common import TaskResult
-from ...module_utils._statements.deposit_statement import DepositReceipt
 from .._ansible.controller_task import ControllerTask
-from .._escrow import deposits
-from .._recoverability.assessment import CURRENT, assess
-from .._recoverability.survey import Survey, read_survey
-from .._vault import numbered
+from .._custody.escrow import deposits
+from .._custody.recoverability.assessment import CURRENT, assess
+from .._custody.recoverability.survey import Survey, read_survey
+from .._state.vault import numbered
 from .deposit_verification import parse_signer_certificate
 
 

@@ -12,19 +12,19 @@ from __future__ import annotations
 
 import os
 
-from ...module_utils._errors import DigestMismatch, FormatError, ObjectNotFound, OptionError
-from ...module_utils._formats import paths, times
-from ...module_utils._formats.record import Record
-from ...module_utils._fs import safe_files
-from ...module_utils._key_access.key_files import read_private_key
+from ...module_utils._base.errors import DigestMismatch, FormatError, ObjectNotFound, OptionError
+from ...module_utils._base.formats import paths, times
+from ...module_utils._base.formats.record import Record
+from ...module_utils._base.fs import safe_files
+from ...module_utils._base.remedy_rows import offer
+from ...module_utils._custody.sealing.agent_certificate import read_certificate
+from ...module_utils._lifecycle.key_access.key_files import read_private_key
+from ...module_utils._pki.statements.deposit_statement import DepositReceipt, Manifest
 from ...module_utils._protocol import deposit_verification as protocol
 from ...module_utils._protocol.common import TaskResult
-from ...module_utils._remedies import offer
-from ...module_utils._sealing.agent_certificate import read_certificate
-from ...module_utils._statements.deposit_statement import DepositReceipt, Manifest
 from .._ansible.controller_task import ControllerTask
-from .._escrow import deposits
-from .._ledger import current_revisions, records
+from .._custody.escrow import deposits
+from .._state.ledger import current_revisions, records
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:

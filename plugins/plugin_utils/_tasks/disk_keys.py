@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller side of disk_keys (_operations/disk_enrolment.py)."""
+"""The controller side of disk_keys (_lifecycle/operations/disk_enrolment.py)."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from ...module_utils._protocol import disk_keys as protocol
 from ...module_utils._protocol.common import TaskResult
 from ...module_utils._protocol.key_archive import ArchiveSettings
 from .._ansible.controller_task import ControllerTask
-from .._operations.disk_enrolment import DiskEnrolment, enrol
+from .._lifecycle.operations.disk_enrolment import DiskEnrolment, enrol
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:

@@ -20,29 +20,29 @@ import os
 import stat
 from collections.abc import Mapping, Sequence
 
-from ...module_utils._errors import FileError, FormatError, OptionError, VaultError
-from ...module_utils._formats import paths, times
-from ...module_utils._formats.names import join_first
-from ...module_utils._formats.record import Record
-from ...module_utils._fs import extended_attributes, safe_directories, selinux_labels
-from ...module_utils._key_access.key_files import read_private_key
-from ...module_utils._membership import successions
+from ...module_utils._base.errors import FileError, FormatError, OptionError, VaultError
+from ...module_utils._base.formats import paths, times
+from ...module_utils._base.formats.names import join_first
+from ...module_utils._base.formats.record import Record
+from ...module_utils._base.fs import extended_attributes, safe_directories, selinux_labels
+from ...module_utils._base.remedy_rows import offer
+from ...module_utils._custody.membership import successions
+from ...module_utils._lifecycle.key_access.key_files import read_private_key
+from ...module_utils._pki.statements.codec import Head
+from ...module_utils._pki.statements.deposit_statement import Manifest
 from ...module_utils._protocol import escrow_deposit as protocol
 from ...module_utils._protocol.common import TaskResult
-from ...module_utils._remedies import offer
-from ...module_utils._statements.codec import Head
-from ...module_utils._statements.deposit_statement import Manifest
 from .._ansible.controller_task import ControllerTask
-from .._escrow import deposits
-from .._ledger import current_revisions, records, retired_revisions, signing_register, slot_notes, stored_shares
-from .._log import event_log, known_heads
-from .._recoverability.assessment import APPROVED_FOR_DESTRUCTION, DESTROYED, ArchivedKey
-from .._recoverability.explanations import format_key_name
-from .._recoverability.survey import Survey, read_survey
-from .._vault import numbered
-from .._vault.contract import Vault
-from .._vault.open import open_vault
-from .._vault.suggestion import suggest
+from .._custody.escrow import deposits
+from .._custody.recoverability.assessment import APPROVED_FOR_DESTRUCTION, DESTROYED, ArchivedKey
+from .._custody.recoverability.explanations import format_key_name
+from .._custody.recoverability.survey import Survey, read_survey
+from .._state.ledger import current_revisions, records, retired_revisions, signing_register, slot_notes, stored_shares
+from .._state.log import event_log, known_heads
+from .._state.vault import numbered
+from .._state.vault.contract import Vault
+from .._state.vault.open import open_vault
+from .._state.vault.suggestion import suggest
 from .deposit_receipt import list_keys_not_current
 
 #: The number of keys that are copied at once.

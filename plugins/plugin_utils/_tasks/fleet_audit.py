@@ -14,16 +14,20 @@ from collections.abc import Iterable, Mapping, Sequence, Set
 from dataclasses import replace
 from typing import Any
 
-from ...module_utils._errors import FormatError, OptionError, StateError, VaultForbidden
-from ...module_utils._formats import paths, periods, times
-from ...module_utils._formats.canonical import check_digest
+from ...module_utils._base.errors import FormatError, OptionError, StateError, VaultForbidden
+from ...module_utils._base.formats import paths, periods, times
+from ...module_utils._base.formats.canonical import check_digest
+from ...module_utils._custody.sealing.agent_certificate import read_certificates
+from ...module_utils._pki.statements.codec import Head
 from ...module_utils._protocol import fleet_audit as protocol
 from ...module_utils._protocol.archive_status import Status
 from ...module_utils._protocol.common import LogHead, TaskResult
-from ...module_utils._sealing.agent_certificate import read_certificates
-from ...module_utils._statements.codec import Head
 from .._ansible.controller_task import ControllerTask
-from .._audit import (
+from .._custody.recoverability.collector import pause_garbage_collector
+from .._custody.recoverability.survey import read_survey
+from .._items import declarations
+from .._items.declarations import Declaration
+from .._oversight.audit import (
     accepted_findings,
     all_findings,
     audit_outcome,
@@ -43,23 +47,19 @@ from .._audit import (
     unresolved_findings,
     vault_facts,
 )
-from .._audit.finding_kinds import LOG_WENT_BACK, PLACE_NOT_AUDITED
-from .._audit.fleet_facts import AuditTime, Finding, ObservedVault
-from .._audit.proof_of_signing import Evidence
-from .._audit.vault_facts import ACTION
-from .._host_survey.survey import HostSurvey
-from .._items import declarations
-from .._items.declarations import Declaration
-from .._ledger import alarms, holdings, location_notes
-from .._ledger.entries import freezes
-from .._ledger.undeclared_keys import Coverage
-from .._log import event_log, known_heads
+from .._oversight.audit.finding_kinds import LOG_WENT_BACK, PLACE_NOT_AUDITED
+from .._oversight.audit.fleet_facts import AuditTime, Finding, ObservedVault
+from .._oversight.audit.proof_of_signing import Evidence
+from .._oversight.audit.vault_facts import ACTION
+from .._oversight.host_survey.survey import HostSurvey
+from .._oversight.report import audit_files
+from .._oversight.status import status_data, unlisted_hosts
+from .._oversight.status.undeclared_items import InventoryItems
 from .._policy import policy_loading
-from .._recoverability.collector import pause_garbage_collector
-from .._recoverability.survey import read_survey
-from .._report import audit_files
-from .._status import status_data, unlisted_hosts
-from .._status.undeclared_items import InventoryItems
+from .._state.ledger import alarms, holdings, location_notes
+from .._state.ledger.entries import freezes
+from .._state.ledger.undeclared_keys import Coverage
+from .._state.log import event_log, known_heads
 
 #: The findings of any kind in the result if all are stored in a file. Ansible takes minutes to pass on many.
 _MAX_RETURNED_FINDINGS = 100

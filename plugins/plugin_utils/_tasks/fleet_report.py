@@ -8,17 +8,17 @@ from __future__ import annotations
 
 import os
 
-from ...module_utils._errors import OptionError
+from ...module_utils._base.errors import OptionError
 from ...module_utils._protocol import fleet_report as protocol
 from ...module_utils._protocol.common import TaskResult
 from .._ansible.controller_task import ControllerTask
-from .._recoverability.collector import pause_garbage_collector
-from .._report import audit_files
-from .._report.audit_cbom import build_cbom
-from .._report.audit_junit import stream_junit
-from .._report.audit_metrics import render_metrics
-from .._report.audit_sarif import build_sarif
-from .._report.report_page import render_page
+from .._custody.recoverability.collector import pause_garbage_collector
+from .._oversight.report import audit_files
+from .._oversight.report.audit_cbom import build_cbom
+from .._oversight.report.audit_junit import stream_junit
+from .._oversight.report.audit_metrics import render_metrics
+from .._oversight.report.audit_sarif import build_sarif
+from .._oversight.report.report_page import render_page
 
 _METRICS_MODE = 0o644
 

@@ -8,23 +8,23 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from ...module_utils._errors import ObjectNotFound, VaultForbidden
-from ...module_utils._formats import canonical, paths, record
-from ...module_utils._formats import freeze as freeze_format
-from ...module_utils._formats.record import Record, check_id
+from ...module_utils._base.errors import ObjectNotFound, VaultForbidden
+from ...module_utils._base.formats import canonical, paths, record
+from ...module_utils._base.formats import freeze as freeze_format
+from ...module_utils._base.formats.record import Record, check_id
+from ...module_utils._pki.statements import lift_statement
+from ...module_utils._pki.statements.quorum import Poll, count_votes
 from ...module_utils._protocol import freeze_lift as protocol
 from ...module_utils._protocol.common import TaskResult
-from ...module_utils._statements import lift_statement
-from ...module_utils._statements.quorum import Poll, count_votes
 from .._ansible.controller_task import ControllerTask
 from .._ansible.host_reply import add_warnings
-from .._approvals.vault_contents import describe_problems
-from .._ledger import current_revisions, freeze_standing, records
-from .._ledger.entries import freezes
-from .._log import event_log
-from .._membership.recorded_members import require_agent
-from .._vault.contract import Vault
-from .._vault.suggestion import suggest_stored
+from .._custody.approvals.vault_contents import describe_problems
+from .._custody.membership.recorded_members import require_agent
+from .._state.ledger import current_revisions, freeze_standing, records
+from .._state.ledger.entries import freezes
+from .._state.log import event_log
+from .._state.vault.contract import Vault
+from .._state.vault.suggestion import suggest_stored
 
 #: The signed approvals to unfreeze a key, by agent ID.
 _UnfreezeApprovals = Mapping[str, Sequence[bytes]]

@@ -15,31 +15,31 @@ from collections.abc import Callable, Iterable, Mapping, Sequence, Set
 from dataclasses import replace
 from itertools import chain
 
-from ...module_utils._errors import OptionError, PolicyRefused
-from ...module_utils._formats.record import Record, RecordedGroup
-from ...module_utils._membership import successions
-from ...module_utils._membership.successions import build_new_group
+from ...module_utils._base.errors import OptionError, PolicyRefused
+from ...module_utils._base.formats.record import Record, RecordedGroup
+from ...module_utils._custody.membership import successions
+from ...module_utils._custody.membership.successions import build_new_group
+from ...module_utils._custody.sealing.groups import parse_groups
+from ...module_utils._custody.sealing.post_quantum_layer import KemRecipient
+from ...module_utils._custody.sealing.sealed_keys import RecoveryGroup
+from ...module_utils._pki.statements.successors import NewGroup
 from ...module_utils._protocol import handover_completion as protocol
 from ...module_utils._protocol.common import TaskResult
-from ...module_utils._sealing.groups import parse_groups
-from ...module_utils._sealing.post_quantum_layer import KemRecipient
-from ...module_utils._sealing.sealed_keys import RecoveryGroup
-from ...module_utils._statements.successors import NewGroup
 from .._ansible.controller_task import ControllerTask
 from .._ansible.host_reply import add_warnings
-from .._archive import key_summary
-from .._ledger import current_revisions, records, stored_shares
-from .._ledger.records import ValidRevisions
-from .._membership import group_policy, handovers, missing_steps, new_revisions
-from .._membership.agent_change import build_agent_change, read_takeover
-from .._membership.group_change import Resharing
-from .._membership.group_policy import FindPolicy
-from .._membership.new_revisions import MembershipChange
-from .._membership.recorded_members import RecordedMembers
-from .._recoverability import assessment, explanations
-from .._recoverability.survey import Survey, read_survey
-from .._vault.contract import Vault
-from .._vault.suggestion import suggest
+from .._custody.archive import key_summary
+from .._custody.membership import group_policy, handovers, missing_steps, new_revisions
+from .._custody.membership.agent_change import build_agent_change, read_takeover
+from .._custody.membership.group_change import Resharing
+from .._custody.membership.group_policy import FindPolicy
+from .._custody.membership.new_revisions import MembershipChange
+from .._custody.membership.recorded_members import RecordedMembers
+from .._custody.recoverability import assessment, explanations
+from .._custody.recoverability.survey import Survey, read_survey
+from .._state.ledger import current_revisions, records, stored_shares
+from .._state.ledger.records import ValidRevisions
+from .._state.vault.contract import Vault
+from .._state.vault.suggestion import suggest
 
 
 def run(task: ControllerTask[protocol.Options], find_policy: FindPolicy | None = None) -> TaskResult:

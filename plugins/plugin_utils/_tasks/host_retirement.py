@@ -23,19 +23,39 @@ from collections.abc import Mapping, Sequence, Set
 from dataclasses import dataclass, field, replace
 from functools import partial
 
-from ...module_utils._errors import FormatError, HostError, OptionError
-from ...module_utils._keys import pem
+from ...module_utils._base.errors import FormatError, HostError, OptionError
+from ...module_utils._base.locations.location import KeyLocation
+from ...module_utils._base.remedy_rows import offer
+from ...module_utils._pki.keys import pem
+from ...module_utils._pki.statements.codec import check_reason
 from ...module_utils._protocol import host_retirement as protocol
 from ...module_utils._protocol.common import TaskResult
-from ...module_utils._remedies import offer
-from ...module_utils._statements.codec import check_reason
-from ...module_utils._stores.location import KeyLocation
 from .._ansible import hsm_keys, named_hosts
 from .._ansible.controller_task import ControllerTask
 from .._ansible.host_reply import explain_malformed_reply
-from .._host_survey import reading
-from .._host_survey.survey import HostSurvey
-from .._incidents import (
+from .._custody.recoverability.survey import Survey, read_survey
+from .._items.declarations import Declaration
+from .._lifecycle.removal import token_removal
+from .._oversight.host_survey import reading
+from .._oversight.host_survey.survey import HostSurvey
+from .._state.ledger import (
+    certificate_standing,
+    holders,
+    holdings,
+    key_movements,
+    proven_keys,
+    standing,
+    unwanted_requests,
+)
+from .._state.ledger.certificate_chains import Leaf
+from .._state.ledger.entries import host_states, key_notes
+from .._state.ledger.history_index import HistoryIndex
+from .._state.ledger.key_evidence import KeyEvidence
+from .._state.ledger.unexpired_certificates import Certificate
+from .._state.log import event_log, known_heads
+from .._state.vault.contract import Vault
+from .._state.vault.predicted import PredictedVault
+from .._workflows.incidents import (
     compromise_report,
     ending_keys,
     foreign_keys,
@@ -47,18 +67,6 @@ from .._incidents import (
     shared_hsm_keys,
     unseen_hosts,
 )
-from .._items.declarations import Declaration
-from .._ledger import certificate_standing, holders, holdings, key_movements, proven_keys, standing, unwanted_requests
-from .._ledger.certificate_chains import Leaf
-from .._ledger.entries import host_states, key_notes
-from .._ledger.history_index import HistoryIndex
-from .._ledger.key_evidence import KeyEvidence
-from .._ledger.unexpired_certificates import Certificate
-from .._log import event_log, known_heads
-from .._recoverability.survey import Survey, read_survey
-from .._removal import token_removal
-from .._vault.contract import Vault
-from .._vault.predicted import PredictedVault
 
 #: The recorded state of each host of the run: those of this task, and ``other_hosts``.
 _States = Mapping[str, standing.HostState]

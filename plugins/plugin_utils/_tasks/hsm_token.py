@@ -16,19 +16,19 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 
-from ...module_utils._errors import FormatError
-from ...module_utils._formats.canonical import check_digest
-from ...module_utils._formats.names import escape_controls
+from ...module_utils._base.errors import FormatError
+from ...module_utils._base.formats.canonical import check_digest
+from ...module_utils._base.formats.names import escape_controls
+from ...module_utils._base.locations import spellings
+from ...module_utils._base.locations.location import KeyLocation
 from ...module_utils._protocol import hsm_token as protocol
 from ...module_utils._protocol.common import TaskResult
-from ...module_utils._stores import spellings
-from ...module_utils._stores.location import KeyLocation
 from .._ansible.controller_task import ControllerTask
 from .._ansible.failures import Failure
 from .._ansible.host_reply import KeysFailed, add_warnings, explain_malformed_reply
-from .._ledger import holders, holdings
-from .._ledger.key_evidence import KeyEvidence
-from .._removal.token_removal import format_hosts
+from .._lifecycle.removal.token_removal import format_hosts
+from .._state.ledger import holders, holdings
+from .._state.ledger.key_evidence import KeyEvidence
 
 _Task = ControllerTask[protocol.Options]
 
@@ -122,7 +122,7 @@ def _require_current_vault(task: _Task, contents: protocol.Contents) -> None:
     if task.vault is None or (contents["is_complete"] and not contents["key_ids"]):
         return
     # Imported here: few runs erase a token, and it would add about 100 ms to each.
-    from .._removal import removal_check
+    from .._lifecycle.removal import removal_check
 
     stale = removal_check.find_stale_vault_error(task.vault)
     if stale:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from ...module_utils._errors import OptionError
+from ...module_utils._base.errors import OptionError
 from ...module_utils._protocol import issuer_revocation as protocol
 from ...module_utils._protocol.common import TaskResult
 from ...module_utils._protocol.issuer_types import RevocationRow
@@ -18,8 +18,8 @@ from .._ansible.host_reply import add_warnings
 from .._certificates import revocation_outcomes
 from .._certificates.issuer_kinds import registry
 from .._certificates.issuer_kinds.issuer import IssuerContext
-from .._ledger import ca_notes, certificate_standing
-from .._ledger.entries import reported_revocations
+from .._state.ledger import ca_notes, certificate_standing
+from .._state.ledger.entries import reported_revocations
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:

@@ -17,17 +17,17 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
-from ...module_utils._errors import FileError, HostError, OptionError
-from ...module_utils._formats.record import check_id
-from ...module_utils._fs import safe_files
-from ...module_utils._fs.draft_files import NewFile
+from ...module_utils._base.errors import FileError, HostError, OptionError
+from ...module_utils._base.formats.record import check_id
+from ...module_utils._base.fs import safe_files
+from ...module_utils._base.fs.draft_files import NewFile
+from ...module_utils._base.remedy_rows import offer
+from ...module_utils._pki.usage.directory_certificates import NOT_A_DIRECTORY
 from ...module_utils._protocol import key_adoption as protocol
 from ...module_utils._protocol.common import TaskResult
-from ...module_utils._remedies import offer
-from ...module_utils._usage.directory_certificates import NOT_A_DIRECTORY
 from .._ansible.controller_task import ControllerTask
-from .._ledger import standing
-from .._report import adoption_text, audit_files
+from .._oversight.report import adoption_text, audit_files
+from .._state.ledger import standing
 
 _HEADER = "# Written by keyops.lifecycle.adopt, which never replaces this file once you edit it. Checksum: "
 _CHECKSUM = re.compile(re.escape(_HEADER).encode("ascii") + rb"([0-9a-f]{16})\n")

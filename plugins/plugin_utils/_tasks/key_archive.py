@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller side of key_archive (_operations/archiving.py)."""
+"""The controller side of key_archive (_lifecycle/operations/archiving.py)."""
 
 from __future__ import annotations
 
@@ -14,11 +14,11 @@ from ...module_utils._protocol.common import TaskResult
 from .._ansible.controller_task import ControllerTask
 from .._ansible.failures import Failure
 from .._ansible.managed_host import Placement
-from .._archive.archive_results import Archived
-from .._archive.sealer import Sealer
-from .._ledger.undeclared_keys import Coverage
-from .._operations import isolation, undeclared_warnings
-from .._operations.archiving import Archiving, archive
+from .._custody.archive.archive_results import Archived
+from .._custody.archive.sealer import Sealer
+from .._lifecycle.operations import isolation, undeclared_warnings
+from .._lifecycle.operations.archiving import Archiving, archive
+from .._state.ledger.undeclared_keys import Coverage
 
 
 def run(

@@ -9,19 +9,19 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from itertools import islice
 
-from ...module_utils._errors import OptionError, VaultForbidden
-from ...module_utils._formats import paths
-from ...module_utils._formats.record import Record, RecordedGroup, check_id
+from ...module_utils._base.errors import OptionError, VaultForbidden
+from ...module_utils._base.formats import paths
+from ...module_utils._base.formats.record import Record, RecordedGroup, check_id
+from ...module_utils._custody.release import archived_certificates, revisions
+from ...module_utils._pki.statements.request_statement import RecoveryRequest
 from ...module_utils._protocol import key_archive_info as protocol
 from ...module_utils._protocol.common import TaskResult
-from ...module_utils._recovery import archived_certificates, revisions
-from ...module_utils._statements.request_statement import RecoveryRequest
 from .._ansible.controller_task import ControllerTask
-from .._approvals import stored_requests
-from .._archive import key_history, short_ids
-from .._ledger import freeze_standing, records, signing_register
-from .._ledger.records import RecordProblem, RevisionOrProblem
-from .._vault.contract import Vault
+from .._custody.approvals import stored_requests
+from .._custody.archive import key_history, short_ids
+from .._state.ledger import freeze_standing, records, signing_register
+from .._state.ledger.records import RecordProblem, RevisionOrProblem
+from .._state.vault.contract import Vault
 
 #: The number of keys that are looked up at once.
 _KEYS = 500

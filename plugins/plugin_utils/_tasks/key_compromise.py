@@ -11,7 +11,7 @@
 3. The certificates of these keys that the hosts' searches found are recorded, and the revocable ones are returned.
 4. Revocations are recorded, and the report is written.
 
-With ``departed_owner``, _incidents/departure.py takes the place of steps 1 to 3.
+With ``departed_owner``, _workflows/incidents/departure.py takes the place of steps 1 to 3.
 
 The vault has all the state, so every call can be repeated. In check mode, new objects go to a copy in memory.
 The calls of one playbook share an index of the history, so that they read it once.
@@ -24,33 +24,25 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import cast
 
-from ...module_utils._errors import AlgorithmUnavailable, FormatError, OptionError, StateError
-from ...module_utils._fs import safe_files
-from ...module_utils._keys import certificate_parts
+from ...module_utils._base.errors import AlgorithmUnavailable, FormatError, OptionError, StateError
+from ...module_utils._base.fs import safe_files
+from ...module_utils._base.remedy_rows import offer
+from ...module_utils._pki.keys import certificate_parts
+from ...module_utils._pki.statements.codec import check_reason
+from ...module_utils._pki.usage import certificate_reading
 from ...module_utils._protocol import key_compromise as protocol
 from ...module_utils._protocol.common import TaskResult
-from ...module_utils._remedies import offer
-from ...module_utils._statements.codec import check_reason
-from ...module_utils._usage import certificate_reading
 from .._ansible import run_files
 from .._ansible.controller_task import ControllerTask
-from .._archive import short_ids
 from .._certificates import absent_cas, lost_records
-from .._host_survey import reading
-from .._host_survey.survey import HostSurvey
-from .._incidents import (
-    compromise_report,
-    compromise_steps,
-    host_keys,
-    revocations,
-    shared_hsm_keys,
-    stale_crl_files,
-    stolen_copies,
-    stolen_disk_keys,
-)
-from .._incidents.departure import Departure, resolve_owner
-from .._incidents.stolen_copies import FleetCopies
-from .._ledger import (
+from .._custody.archive import short_ids
+from .._custody.membership.roster import build_roster
+from .._custody.owners.declared_owners import OwnedItem
+from .._custody.recoverability import assessment, explanations
+from .._custody.recoverability.survey import Survey, read_partial_survey
+from .._oversight.host_survey import reading
+from .._oversight.host_survey.survey import HostSurvey
+from .._state.ledger import (
     ca_notes,
     holders,
     holdings,
@@ -62,16 +54,24 @@ from .._ledger import (
     standing,
     unwanted_requests,
 )
-from .._ledger.entries import bans, host_states, key_notes
-from .._ledger.entries.key_notes import KnownCertificate
-from .._ledger.history_index import HistoryIndex
-from .._ledger.key_evidence import KeyEvidence
-from .._log import event_log, known_heads
-from .._membership.roster import build_roster
-from .._owners.declared_owners import OwnedItem
-from .._recoverability import assessment, explanations
-from .._recoverability.survey import Survey, read_partial_survey
-from .._vault.predicted import PredictedVault
+from .._state.ledger.entries import bans, host_states, key_notes
+from .._state.ledger.entries.key_notes import KnownCertificate
+from .._state.ledger.history_index import HistoryIndex
+from .._state.ledger.key_evidence import KeyEvidence
+from .._state.log import event_log, known_heads
+from .._state.vault.predicted import PredictedVault
+from .._workflows.incidents import (
+    compromise_report,
+    compromise_steps,
+    host_keys,
+    revocations,
+    shared_hsm_keys,
+    stale_crl_files,
+    stolen_copies,
+    stolen_disk_keys,
+)
+from .._workflows.incidents.departure import Departure, resolve_owner
+from .._workflows.incidents.stolen_copies import FleetCopies
 
 
 def run(

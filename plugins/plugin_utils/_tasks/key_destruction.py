@@ -18,27 +18,27 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from ...module_utils._errors import OptionError, RequestExpired, VaultForbidden
-from ...module_utils._formats import paths
-from ...module_utils._formats.names import join_first
-from ...module_utils._formats.record import Record, check_id
-from ...module_utils._fs import safe_files
-from ...module_utils._key_access.key_files import read_private_key
+from ...module_utils._base.errors import OptionError, RequestExpired, VaultForbidden
+from ...module_utils._base.formats import paths
+from ...module_utils._base.formats.names import join_first
+from ...module_utils._base.formats.record import Record, check_id
+from ...module_utils._base.fs import safe_files
+from ...module_utils._base.remedy_rows import offer
+from ...module_utils._lifecycle.key_access.key_files import read_private_key
+from ...module_utils._pki.statements import decision_statement
+from ...module_utils._pki.statements.codec import Head
+from ...module_utils._pki.statements.decision_statement import SHARE_PURPOSES, Decision, Target
+from ...module_utils._pki.statements.quorum import Poll
 from ...module_utils._protocol import key_destruction as protocol
 from ...module_utils._protocol.common import TaskResult
-from ...module_utils._remedies import offer
-from ...module_utils._statements import decision_statement
-from ...module_utils._statements.codec import Head
-from ...module_utils._statements.decision_statement import SHARE_PURPOSES, Decision, Target
-from ...module_utils._statements.quorum import Poll
 from .._ansible.controller_task import ControllerTask
-from .._archive import key_summary
-from .._disks import keys_in_use
-from .._ledger import current_revisions, decisions, destroyed_archives, records, stored_shares
-from .._log import event_log, known_heads
-from .._retention import destruction_certificate, old_shares, unfinished_decisions
-from .._vault.contract import Vault
-from .._vault.predicted import PredictedVault
+from .._custody.archive import key_summary
+from .._custody.disks import keys_in_use
+from .._custody.retention import destruction_certificate, old_shares, unfinished_decisions
+from .._state.ledger import current_revisions, decisions, destroyed_archives, records, stored_shares
+from .._state.log import event_log, known_heads
+from .._state.vault.contract import Vault
+from .._state.vault.predicted import PredictedVault
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:

@@ -22,8 +22,7 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING
 
-from ...module_utils._certification import certificate_files
-from ...module_utils._errors import (
+from ...module_utils._base.errors import (
     FormatError,
     FrozenRefused,
     KeyopsError,
@@ -32,21 +31,23 @@ from ...module_utils._errors import (
     UsageConflictRefused,
     VaultForbidden,
 )
-from ...module_utils._export.export_failures import ExportFailures
-from ...module_utils._formats import canonical, paths, times
-from ...module_utils._formats.canonical import check_digest
-from ...module_utils._keys import pem
-from ...module_utils._options import USAGES
+from ...module_utils._base.formats import canonical, paths, times
+from ...module_utils._base.formats.canonical import check_digest
+from ...module_utils._base.option_specs import USAGES
+from ...module_utils._base.remedy_rows import offer
+from ...module_utils._lifecycle.certification import certificate_files
+from ...module_utils._lifecycle.export.export_failures import ExportFailures
+from ...module_utils._pki.keys import pem
+from ...module_utils._pki.usage import usages
+from ...module_utils._pki.usage.eligibility import check_against_vault
 from ...module_utils._protocol import key_export as protocol
 from ...module_utils._protocol.common import TaskResult
-from ...module_utils._remedies import offer
-from ...module_utils._usage import usages
-from ...module_utils._usage.eligibility import check_against_vault
 from .._ansible import controller_paths, stray_secrets
 from .._ansible.controller_task import ControllerTask
 from .._ansible.failures import Failure
 from .._ansible.host_reply import HostFailed, HostReply, add_warnings, explain_malformed_reply
-from .._ledger import (
+from .._custody.owners import declared_owners, export_owners, exported_addresses, failed_exports
+from .._state.ledger import (
     certificates_in_use,
     delivered_certificates,
     freeze_standing,
@@ -56,10 +57,9 @@ from .._ledger import (
     standing,
     stored_shares,
 )
-from .._owners import declared_owners, export_owners, exported_addresses, failed_exports
 
 if TYPE_CHECKING:  # both are imported lazily below
-    from ...module_utils._sealing.post_quantum_layer import KemRecipient
+    from ...module_utils._custody.sealing.post_quantum_layer import KemRecipient
     from .._policy.policy_rules import Rule
 
 DELIVERY_FORMAT = "keyops-delivery/1"
@@ -485,7 +485,7 @@ def _build_password_object(
     }
     if export["dest"] in kem_recipients:
         # Imported lazily, because it costs about 30 ms and few owners have a post-quantum key.
-        from ...module_utils._sealing import post_quantum_layer
+        from ...module_utils._custody.sealing import post_quantum_layer
 
         message = post_quantum_layer.add_layer(
             canonical.decode_base64(export["message"]), kem_recipients[export["dest"]]

@@ -8,17 +8,17 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ...module_utils._errors import DestroyedRefused, ObjectNotFound, OptionError, QuorumNotReached
-from ...module_utils._formats.names import join_first
-from ...module_utils._formats.record import Record, check_id
+from ...module_utils._base.errors import DestroyedRefused, ObjectNotFound, OptionError, QuorumNotReached
+from ...module_utils._base.formats.names import join_first
+from ...module_utils._base.formats.record import Record, check_id
+from ...module_utils._base.remedy_rows import offer
+from ...module_utils._pki.statements.decision_statement import Target
+from ...module_utils._pki.statements.quorum import Poll
 from ...module_utils._protocol import key_hold as protocol
 from ...module_utils._protocol.common import TaskResult
-from ...module_utils._remedies import offer
-from ...module_utils._statements.decision_statement import Target
-from ...module_utils._statements.quorum import Poll
 from .._ansible.controller_task import ControllerTask
-from .._archive import key_history, key_summary
-from .._ledger import current_revisions, decisions, destroyed_archives, owner_names
+from .._custody.archive import key_history, key_summary
+from .._state.ledger import current_revisions, decisions, destroyed_archives, owner_names
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:

@@ -16,21 +16,21 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import cast
 
-from ...module_utils._archiving import keys_to_archive
-from ...module_utils._errors import ImportIncomplete, RecoveryGroupError
+from ...module_utils._base.errors import ImportIncomplete, RecoveryGroupError
+from ...module_utils._custody.sealing.post_quantum_layer import KemRecipient
+from ...module_utils._custody.sealing.sealed_keys import RecoveryGroup
+from ...module_utils._lifecycle.archiving import keys_to_archive
 from ...module_utils._protocol import key_archive as archive_protocol
 from ...module_utils._protocol import key_import as protocol
 from ...module_utils._protocol.common import TaskResult
-from ...module_utils._sealing.post_quantum_layer import KemRecipient
-from ...module_utils._sealing.sealed_keys import RecoveryGroup
 from .._ansible.controller_task import ControllerTask
 from .._ansible.host_connection import HostConnection
 from .._ansible.host_reply import HostFailed, HostReply
 from .._ansible.managed_host import Placement
-from .._archive import import_report
-from .._archive.import_report import ReportRow
-from .._archive.sealer import Sealer
-from .._operations import archiving
+from .._custody.archive import import_report
+from .._custody.archive.import_report import ReportRow
+from .._custody.archive.sealer import Sealer
+from .._lifecycle.operations import archiving
 
 #: The number of files in one batch.
 BATCH = archiving.CHUNK

@@ -19,21 +19,22 @@ from dataclasses import replace
 from functools import partial
 from typing import TypeVar
 
-from ...module_utils._certification import certificate_files
-from ...module_utils._errors import KeyopsError, OptionError, QuorumNotReached
-from ...module_utils._formats import canonical
+from ...module_utils._base.errors import KeyopsError, OptionError, QuorumNotReached
+from ...module_utils._base.formats import canonical
+from ...module_utils._base.locations.location import KeyLocation
+from ...module_utils._base.remedy_rows import COLLECT_REPLIES, offer
+from ...module_utils._lifecycle.certification import certificate_files
 from ...module_utils._protocol import data_recovery
 from ...module_utils._protocol import key_recovery as protocol
 from ...module_utils._protocol.approvals import LAYER_KEY, LayerKeyRequest, RelayedKey
 from ...module_utils._protocol.common import LogHead, Presealing, TaskResult
 from ...module_utils._protocol.key_storage import UNKNOWN_FILE, KeyFileFacts
-from ...module_utils._remedies import COLLECT_REPLIES, offer
 from ...module_utils._stores.age import item_options as age_options
-from ...module_utils._stores.location import KeyLocation
 from .._ansible import controller_paths
 from .._ansible.controller_task import ControllerTask
 from .._ansible.host_reply import HostFailed, HostReply, add_warnings
-from .._approvals import (
+from .._certificates import observed_certificates
+from .._custody.approvals import (
     approving_agents,
     disk_requests,
     layered_approvals,
@@ -42,17 +43,16 @@ from .._approvals import (
     stored_requests,
     vault_contents,
 )
-from .._approvals.vault_contents import VaultContents
-from .._archive import age_identities, presealing, recovered_locations, short_ids
-from .._certificates import observed_certificates
-from .._declaration import unlisted_keys
-from .._ledger import records, released_disk_keys, standing
-from .._ledger.entries import observed_keys
-from .._ledger.history_requests import Needed
-from .._letters import request_letters
-from .._letters.request_letters import RequestLetters
-from .._log import event_log, known_heads, policy_notes
-from .._vault.predicted import PredictedVault
+from .._custody.approvals.vault_contents import VaultContents
+from .._custody.archive import age_identities, presealing, recovered_locations, short_ids
+from .._lifecycle.declaration import unlisted_keys
+from .._state.ledger import records, released_disk_keys, standing
+from .._state.ledger.entries import observed_keys
+from .._state.ledger.history_requests import Needed
+from .._state.log import event_log, known_heads, policy_notes
+from .._state.vault.predicted import PredictedVault
+from .._workflows.letters import request_letters
+from .._workflows.letters.request_letters import RequestLetters
 
 #: The options of either module that recovers keys.
 _OptionsT = TypeVar("_OptionsT", protocol.Options, data_recovery.Options)

@@ -2,14 +2,14 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller side of key_rotation (_rotation/switching.py)."""
+"""The controller side of key_rotation (_lifecycle/rotation/switching.py)."""
 
 from __future__ import annotations
 
 from ...module_utils._protocol import key_rotation as protocol
 from ...module_utils._protocol.common import TaskResult
 from .._ansible.controller_task import ControllerTask
-from .._rotation import switching
+from .._lifecycle.rotation import switching
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:

@@ -15,20 +15,20 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING
 
-from ...module_utils._formats import age_locations, times
+from ...module_utils._base.formats import age_locations, times
+from ...module_utils._base.locations.location import KeyLocation
 from ...module_utils._protocol import key_rotation_info as protocol
 from ...module_utils._protocol.common import TaskResult
 from ...module_utils._protocol.key_rotation import INSPECT, InspectionReply, InspectionRow
-from ...module_utils._stores.location import KeyLocation
 from .._ansible.controller_task import ControllerTask
 from .._ansible.host_reply import HostReply
-from .._archive import lost_keys, short_ids
 from .._certificates import due_dates
 from .._certificates.key_facts import Criteria
-from .._ledger import known_keys, location_notes, standing
-from .._rotation import kept_predecessors, planned_keys, rotation_rows
-from .._rotation.planned_keys import InspectedKey, PlannedKey
-from .._vault.open import EmptyVault, explain_missing
+from .._custody.archive import lost_keys, short_ids
+from .._lifecycle.rotation import kept_predecessors, planned_keys, rotation_rows
+from .._lifecycle.rotation.planned_keys import InspectedKey, PlannedKey
+from .._state.ledger import known_keys, location_notes, standing
+from .._state.vault.open import EmptyVault, explain_missing
 
 if TYPE_CHECKING:
     from .._policy.policy_rules import Policy

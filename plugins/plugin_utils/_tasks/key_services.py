@@ -18,24 +18,24 @@ import copy
 from collections.abc import Collection, Mapping
 from typing import TYPE_CHECKING, Any
 
-from ...module_utils._errors import FormatError
+from ...module_utils._base.errors import FormatError
+from ...module_utils._base.remedy_rows import offer
 from ...module_utils._protocol import key_services as protocol
 from ...module_utils._protocol.common import TaskResult
-from ...module_utils._remedies import offer
 from .._ansible.controller_task import ControllerTask
 from .._ansible.failures import Failure
 from .._ansible.host_reply import KeysFailed, add_warnings, explain_malformed_reply
 from .._ansible.outcomes import Outcome
 from .._certificates import observed_certificates
-from .._ledger import host_claims
-from .._ledger.entries import observed_keys
-from .._provisioning import service_outcomes, service_states
-from .._provisioning.service_outcomes import Notification, Verdict, add_error
-from .._provisioning.service_states import State
-from .._vault.open import EmptyVault
+from .._lifecycle.provisioning import service_outcomes, service_states
+from .._lifecycle.provisioning.service_outcomes import Notification, Verdict, add_error
+from .._lifecycle.provisioning.service_states import State
+from .._state.ledger import host_claims
+from .._state.ledger.entries import observed_keys
+from .._state.vault.open import EmptyVault
 
 if TYPE_CHECKING:
-    from .._trust import delivered_crls, members
+    from .._lifecycle.trust import delivered_crls, members
 
 _Task = ControllerTask[protocol.Options]
 
@@ -69,7 +69,7 @@ def run(task: _Task) -> TaskResult:
 def run_as_member(membership: members.Membership, step: members.TrustStep, task: _Task) -> TaskResult:
     """Take one step in the update of ``ca_file`` and ``crl_file``, if the host has any and is in service."""
     # Not at the top: most hosts have neither file.
-    from .._trust import members
+    from .._lifecycle.trust import members
 
     host = task.describe_host()
     if not members.is_member(host, task.params["keys"]):
@@ -80,7 +80,7 @@ def run_as_member(membership: members.Membership, step: members.TrustStep, task:
 def run_as_station(station: delivered_crls.Station, task: _Task) -> TaskResult:
     """Plan the renewal of the CRLs that a host's delivered certificates need. The host is not contacted."""
     # Not at the top: most hosts deliver nothing.
-    from .._trust import delivered_crls
+    from .._lifecycle.trust import delivered_crls
 
     return delivered_crls.plan(station, task.describe_host(), task.transport == "local")
 
@@ -88,7 +88,7 @@ def run_as_station(station: delivered_crls.Station, task: _Task) -> TaskResult:
 def list_used_crls(task: _Task) -> TaskResult:
     """Return which CRLs are known to be used. The host is not contacted."""
     # Not at the top: most hosts deliver nothing.
-    from .._trust import delivered_crls
+    from .._lifecycle.trust import delivered_crls
 
     return delivered_crls.list_used(task.describe_host())
 

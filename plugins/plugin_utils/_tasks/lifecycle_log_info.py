@@ -8,16 +8,16 @@ from __future__ import annotations
 
 from dataclasses import asdict
 
-from ...module_utils._errors import EventLogError, FormatError, OptionError
-from ...module_utils._formats.canonical import check_digest
+from ...module_utils._base.errors import EventLogError, FormatError, OptionError
+from ...module_utils._base.formats.canonical import check_digest
+from ...module_utils._custody.sealing.agent_certificate import read_certificates
+from ...module_utils._pki.statements.codec import Head
+from ...module_utils._pki.statements.event_statement import Event
 from ...module_utils._protocol import lifecycle_log_info as protocol
 from ...module_utils._protocol.common import LogHead, TaskResult
-from ...module_utils._sealing.agent_certificate import read_certificates
-from ...module_utils._statements.codec import Head
-from ...module_utils._statements.event_statement import Event
 from .._ansible.controller_task import ControllerTask
-from .._log import event_log
-from .._log.event_check import Problem
+from .._state.log import event_log
+from .._state.log.event_check import Problem
 
 _MAX_PROBLEMS_IN_MESSAGE = 5
 

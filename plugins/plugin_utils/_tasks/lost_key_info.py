@@ -20,27 +20,27 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import cast
 
-from ...module_utils._discovery import describe
-from ...module_utils._errors import ObjectNotFound, OptionError
-from ...module_utils._formats import age_locations
-from ...module_utils._formats.names import join_first
-from ...module_utils._keys import key_patterns
+from ...module_utils._base.errors import ObjectNotFound, OptionError
+from ...module_utils._base.formats import age_locations
+from ...module_utils._base.formats.names import join_first
+from ...module_utils._base.locations import spellings
+from ...module_utils._base.locations.location import KeyLocation
+from ...module_utils._base.remedy_rows import offer
+from ...module_utils._custody.release import archived_certificates
+from ...module_utils._pki.discovery import describe
+from ...module_utils._pki.keys import key_patterns
+from ...module_utils._pki.usage import certificate_reading
 from ...module_utils._protocol import lost_key_info as protocol
 from ...module_utils._protocol.common import TaskResult
-from ...module_utils._recovery import archived_certificates
-from ...module_utils._remedies import offer
-from ...module_utils._stores import spellings
-from ...module_utils._stores.location import KeyLocation
-from ...module_utils._usage import certificate_reading
 from .._ansible.controller_task import ControllerTask
 from .._ansible.host_reply import HostReply
-from .._approvals import disk_requests, lost_key_requests
-from .._archive import key_history, lost_keys
-from .._declaration import derived_items, requested_keys
+from .._custody.approvals import disk_requests, lost_key_requests
+from .._custody.archive import key_history, lost_keys
 from .._items.list_advice import DECLARE_ROLE
-from .._ledger import location_notes, records
-from .._vault.contract import Vault
-from .._vault.suggestion import suggest
+from .._lifecycle.declaration import derived_items, requested_keys
+from .._state.ledger import location_notes, records
+from .._state.vault.contract import Vault
+from .._state.vault.suggestion import suggest
 
 _Reply = HostReply[protocol.InspectReply, protocol.InspectRow]
 

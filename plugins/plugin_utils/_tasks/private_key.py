@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller side of private_key (_operations/generation.py)."""
+"""The controller side of private_key (_lifecycle/operations/generation.py)."""
 
 from __future__ import annotations
 
@@ -10,10 +10,10 @@ from ...module_utils._protocol import private_key as protocol
 from ...module_utils._protocol.common import TaskResult
 from .._ansible.controller_task import ControllerTask
 from .._ansible.managed_host import ManagedHost, Placement
-from .._archive import presealing
-from .._operations.generation import Generation, generate
-from .._removal import delivery_evidence, retirement_evidence
-from .._removal.derived_removals import DerivedRemoval
+from .._custody.archive import presealing
+from .._lifecycle.operations.generation import Generation, generate
+from .._lifecycle.removal import delivery_evidence, retirement_evidence
+from .._lifecycle.removal.derived_removals import DerivedRemoval
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:

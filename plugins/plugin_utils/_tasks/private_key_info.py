@@ -15,17 +15,17 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import islice
 
-from ...module_utils._errors import VaultForbidden
-from ...module_utils._keys import key_patterns
-from ...module_utils._keys.key_patterns import KeyPattern
+from ...module_utils._base.errors import VaultForbidden
+from ...module_utils._pki.keys import key_patterns
+from ...module_utils._pki.keys.key_patterns import KeyPattern
 from ...module_utils._protocol import private_key_info as protocol
 from ...module_utils._protocol.common import TaskResult
 from ...module_utils._protocol.disk_keys import DiskItem
 from .._ansible import spool
 from .._ansible.controller_task import ControllerTask
-from .._disks import volume_reports
-from .._host_survey import search_scope
-from .._ledger import people, slot_notes, undeclared_keys
+from .._custody.disks import volume_reports
+from .._oversight.host_survey import search_scope
+from .._state.ledger import people, slot_notes, undeclared_keys
 
 #: The maximum number of rows of each kind without a search. It equals the default of search.max_results.
 _DEFAULT_MAX_ROWS = 5000

@@ -6,10 +6,10 @@
 
 1. Skip the keys of owners who have left, and those that only their role's own call may change (role_items.py).
    Check that keys can be archived.
-2. Run one pass for the keys (_provisioning/provisioning_pass.py), without the missing ones whose items have mistakes or
+2. Run one pass for the keys (provisioning/provisioning_pass.py), without the missing ones whose items have mistakes or
    whose certificates could not be obtained (first_pass.py). Then archive the matches of the patterns.
 3. Record what the status needs, and warn of certificates that are due and of cloned keys.
-4. Check and enrol the keys of the disks, which the first call has inspected (_operations/disk_enrolment.py).
+4. Check and enrol the keys of the disks, which the first call has inspected (_lifecycle/operations/disk_enrolment.py).
 """
 
 from __future__ import annotations
@@ -19,37 +19,37 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from ...module_utils._errors import OptionError, PolicyRefused, VaultForbidden
-from ...module_utils._formats import times
-from ...module_utils._formats.names import escape_controls
-from ...module_utils._options import KEYS_OPTION_BY_MODULE
+from ...module_utils._base.errors import OptionError, PolicyRefused, VaultForbidden
+from ...module_utils._base.formats import times
+from ...module_utils._base.formats.names import escape_controls
+from ...module_utils._base.locations.location import KeyLocation
+from ...module_utils._base.option_specs import KEYS_OPTION_BY_MODULE
 from ...module_utils._protocol import disk_keys, key_archive
 from ...module_utils._protocol.common import TaskResult
 from ...module_utils._protocol.provisioned_keys import Options
-from ...module_utils._stores.location import KeyLocation
 from .._ansible.controller_task import ControllerTask
 from .._ansible.declared_cas import DeclaredCas
 from .._ansible.failures import Failure
 from .._ansible.host_reply import HostFailed, KeysFailed, add_warnings
 from .._ansible.managed_host import Placement
 from .._ansible.outcomes import ErrorClasses, Outcome
-from .._archive.archive_results import Archived
-from .._archive.sealer import Sealer
 from .._certificates import absent_cas, due_dates, new_ca_keys
-from .._disks import disk_results
+from .._custody.archive.archive_results import Archived
+from .._custody.archive.sealer import Sealer
+from .._custody.disks import disk_results
+from .._custody.owners import declared_owners, former_owners
 from .._items.declarations import Declaration
-from .._ledger import location_notes
-from .._ledger.entries import managed_keys, owner_notes
-from .._operations import archiving, disk_enrolment
-from .._operations.isolation import HOST_WIDE
-from .._owners import declared_owners, former_owners
-from .._provisioning import ca_order, cloned_keys, first_pass, pass_results, role_items, split_addresses
-from .._provisioning.first_pass import Provisioned, Provisioning
-from .._provisioning.pass_observations import PassObservations
-from .._provisioning.pass_results import PassOutcome, ProvisionedValues
-from .._provisioning.provisioning_connection import ProvisioningConnection
-from .._provisioning.provisioning_pass import PassSettings
-from .._rotation import due_warnings
+from .._lifecycle.operations import archiving, disk_enrolment
+from .._lifecycle.operations.isolation import HOST_WIDE
+from .._lifecycle.provisioning import ca_order, cloned_keys, first_pass, pass_results, role_items, split_addresses
+from .._lifecycle.provisioning.first_pass import Provisioned, Provisioning
+from .._lifecycle.provisioning.pass_observations import PassObservations
+from .._lifecycle.provisioning.pass_results import PassOutcome, ProvisionedValues
+from .._lifecycle.provisioning.provisioning_connection import ProvisioningConnection
+from .._lifecycle.provisioning.provisioning_pass import PassSettings
+from .._lifecycle.rotation import due_warnings
+from .._state.ledger import location_notes
+from .._state.ledger.entries import managed_keys, owner_notes
 
 _Task = ControllerTask[Options]
 #: In the first step these are mistakes in the inventory, which stop the task before anything has changed.

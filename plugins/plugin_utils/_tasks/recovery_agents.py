@@ -22,39 +22,39 @@ from dataclasses import replace
 from functools import partial
 from typing import Any, TypeVar
 
-from ...module_utils._errors import MissingLibrary, ObjectNotFound
-from ...module_utils._formats import paths, spoken_code
-from ...module_utils._formats.freeze import compute_freeze_id
-from ...module_utils._formats.names import escape_controls
-from ...module_utils._formats.record import Record, check_id
-from ...module_utils._fs import safe_files
+from ...module_utils._base.errors import MissingLibrary, ObjectNotFound
+from ...module_utils._base.formats import paths, spoken_code
+from ...module_utils._base.formats.freeze import compute_freeze_id
+from ...module_utils._base.formats.names import escape_controls
+from ...module_utils._base.formats.record import Record, check_id
+from ...module_utils._base.fs import safe_files
+from ...module_utils._base.remedy_rows import offer
+from ...module_utils._custody.sealing.groups import parse_groups
+from ...module_utils._pki.statements.codec import check_reason
+from ...module_utils._pki.statements.letter_statement import DECLINED, DONE, STEPS, Letter, Step
 from ...module_utils._protocol import handover_completion as completion_protocol
 from ...module_utils._protocol import key_destruction as destruction_protocol
 from ...module_utils._protocol import recovery_agents as protocol
 from ...module_utils._protocol import share_protection as protection_protocol
 from ...module_utils._protocol.common import GroupOption, TaskResult
-from ...module_utils._remedies import offer
-from ...module_utils._sealing.groups import parse_groups
-from ...module_utils._statements.codec import check_reason
-from ...module_utils._statements.letter_statement import DECLINED, DONE, STEPS, Letter, Step
 from .._ansible.controller_task import ControllerTask
-from .._approvals import mailbox
-from .._ledger import alarms, decisions, records, retirement_waits
-from .._ledger.entries import freezes
-from .._letters import replies, retirement, revision_retiring, writing_off
-from .._letters.agenda import read_agenda
-from .._letters.change_plan import DesiredGroup
-from .._letters.outbox import Outbox, choose_directory, create_directories
-from .._letters.replies import Reply
-from .._letters.retirement import ShareRetirement
-from .._log import event_log, known_heads
-from .._membership import absence_recording, handover_states
-from .._membership.group_policy import FindPolicy
-from .._recoverability.explanations import format_key_count
-from .._retention.revision_retirement import RevisionRetirement
-from .._vault.contract import Vault
-from .._vault.predicted import PredictedVault
-from .._vault.suggestion import suggest_stored
+from .._custody.approvals import mailbox
+from .._custody.membership import absence_recording, handover_states
+from .._custody.membership.group_policy import FindPolicy
+from .._custody.recoverability.explanations import format_key_count
+from .._custody.retention.revision_retirement import RevisionRetirement
+from .._state.ledger import alarms, decisions, records, retirement_waits
+from .._state.ledger.entries import freezes
+from .._state.log import event_log, known_heads
+from .._state.vault.contract import Vault
+from .._state.vault.predicted import PredictedVault
+from .._state.vault.suggestion import suggest_stored
+from .._workflows.letters import replies, retirement, revision_retiring, writing_off
+from .._workflows.letters.agenda import read_agenda
+from .._workflows.letters.change_plan import DesiredGroup
+from .._workflows.letters.outbox import Outbox, choose_directory, create_directories
+from .._workflows.letters.replies import Reply
+from .._workflows.letters.retirement import ShareRetirement
 from . import handover_completion, key_destruction, share_protection
 
 _OptionsT = TypeVar("_OptionsT")

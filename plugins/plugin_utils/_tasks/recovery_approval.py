@@ -9,18 +9,18 @@ The agent does not rely on any check here. The host side verifies everything, be
 
 from __future__ import annotations
 
-from ...module_utils._errors import AgentUnknown
-from ...module_utils._formats import canonical
-from ...module_utils._formats.record import check_id
+from ...module_utils._base.errors import AgentUnknown
+from ...module_utils._base.formats import canonical
+from ...module_utils._base.formats.record import check_id
 from ...module_utils._protocol import recovery_approval as protocol
 from ...module_utils._protocol.common import TaskResult
 from .._ansible.controller_task import ControllerTask
 from .._ansible.host_reply import HostFailed, HostReply, add_warnings
-from .._approvals import disk_requests, stored_requests, vault_contents
-from .._approvals.vault_contents import create_approval
-from .._ledger import alarms, records
-from .._log import event_log
-from .._vault.suggestion import suggest
+from .._custody.approvals import disk_requests, stored_requests, vault_contents
+from .._custody.approvals.vault_contents import create_approval
+from .._state.ledger import alarms, records
+from .._state.log import event_log
+from .._state.vault.suggestion import suggest
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:

@@ -18,23 +18,24 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import cast
 
-from ...module_utils._errors import FrozenRefused, ObjectNotFound, OptionError, RecordMismatch
-from ...module_utils._formats import canonical, paths
-from ...module_utils._formats.owners import suggest_similar_name
+from ...module_utils._base.errors import FrozenRefused, ObjectNotFound, OptionError, RecordMismatch
+from ...module_utils._base.formats import canonical, paths
+from ...module_utils._base.formats.owners import suggest_similar_name
+from ...module_utils._base.locations.location import KeyLocation
+from ...module_utils._base.remedy_rows import offer
+from ...module_utils._pki.statements.request_statement import RecoveryRequest
 from ...module_utils._protocol import recovery_request as protocol
 from ...module_utils._protocol.common import TaskResult
 from ...module_utils._protocol.key_storage import UNKNOWN_FILE
-from ...module_utils._remedies import offer
-from ...module_utils._statements.request_statement import RecoveryRequest
-from ...module_utils._stores.location import KeyLocation
 from .._ansible.controller_task import ControllerTask
 from .._ansible.host_reply import add_warnings
-from .._approvals import disk_requests, layered_approvals, request_files, returned_requests, stored_requests
-from .._approvals.vault_contents import describe_problems, explain_freeze
-from .._archive import key_history, short_ids
-from .._archive.key_history import KeyHistory, collect_owners
-from .._declaration import unlisted_keys
-from .._ledger import (
+from .._custody.approvals import disk_requests, layered_approvals, request_files, returned_requests, stored_requests
+from .._custody.approvals.vault_contents import describe_problems, explain_freeze
+from .._custody.archive import key_history, short_ids
+from .._custody.archive.key_history import KeyHistory, collect_owners
+from .._lifecycle.declaration import unlisted_keys
+from .._oversight.status import activity
+from .._state.ledger import (
     alarms,
     decisions,
     destroyed_archives,
@@ -44,13 +45,12 @@ from .._ledger import (
     standing,
     write_offs,
 )
-from .._ledger.commands import format_owner_option
-from .._ledger.records import RevisionsByKey
-from .._letters import outbox
-from .._letters.request_letters import RequestLetters
-from .._log import known_heads, policy_notes
-from .._status import activity
-from .._vault.contract import Vault
+from .._state.ledger.commands import format_owner_option
+from .._state.ledger.records import RevisionsByKey
+from .._state.log import known_heads, policy_notes
+from .._state.vault.contract import Vault
+from .._workflows.letters import outbox
+from .._workflows.letters.request_letters import RequestLetters
 
 #: How many keys without a valid record are listed in warnings when all of an owner's keys are requested.
 _MAX_LISTED_UNKNOWN_KEYS = 20

@@ -12,9 +12,9 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
-from ...module_utils import _options
-from ...module_utils._errors import FileMissing, FormatError, HostError, KeyopsError, OptionError
-from ...module_utils._formats import canonical
+from ...module_utils._base import option_specs
+from ...module_utils._base.errors import FileMissing, FormatError, HostError, KeyopsError, OptionError
+from ...module_utils._base.formats import canonical
 from ...module_utils._protocol import revoked_certificates as protocol
 from ...module_utils._protocol.common import TaskResult
 from ...module_utils._protocol.issuer_types import RevocationRow
@@ -26,10 +26,10 @@ from .._ansible.controller_task import ControllerTask
 from .._ansible.host_reply import HostFailed, HostReply, add_warnings
 from .._ansible.play_access import PlayAccess
 from .._certificates import absent_cas, ca_lineages, present_cas, revocation_notes
-from .._ledger import ca_notes, certificate_standing, known_cas, standing
-from .._ledger.entries import reported_revocations
-from .._ledger.entries.ca_copies import CaCopy
-from .._trust import ca_reports, delivered_crls
+from .._lifecycle.trust import ca_reports, delivered_crls
+from .._state.ledger import ca_notes, certificate_standing, known_cas, standing
+from .._state.ledger.entries import reported_revocations
+from .._state.ledger.entries.ca_copies import CaCopy
 
 
 def run(task: ControllerTask[protocol.Options], lists_revoked: bool = False) -> TaskResult:
@@ -199,7 +199,7 @@ def revoke_at_declared_ca(play: PlayAccess, ca: InventoryCa, task: ControllerTas
 def _read_secrets(play: PlayAccess, ca: InventoryCa) -> dict[str, Any]:
     """Return the validated options that open a CA's key, which may be in another host's variables."""
     secrets = CaInventory(play.templar, play.variables, is_local=False).read_secrets(ca)
-    params, _warnings = validation.read({name: _options.CA[name] for name in secrets}, secrets)
+    params, _warnings = validation.read({name: option_specs.CA[name] for name in secrets}, secrets)
     if not ca.host:
         params["key"] = controller_paths.resolve(params["key"])
     return params

@@ -27,29 +27,27 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 
-from ...module_utils._errors import KeyLost, KeyopsError, PolicyRefused
-from ...module_utils._formats.record import check_id
+from ...module_utils._base.errors import KeyLost, KeyopsError, PolicyRefused
+from ...module_utils._base.formats.record import check_id
+from ...module_utils._base.locations.location import KeyLocation
 from ...module_utils._protocol import disk_keys
 from ...module_utils._protocol.common import TaskResult
 from ...module_utils._protocol.disk_keys import DiskItem
 from ...module_utils._protocol.rotated_keys import Options
-from ...module_utils._stores.location import KeyLocation
 from .._ansible.controller_task import ControllerTask
 from .._ansible.host_reply import HostFailed, KeysFailed, add_warnings
 from .._ansible.managed_host import ManagedHost
 from .._ansible.outcomes import Outcome
-from .._archive import lost_keys
-from .._declaration import required_archives
-from .._disks import declared_disks, undeclared_disks
-from .._disks.disk_plans import Rotation
+from .._custody.archive import lost_keys
+from .._custody.disks import declared_disks, undeclared_disks
+from .._custody.disks.disk_plans import Rotation
+from .._custody.owners import declared_owners
 from .._items import declarations
 from .._items.declarations import Declaration
-from .._ledger import location_notes, slot_notes
-from .._ledger.entries import owner_notes, token_users
-from .._operations import disk_enrolment, hsm_sharers, undeclared_warnings
-from .._owners import declared_owners
-from .._provisioning import service_reloads
-from .._rotation import (
+from .._lifecycle.declaration import required_archives
+from .._lifecycle.operations import disk_enrolment, hsm_sharers, undeclared_warnings
+from .._lifecycle.provisioning import service_reloads
+from .._lifecycle.rotation import (
     absent_tokens,
     ca_passes,
     kept_predecessors,
@@ -68,14 +66,16 @@ from .._rotation import (
     unexpected_keys,
     unknown_keys,
 )
-from .._rotation.key_plans import NextStep
-from .._rotation.planned_keys import PlannedKey, depends_on_sharing
-from .._rotation.rotation_connection import Overtaken, RotationConnection
-from .._rotation.rotation_inspections import Inspections
-from .._rotation.rotation_items import RotationItems
-from .._rotation.rotation_peers import Peers
-from .._rotation.rotation_progress import Progress
-from .._rotation.rotation_state import RotationState
+from .._lifecycle.rotation.key_plans import NextStep
+from .._lifecycle.rotation.planned_keys import PlannedKey, depends_on_sharing
+from .._lifecycle.rotation.rotation_connection import Overtaken, RotationConnection
+from .._lifecycle.rotation.rotation_inspections import Inspections
+from .._lifecycle.rotation.rotation_items import RotationItems
+from .._lifecycle.rotation.rotation_peers import Peers
+from .._lifecycle.rotation.rotation_progress import Progress
+from .._lifecycle.rotation.rotation_state import RotationState
+from .._state.ledger import location_notes, slot_notes
+from .._state.ledger.entries import owner_notes, token_users
 from . import key_rotation_info, provisioned_keys
 
 _Task = ControllerTask[Options]

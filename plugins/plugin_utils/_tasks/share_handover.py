@@ -12,23 +12,23 @@ from __future__ import annotations
 
 import time
 
-from ...module_utils._formats import canonical, paths
-from ...module_utils._formats.record import Record
-from ...module_utils._membership.change_options import parse_successor
-from ...module_utils._membership.successions import GroupRef, is_affected
+from ...module_utils._base.formats import canonical, paths
+from ...module_utils._base.formats.record import Record
+from ...module_utils._custody.membership.change_options import parse_successor
+from ...module_utils._custody.membership.successions import GroupRef, is_affected
+from ...module_utils._custody.sealing import layer_requirement
+from ...module_utils._pki.statements.successors import Successor
 from ...module_utils._protocol import share_handover as protocol
 from ...module_utils._protocol.agent_keys import SharesRequest
 from ...module_utils._protocol.common import TaskResult
-from ...module_utils._sealing import layer_requirement
-from ...module_utils._statements.successors import Successor
 from .._ansible.controller_task import ControllerTask
 from .._ansible.host_reply import add_warnings
-from .._approvals import vault_contents
-from .._archive import key_summary
-from .._ledger import current_revisions
-from .._ledger.records import ValidRevisions
-from .._membership import handovers
-from .._membership.recorded_members import RecordedMembers
+from .._custody.approvals import vault_contents
+from .._custody.archive import key_summary
+from .._custody.membership import handovers
+from .._custody.membership.recorded_members import RecordedMembers
+from .._state.ledger import current_revisions
+from .._state.ledger.records import ValidRevisions
 
 #: The number of seconds between two progress messages.
 _PROGRESS_INTERVAL = 10.0

@@ -16,18 +16,18 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Mapping
 
-from ...module_utils._errors import MissingLibrary, OptionError
-from ...module_utils._formats import canonical, paths
+from ...module_utils._base.errors import MissingLibrary, OptionError
+from ...module_utils._base.formats import canonical, paths
+from ...module_utils._custody.sealing.groups import parse_groups
+from ...module_utils._custody.sealing.post_quantum_layer import KemRecipient
 from ...module_utils._protocol import share_protection as protocol
 from ...module_utils._protocol.common import TaskResult
-from ...module_utils._sealing.groups import parse_groups
-from ...module_utils._sealing.post_quantum_layer import KemRecipient
 from .._ansible.controller_task import ControllerTask
-from .._ledger import current_revisions, stored_shares
-from .._ledger.records import ValidRevisions, list_agents
-from .._log import event_log
-from .._retention import layer_coverage
-from .._vault.predicted import PredictedVault
+from .._custody.retention import layer_coverage
+from .._state.ledger import current_revisions, stored_shares
+from .._state.ledger.records import ValidRevisions, list_agents
+from .._state.log import event_log
+from .._state.vault.predicted import PredictedVault
 
 #: The number of keys between two progress messages.
 _PROGRESS_INTERVAL = 5000

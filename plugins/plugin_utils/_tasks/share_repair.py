@@ -12,24 +12,24 @@ from __future__ import annotations
 from collections.abc import Collection
 from typing import cast
 
-from ...module_utils._errors import AgentUnknown, OptionError
-from ...module_utils._formats import paths, record
-from ...module_utils._formats.record import RecordedGroup
-from ...module_utils._membership import change_options, successions
+from ...module_utils._base.errors import AgentUnknown, OptionError
+from ...module_utils._base.formats import paths, record
+from ...module_utils._base.formats.record import RecordedGroup
+from ...module_utils._custody.membership import change_options, successions
+from ...module_utils._custody.sealing import layer_requirement
+from ...module_utils._pki.statements.successors import NewGroup, Successor
 from ...module_utils._protocol import share_repair as protocol
 from ...module_utils._protocol.common import TaskResult
-from ...module_utils._sealing import layer_requirement
-from ...module_utils._statements.successors import NewGroup, Successor
 from .._ansible.controller_task import ControllerTask
 from .._ansible.host_reply import add_warnings
-from .._approvals import vault_contents
-from .._archive import key_summary
-from .._ledger import current_revisions, stored_shares
-from .._ledger.records import ValidRevisions
-from .._membership import handovers
-from .._membership.handovers import HandoverIndex
-from .._membership.recorded_members import RecordedMembers
-from .._vault.contract import Vault
+from .._custody.approvals import vault_contents
+from .._custody.archive import key_summary
+from .._custody.membership import handovers
+from .._custody.membership.handovers import HandoverIndex
+from .._custody.membership.recorded_members import RecordedMembers
+from .._state.ledger import current_revisions, stored_shares
+from .._state.ledger.records import ValidRevisions
+from .._state.vault.contract import Vault
 
 _RECIPIENT_REMEDY = (
     "Choose a recipient who has one, and set keyops_recipient_file to their agent.yml (for the module, "

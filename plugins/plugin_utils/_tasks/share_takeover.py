@@ -10,21 +10,21 @@ from collections.abc import Collection, Iterable, Iterator
 from itertools import islice
 from typing import cast
 
-from ...module_utils._errors import ObjectNotFound, OptionError
-from ...module_utils._formats import canonical, paths
-from ...module_utils._membership.successions import GroupRef
+from ...module_utils._base.errors import ObjectNotFound, OptionError
+from ...module_utils._base.formats import canonical, paths
+from ...module_utils._custody.membership.successions import GroupRef
+from ...module_utils._pki.statements.successors import NewGroup
 from ...module_utils._protocol import share_takeover as protocol
 from ...module_utils._protocol.common import TaskResult
-from ...module_utils._statements.successors import NewGroup
 from .._ansible.controller_task import ControllerTask
 from .._ansible.host_reply import add_warnings
-from .._approvals import vault_contents
-from .._archive import key_summary
-from .._ledger import current_revisions, records
-from .._membership import group_takeover, handovers, missing_steps
-from .._membership.group_takeover import IncomingShares
-from .._membership.recorded_members import RecordedMembers
-from .._vault.contract import Vault
+from .._custody.approvals import vault_contents
+from .._custody.archive import key_summary
+from .._custody.membership import group_takeover, handovers, missing_steps
+from .._custody.membership.group_takeover import IncomingShares
+from .._custody.membership.recorded_members import RecordedMembers
+from .._state.ledger import current_revisions, records
+from .._state.vault.contract import Vault
 
 #: The number of handovers in one call to the host. Each may have hundreds of shares.
 _HANDOVERS_PER_CALL = 4

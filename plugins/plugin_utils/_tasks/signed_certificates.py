@@ -11,8 +11,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ...module_utils._errors import FileMissing, FormatError, OptionError, PolicyRefused
-from ...module_utils._formats import canonical
+from ...module_utils._base.errors import FileMissing, FormatError, OptionError, PolicyRefused
+from ...module_utils._base.formats import canonical
 from ...module_utils._protocol import signed_certificates as protocol
 from ...module_utils._protocol.common import TaskResult
 from ...module_utils._protocol.issuer_types import IssuedRow
@@ -31,7 +31,7 @@ from .._certificates import (
     revocation_notes,
 )
 from .._items import purpose_names, short_form
-from .._ledger import certificate_standing
+from .._state.ledger import certificate_standing
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:

@@ -4,7 +4,7 @@
 
 """Merge a copy into the vault, and accept a rollback or a new vault.
 
-1. Decide whether the operator vouches for the copy, and plan the merge (_ledger/merge.py). A copy with an object that
+1. Decide whether the operator vouches for the copy, and plan the merge (ledger/merge.py). A copy with an object that
    fails verification is not trusted, and nothing is accepted with it.
 2. During a known rollback, log the bans that are not restored. They fail the status.
 3. Log the merge, and then restore the objects.
@@ -18,23 +18,23 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from ...module_utils._errors import OptionError
-from ...module_utils._formats import paths
+from ...module_utils._base.errors import OptionError
+from ...module_utils._base.formats import paths
+from ...module_utils._custody.sealing.groups import parse_groups
 from ...module_utils._protocol import vault_merge as protocol
 from ...module_utils._protocol.common import TaskResult
-from ...module_utils._sealing.groups import parse_groups
 from .._ansible.controller_task import ControllerTask
-from .._archive import key_summary
-from .._copies import merge_report
-from .._ledger import destroyed_archives, lost_bans, merge, records, standing
-from .._ledger.kinds import Merge
-from .._ledger.merging import archive_rules, diverged_orders, trust
-from .._ledger.merging.comparison import Comparison
-from .._ledger.merging.outcomes import Reason
-from .._log import acceptances, event_log, known_heads
-from .._vault.contract import Vault
-from .._vault.named import rename_option_in_errors
-from .._vault.open import open_vault
+from .._custody.archive import key_summary
+from .._state.ledger import destroyed_archives, lost_bans, merge, records, standing
+from .._state.ledger.kinds import Merge
+from .._state.ledger.merging import archive_rules, diverged_orders, trust
+from .._state.ledger.merging.comparison import Comparison
+from .._state.ledger.merging.outcomes import Reason
+from .._state.log import acceptances, event_log, known_heads
+from .._state.migration import merge_report
+from .._state.vault.contract import Vault
+from .._state.vault.named import rename_option_in_errors
+from .._state.vault.open import open_vault
 
 #: Values that show that the operator mistook a reason option for a switch.
 _SWITCH_VALUES = ("", "yes", "no", "y", "n", "true", "false", "on", "off", "0", "1", "none", "null", "reason")

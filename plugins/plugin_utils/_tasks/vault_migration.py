@@ -22,19 +22,19 @@ from collections import Counter
 from collections.abc import Callable, Mapping
 from dataclasses import asdict
 
-from ...module_utils._errors import EventLogError, OptionError, VaultStillUsed
-from ...module_utils._formats import paths
-from ...module_utils._formats.names import join_first
+from ...module_utils._base.errors import EventLogError, OptionError, VaultStillUsed
+from ...module_utils._base.formats import paths
+from ...module_utils._base.formats.names import join_first
+from ...module_utils._pki.statements import event_statement
+from ...module_utils._pki.statements.codec import Head
+from ...module_utils._pki.statements.event_statement import Event
 from ...module_utils._protocol import vault_migration as protocol
 from ...module_utils._protocol.common import TaskResult
-from ...module_utils._statements import event_statement
-from ...module_utils._statements.codec import Head
-from ...module_utils._statements.event_statement import Event
 from .._ansible.controller_task import ControllerTask
-from .._copies.vault_copy import Copier, ObjectCounts
-from .._log import event_check, event_log, known_heads, moved_vault
-from .._vault.contract import Vault
-from .._vault.named import NamedVault
+from .._state.log import event_check, event_log, known_heads, moved_vault
+from .._state.migration.vault_copy import Copier, ObjectCounts
+from .._state.vault.contract import Vault
+from .._state.vault.named import NamedVault
 
 #: Seconds between two progress messages.
 _PROGRESS_INTERVAL = 10.0

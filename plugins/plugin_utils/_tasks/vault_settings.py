@@ -19,14 +19,14 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from ...module_utils._errors import DeclarativeOnly, OptionError, VaultError, VaultForbidden
+from ...module_utils._base.errors import DeclarativeOnly, OptionError, VaultError, VaultForbidden
 from ...module_utils._protocol import vault_settings as protocol
 from ...module_utils._protocol.common import Diff, TaskResult
 from .._ansible.controller_task import ControllerTask
-from .._vault.servers import server_readme
-from .._vault.servers.server import Server
-from .._vault.servers.server_connection import ServerResponse
-from .._vault.servers.setting_comparison import is_long_enough, is_same_value
+from .._state.vault.servers import server_readme
+from .._state.vault.servers.server import Server
+from .._state.vault.servers.server_connection import ServerResponse
+from .._state.vault.servers.setting_comparison import is_long_enough, is_same_value
 
 _PATH = re.compile(r"[A-Za-z0-9_-][A-Za-z0-9_.@-]*(?:/[A-Za-z0-9_-][A-Za-z0-9_.@-]*)+")
 _ALLOWED_PREFIXES = ("sys/policies/acl/", "sys/mounts/", "sys/auth/", "sys/audit/", "auth/")

@@ -69,7 +69,7 @@ __keyops_post_quantum_probe: |
   mldsa.MLDSA44PrivateKey.generate()
   mlkem.MLKEM768PrivateKey.generate()
   raise SystemExit(int(cryptography.__version__.split(".")[0]) < 50)
-# This succeeds if the system is in FIPS mode, by the rule of plugins/module_utils/_fips.py.
+# This succeeds if the system is in FIPS mode, by the rule of plugins/module_utils/_base/fips.py.
 __keyops_system_fips_probe: |
   import _hashlib, pathlib
   flag = pathlib.Path("/proc/sys/crypto/fips_enabled")

@@ -28,7 +28,7 @@ from faults.outside import VaultFile, inspect_vault
 from harness import soak
 from plays import story
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.sqlite import SqliteVault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.sqlite import SqliteVault
 
 pytestmark = pytest.mark.full
 

@@ -20,8 +20,8 @@ from faults.killing import fork
 from faults.outside import check_nothing_lost, inspect_host, inspect_vault
 from plays import story
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import file_locks
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import KeyopsError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.fs import file_locks
 
 CROWD = 20
 

@@ -30,9 +30,9 @@ from harness import soak
 from plays import story
 from plays.local_play import OWN_PYTHON, Controller, build_archive_task, build_recovery_tasks
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.draft_files import Draft
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.sqlite import SqliteVault
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.fs.draft_files import Draft
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.sqlite import SqliteVault
 
 
 @dataclass(frozen=True)

@@ -20,7 +20,7 @@ from issuers.authorities import EC, authority, verify_with_openssl
 from plays import story
 from plays.local_play import CHECKOUT
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
 PASSPHRASE = "of-the-ca-5b1e07c3"
 

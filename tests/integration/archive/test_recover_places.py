@@ -14,8 +14,8 @@ import pytest
 from plays import story
 from plays.local_play import Controller
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, record
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import paths, record
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
 
 @pytest.fixture(name="scene", scope="module")

@@ -18,10 +18,10 @@ from auditing.cbom_reader import Cbom, list_locations
 from auditing.planted_fleet import CHECKOUT, PlantedFleet, run_command, run_on_host
 from prometheus_client.parser import text_string_to_metric_families
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import freeze_standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._oversight.audit import finding_kinds
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import freeze_standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.log import event_log
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
 AUDIT = "keyops.lifecycle.audit"
 

@@ -19,11 +19,11 @@ from rotation.estate import TLS, Estate
 
 from ansible_collections.keyops.lifecycle.plugins.filter.delivered_keys import delivered_keys
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import (
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.certification import (
     certificate_restore,
     refused_certificates,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
 

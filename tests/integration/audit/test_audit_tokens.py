@@ -16,7 +16,7 @@ from hsm import tokens
 from key_files import existing_keys
 from plays import local_play
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import replaced_keys
+from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.rotation import replaced_keys
 from ansible_collections.keyops.lifecycle.plugins.modules.private_key_info import ARGUMENT_SPEC
 
 

@@ -16,7 +16,7 @@ import pytest
 from auditing import report_data
 from auditing.browser import Browser
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.report_page import render_page
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._oversight.report.report_page import render_page
 
 pytestmark = pytest.mark.full
 

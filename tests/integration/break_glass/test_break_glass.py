@@ -24,12 +24,12 @@ from hsm import token_scene
 from manual.break_glass import PAGES, STEPS, StepFailed, Terminal
 from plays import story as story_lib
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity, pkcs8
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts, PrivateKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import groups, seal_key
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import new_archives
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import sqlite, sqlite_file
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.model import KeyFacts, PrivateKey
+from ansible_collections.keyops.lifecycle.plugins.module_utils._custody.sealing import groups, seal_key
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys import identity, pkcs8
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._custody.archive import new_archives
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault import sqlite, sqlite_file
 
 CURVES = {"p256": "P-256", "p384": "P-384", "p521": "P-521"}
 

@@ -12,7 +12,7 @@ from luks import archived_disks, luks_images
 from manual.break_glass import StepFailed, Terminal
 from plays import story
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import age
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys.containers import age
 
 
 @pytest.fixture(name="scene")

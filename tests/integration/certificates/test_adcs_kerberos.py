@@ -18,7 +18,7 @@ from issuers.adcs_server import start_adcs
 from issuers.authorities import create_csr, verify_with_openssl
 from issuers.kerberos_realm import Realm, start_realm
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import IssuerRefused
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import IssuerRefused
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import IssuerContext
 

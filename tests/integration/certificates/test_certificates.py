@@ -24,15 +24,17 @@ from plays.local_play import Controller, parse_changed_counts
 from vaults.openbao_cluster import Cluster
 from vaults.privileges import PermissionTester, run_role
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
     CertificateRefused,
     VaultError,
     VaultForbidden,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server import Server
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_options import read_server_options
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.servers.server import Server
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.servers.server_options import (
+    read_server_options,
+)
 
 DOCS = Path(__file__).parents[3] / "docs"
 CERTIFICATES = DOCS / "reference/certificates.md"

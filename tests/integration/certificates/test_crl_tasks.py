@@ -16,10 +16,10 @@ from pathlib import Path
 from issuers import authorities
 from issuers.authorities import CaFiles, authority
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.host_task import HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import signed_certificates
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import key_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
 WITH_ENV = Path(__file__).parents[2] / "tools/with-env"
 

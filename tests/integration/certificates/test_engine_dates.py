@@ -11,19 +11,21 @@ import pytest
 from cryptography import x509
 from issuers.pki_server import start_pki_server
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._options import VAULT
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.option_specs import VAULT
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import validation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import (
     engine_dates,
     observed_certificates,
     pki_revocation,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import observed_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import certificate_states
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server import Server
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_options import read_server_options
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._oversight.status import certificate_states
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import observed_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.servers.server import Server
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.servers.server_options import (
+    read_server_options,
+)
 
 pytestmark = pytest.mark.full
 

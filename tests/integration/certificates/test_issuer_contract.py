@@ -17,7 +17,7 @@ from issuers.authorities import authority, create_csr, signed_by_openssl, verify
 from issuers.pebble import DnsServer, start_pebble
 from issuers.pki_server import PkiServer, enable_acme, is_listed, start_pki_server
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import KeyopsError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_certificate import PUBLISH
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import (

@@ -23,13 +23,13 @@ from rotation.renewing import Roles
 
 from ansible_collections.keyops.lifecycle.plugins.filter.merged_revocations import merged_revocations
 from ansible_collections.keyops.lifecycle.plugins.filter.revocation_offers import revocation_offers
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.crl import Crl
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import canonical, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.ca.crl import Crl
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_logins
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import certificate_standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import key_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
 CREATED = "New records of a CA"
 WITHHELD = "No CRL is signed"

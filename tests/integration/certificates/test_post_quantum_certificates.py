@@ -19,7 +19,7 @@ from harness import other_openssl
 from issuers.pki_server import start_pki_server
 from plays import story
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import tls_probe
+from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.certification import tls_probe
 
 SERVER = {"subject": "CN=www.example.com", "extended_key_usage": ["serverAuth"]}
 MAIL = {"subject": "CN=Anna,emailAddress=anna@example.com", "extended_key_usage": ["emailProtection"]}

@@ -30,8 +30,8 @@ from harness import soak
 from leak_hunt import key_numbers
 from plays import story
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.sealed import sealed_directory
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import StateError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import StateError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery.decryption.sealed import sealed_directory
 
 KILLS = soak.times(2, soaked=40)
 MAILS, BROKEN = 60, 6

@@ -13,9 +13,9 @@ import pytest
 from cryptography.hazmat.primitives.serialization import load_pem_private_key
 from encrypted_data import encrypted_mail
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms import messages
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.decryptor import Decryptor
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import errors
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery.decryption.cms import messages
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery.decryption.cms.decryptor import Decryptor
 
 VECTORS = Path(cryptography_vectors.__file__).parent
 
@@ -27,9 +27,9 @@ def test_vectors() -> None:
     expected = {
         "enveloped-rsa-oaep.pem": b"Hello, world!",
         "enveloped-triple-des.pem": b"Hello, World!\r\n",
-        "enveloped.pem": _errors.NoKeyForData,
-        "enveloped-no-content.der": _errors.DataDamaged,
-        **dict.fromkeys(("amazon-roots.der", "amazon-roots.p7b", "isrg.pem", "authenticode.der"), _errors.NotEncrypted),
+        "enveloped.pem": errors.NoKeyForData,
+        "enveloped-no-content.der": errors.DataDamaged,
+        **dict.fromkeys(("amazon-roots.der", "amazon-roots.p7b", "isrg.pem", "authenticode.der"), errors.NotEncrypted),
     }
     for name, wanted in expected.items():
         data = (VECTORS / "pkcs7" / name).read_bytes()

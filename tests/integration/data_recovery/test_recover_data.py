@@ -14,9 +14,9 @@ from encrypted_data import departed
 from plays import story
 from plays.local_play import Controller, Play
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import person_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Person
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import person_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.person import Person
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
 
 def _request_id(play: Play) -> str:

@@ -22,7 +22,7 @@ from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat,
 from harness import prerequisites
 from key_files.exporting import PASSWORD, Host, openssl, read_pkcs12
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import pkcs12_summary
+from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.pkcs12 import pkcs12_summary
 
 pytestmark = pytest.mark.full
 

@@ -26,7 +26,7 @@ import json, os, sys
 asked = json.load(sys.stdin)
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _module
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import key_export
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import importing
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.tokens import importing
 def ended(*given):
     print("{}", flush=True)
     os._exit(0)

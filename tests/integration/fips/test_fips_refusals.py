@@ -22,14 +22,14 @@ HOST = "ansible_collections.keyops.lifecycle.plugins.module_utils"
 PROGRAM = f"""
 import json, sys
 from pathlib import Path
-from {HOST}._data.cms import decryptor, messages
-from {HOST}._data.efs import efs_cipher
-from {HOST}._delivery import export_profiles, pkcs12_write
-from {HOST}._discovery import search
-from {HOST}._errors import KeyopsError
-from {HOST}._key_access import age_files, key_reader
-from {HOST}._keys import generate
-from {HOST}._usage import directory_walk, ssh
+from {HOST}._data_recovery.decryption.cms import decryptor, messages
+from {HOST}._data_recovery.decryption.efs import efs_cipher
+from {HOST}._lifecycle.pkcs12 import export_profiles, pkcs12_write
+from {HOST}._pki.discovery import search
+from {HOST}._base.errors import KeyopsError
+from {HOST}._lifecycle.key_access import age_files, key_reader
+from {HOST}._pki.keys import generate
+from {HOST}._pki.usage import directory_walk, ssh
 
 def load(name):
     return key_reader.KeyReader().load_validated(str(Path(name).absolute()), "a long passphrase")[1]

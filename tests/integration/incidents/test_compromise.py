@@ -23,13 +23,13 @@ from plays import story
 from plays.story import openssl
 from rotation.estate import TLS, Estate
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
     BannedRefused,
     HostRefused,
     NotArchivedRefused,
     OptionError,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
 
 
 class Fleet:

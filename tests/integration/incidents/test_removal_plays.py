@@ -17,7 +17,7 @@ from plays import local_play, story
 from rotation import removal_site
 from rotation.removal_site import Site
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import HostRefused
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import HostRefused
 
 RETIRE = "retire_host -e keyops_host=mail1 -e keyops_reason=replaced"
 

@@ -20,8 +20,8 @@ from harness import prerequisites
 from vaults.openbao_cluster import Cluster, Node, wait
 from vaults.privileges import run_role
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.contract import Vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
 pytestmark = pytest.mark.full
 

@@ -23,7 +23,7 @@ from plays import story
 from vaults import openbao_snapshot
 from vaults.openbao_cluster import wait
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import spoken_code
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import spoken_code
 
 pytestmark = pytest.mark.full
 

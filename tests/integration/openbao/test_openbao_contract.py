@@ -15,12 +15,12 @@ from harness import soak
 from vaults.openbao_cluster import Cluster, Node
 from vaults.vault_contract import VaultContract
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers import server_listing
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import VaultForbidden
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.statements.codec import Head
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.log import event_log
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.contract import Vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.servers import server_listing
 
 #: What somebody may do who may do everything but change or remove: the server then answers a second create with 403.
 _CREATE_ONLY = """

@@ -22,10 +22,10 @@ from vaults.openbao_cluster import Cluster
 from vaults.openbao_duties import log_in
 from vaults.privileges import run_role
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import released_disk_keys, standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import bans, host_states
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import VaultForbidden
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import released_disk_keys, standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import bans, host_states
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 from keyops_agent import cli
 from keyops_agent.directory import read as read_directory
 

@@ -30,9 +30,9 @@ from plays import story
 from vaults.openbao_faults import FaultyCluster
 from vaults.outside_server import OutsideServer
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultFull, VaultUnavailable
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import VaultFull, VaultUnavailable
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.log import event_log
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
 pytestmark = pytest.mark.full
 

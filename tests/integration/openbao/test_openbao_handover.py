@@ -16,7 +16,7 @@ from plays import story
 from vaults.openbao_cluster import Cluster
 from vaults.openbao_duties import Server
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import VaultForbidden
 
 pytestmark = pytest.mark.full
 

@@ -21,12 +21,12 @@ from plays import story
 from plays.local_play import CHECKOUT, task
 from vaults.openbao_faults import FaultyCluster
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
     OptionError,
     VaultForbidden,
     VaultUnavailable,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
 _POLICY = 'path "keyops/*" { capabilities = ["create", "read", "list"] }'
 _WORKERS = 6

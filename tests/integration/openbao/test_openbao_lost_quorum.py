@@ -15,15 +15,15 @@ from plays import story
 from vaults.openbao_cluster import Cluster
 from vaults.openbao_duties import Server
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import mailbox
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import VaultForbidden
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._custody.approvals import mailbox
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import (
     records,
     retired_revisions,
     retirement_waits,
     stored_shares,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
 pytestmark = pytest.mark.full
 

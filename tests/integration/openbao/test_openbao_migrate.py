@@ -23,16 +23,16 @@ from manual.break_glass import PROGRAMS, StepFailed, Terminal
 from plays import story
 from vaults.openbao_cluster import Cluster
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultsDiffer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import VaultsDiffer
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import canonical, paths
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import confirmed_archives
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._custody.archive import confirmed_archives
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.log import event_log
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.named import NamedVault, describe_address
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.servers.openbao import OpenBaoVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import vault_migration
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.named import NamedVault, describe_address
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.openbao import OpenBaoVault
 
 pytestmark = pytest.mark.full
 

@@ -18,8 +18,8 @@ from simulation.clock import RealClock
 from vaults.openbao_cluster import Cluster, wait
 from vaults.openbao_duties import Server
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, VaultForbidden
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import KeyopsError, VaultForbidden
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
 pytestmark = pytest.mark.full
 

@@ -13,7 +13,7 @@ from rotation.removal_site import Site, advance_clock
 from vaults.openbao_cluster import Cluster
 from vaults.openbao_duties import Server
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import NotArchivedRefused
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import NotArchivedRefused
 
 
 def test_an_archiver_removes_a_key_only_while_its_agents_are_present(tmp_path: Path, monkeypatch) -> None:

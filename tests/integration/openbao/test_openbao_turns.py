@@ -14,14 +14,14 @@ import signal
 import pytest
 from vaults.openbao_cluster import TIMEOUT, Cluster
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultRolledBack
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.task_log import TaskLog
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import journal, numbered
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers import openbao, turns
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server import Server
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import VaultRolledBack
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import paths
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.log import event_log, known_heads
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.log.task_log import TaskLog
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault import journal, numbered
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.servers import openbao, turns
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.servers.server import Server
 
 _FORK = multiprocessing.get_context("fork")
 

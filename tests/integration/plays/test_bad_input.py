@@ -27,7 +27,7 @@ from key_files.key_material import holds_private_key
 from plays import story
 from plays.local_play import Controller, task
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import errors
 
 ROWS = [pytest.param(row, id=f"{name}: {row.title}") for name, rows in TABLE.items() for row in rows]
 
@@ -76,7 +76,7 @@ def test_one_clear_message_and_nothing_changed(bench: Bench, row: Row) -> None:
     row.prepare(bench)
     bench.scene.requester(bench.host)
     before = bench.snapshot()
-    with pytest.raises(_errors.KeyopsError) as caught:
+    with pytest.raises(errors.KeyopsError) as caught:
         row.act(bench)
     check_message(str(caught.value), row)
     assert type(caught.value).__name__ == row.error, caught.value

@@ -12,10 +12,10 @@ from hsm import token_scene, tokens
 from luks import luks_images
 from plays import local_play, story
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AlgorithmUnavailable
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import AlgorithmUnavailable
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys import file as key_file
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
 #: cryptography 43 has this rule in FIPS mode, but the system's release may be older.
 _REFUSE_SHA1 = """
@@ -158,8 +158,8 @@ def test_a_key_is_recovered_into_a_token_whose_oaep_has_only_sha1(tmp_path, orig
 def test_only_an_older_disk_key_needs_a_recent_cryptodome(tmp_path):
     code = """
 import json, sys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import disk_key
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AlgorithmUnavailable
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.disks import disk_key
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import AlgorithmUnavailable
 sys.modules["Cryptodome.Protocol.DH"] = None
 text = disk_key.generate()
 key = disk_key.to_private_key(text, disk_key.P256)

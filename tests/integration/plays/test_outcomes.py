@@ -15,7 +15,7 @@ from faults.outside import key_id
 from plays import story
 from plays.local_play import Controller, parse_changed_counts
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
 
 class Site:

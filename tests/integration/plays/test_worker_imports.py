@@ -93,4 +93,4 @@ def test_even_the_first_workers_inherit_the_code_for_key_files(tmp_path: Path) -
     loaded += list_loaded_files(tmp_path, "rotate", "host2", *limit, "-e", f"keyops_rotate_before={now}")
     for playbook in ("provision", "rotate", "archive"):
         loaded += list_loaded_files(tmp_path, playbook, "host2", *limit)
-    assert set(loaded) <= {"module_utils/_keys/pem_causes.py"}  # hosts share the code that imports it on demand
+    assert set(loaded) <= {"module_utils/_pki/keys/pem_causes.py"}  # hosts share the code that imports it on demand

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
 
 from .private_mount import ROOT, mount_at_root
 from .recordings import ARCHIVES, Load, Recording

@@ -19,7 +19,7 @@ from plays import story
 from simulation.player import playbooks
 from simulation.player.runs import Outcome, Run, Site
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.contract import Vault
 
 _SUBJECTS = Path(__file__).parents[2] / "released/subjects"
 #: By commit.

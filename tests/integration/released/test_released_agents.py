@@ -11,8 +11,8 @@ import ssl
 from agents.lost_quorum import Firm, Officer
 from faults import outside
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import retired_revisions, retirement_waits
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import absences, handover_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import retired_revisions, retirement_waits
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import absences, handover_notes
 
 from .recordings import Load, Recording
 

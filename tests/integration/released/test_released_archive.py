@@ -19,7 +19,7 @@ from faults import killing, outside
 from harness import prerequisites, soak
 from plays import story
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
 RELEASED = Path(__file__).parents[2] / "released"
 KINDS = ("encryption", "signing", "wrapping")

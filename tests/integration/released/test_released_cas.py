@@ -10,7 +10,7 @@ from pathlib import Path
 
 from faults import outside
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import ca_copies, observed_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import ca_copies, observed_keys
 
 from .recordings import SINCE_1_3, Load
 

@@ -10,7 +10,7 @@ import pytest
 from plays import story
 from rotation.renewing import Roles, Service
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
     IssuerRefused,
     IssuerUnavailable,
     StateError,

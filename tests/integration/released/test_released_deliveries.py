@@ -13,7 +13,7 @@ from click.testing import CliRunner
 from cryptography import x509
 from simulation import pki
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import (
     delivered_cas,
     person_notes,
     reported_revocations,

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from faults import outside
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import standing
 
 from .recordings import Load
 

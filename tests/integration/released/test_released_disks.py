@@ -9,7 +9,7 @@ from __future__ import annotations
 import pytest
 from luks import luks_images
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import released_disk_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import released_disk_keys
 
 from .recordings import ARCHIVES, RELEASES_SINCE_1_3, Load
 

@@ -10,9 +10,9 @@ import datetime
 
 from faults import outside
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import replaced_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import key_movements
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.rotation import replaced_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import key_movements
 
 from .recordings import SINCE_1_4, Load
 

@@ -14,14 +14,14 @@ import json
 
 from plays import story
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import alarms, location_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._oversight.status import activity
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import alarms, location_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import (
     issuer_notes,
     key_holders,
     managed_keys,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_index
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import activity
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.log import event_index
 
 from .recordings import Load
 

@@ -11,8 +11,8 @@ from functools import partial
 import pytest
 from faults import outside
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import signing_register
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import signing_register
 
 from .recordings import ID_DIGITS, SINCE_1_3, Load
 

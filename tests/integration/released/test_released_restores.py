@@ -6,9 +6,9 @@
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import acceptances
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.statements.codec import Head
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.log import acceptances
 
 from .recordings import SINCE_1_3, Load
 

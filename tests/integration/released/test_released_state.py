@@ -26,7 +26,7 @@ from faults import outside
 from issuers import authorities
 from plays import story
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
     BannedRefused,
     CertificateRefused,
     HostRefused,
@@ -34,9 +34,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     KeyLost,
     VaultRolledBack,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import id_file
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import standing
 from ansible_collections.keyops.lifecycle.roles.schedule.files.keyops_job.job_files import Job
 from keyops_agent import cli
 

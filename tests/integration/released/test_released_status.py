@@ -11,7 +11,7 @@ from pathlib import Path
 
 from faults import outside
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import observed_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import observed_keys
 
 from .recordings import SINCE_1_2, SINCE_1_3, Load
 

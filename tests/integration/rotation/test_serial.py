@@ -17,7 +17,7 @@ import pytest
 from faults.outside import key_id
 from plays.local_play import CHECKOUT
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import InventoryMistake
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import InventoryMistake
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import batch_sizes
 
 #: In place of ssh: the host "lost" answers once, and every other connection fails as it does with ssh.

@@ -25,7 +25,7 @@ from rotation.rotating import EFFECTS
 
 from ansible_collections.keyops.lifecycle.plugins.filter.by_issuer import by_issuer
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
     KeyExists,
     KeyUnreadable,
     OptionError,

@@ -22,16 +22,17 @@ from hsm.token_host import TokenHost
 from pkcs11 import Attribute, KeyType, Mechanism
 from pkcs11.util.rsa import decode_rsa_private_key
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import SignatureInvalid, TokenError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import dsse
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_tokens import (
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import SignatureInvalid, TokenError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import dsse
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.locations import uri
+from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.key_access.open_tokens import (
     OpenToken,
     OpenTokens,
     RequestedKey,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import token_facts, token_key_match
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import signing_proof
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import card, key_pairs, probe, uri
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys import token_facts, token_key_match
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.statements import signing_proof
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.tokens import card, key_pairs, probe
 
 pytestmark = pytest.mark.full
 

@@ -214,9 +214,10 @@ def test_a_key_that_another_tool_made_on_a_tpm_may_sign(tpm: tokens.Store, tmp_p
 _SIGN_LATER = """
 import importlib, json, sys
 base = "ansible_collections.keyops.lifecycle.plugins.module_utils."
-errors = importlib.import_module(base + "_errors")
-card_logins, uri = (importlib.import_module(base + "_tokens." + name) for name in ("card_logins", "uri"))
-dsse = importlib.import_module(base + "_formats.dsse")
+errors = importlib.import_module(base + "_base.errors")
+card_logins = importlib.import_module(base + "_pki.tokens.card_logins")
+uri = importlib.import_module(base + "_base.locations.uri")
+dsse = importlib.import_module(base + "_base.formats.dsse")
 asked = json.loads(sys.stdin.readline())
 try:
     requested = card_logins.RequestedKey("signing_key", uri.parse(asked["uri"]), asked["pin"])

@@ -17,10 +17,10 @@ from hsm import cards, devices, in_process, token_host
 from hsm.rehearsals import build_options, read_rows, rehearse
 from hsm.token_host import TokenHost
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rehearsal import report
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.host_task import HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.tokens import deviations
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.rehearsal import report
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import hsm_info
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import deviations
 
 #: No durable step has this number.
 NO_KILL = 0

@@ -26,7 +26,7 @@ from simulation.clock import Clock
 from simulation.player import playbooks
 from simulation.player.runs import Outcome, Run
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
     AlgorithmError,
     FileNotAllowed,
     NotWrappable,
@@ -34,7 +34,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     QuorumNotReached,
     VaultError,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.sqlite import SqliteVault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.sqlite import SqliteVault
 
 pytestmark = pytest.mark.full
 BOTH = pytest.mark.parametrize("fleet", ["yubihsm", "nethsm"], indirect=True)

@@ -22,12 +22,12 @@ from hsm.token_scene import Host
 from key_files import old_archive
 from plays import local_play, story
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, record
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import possession
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import errors
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import canonical, record
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys import possession
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.log import event_log
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
 _SEAL = """
 import json, sys
@@ -210,7 +210,7 @@ def test_a_key_from_a_file_goes_into_a_token(scene, host, tmp_path):
     _approve(scene, host, request_id)
     # The agents have seen where it goes.
     for other in (nameless, {key_id: {"key": str(path)}}, {key_id: host.key("imported", "new")}):
-        with pytest.raises((_errors.RequestMismatch, _errors.StateError)):
+        with pytest.raises((errors.RequestMismatch, errors.StateError)):
             _recover(host, request_id, other)
     assert _recover(host, request_id, places)[0]["usage"] == "key_transport"
     assert token_scene.decrypt_on_token(host, message, public_key, "spare") == b"for the file"
@@ -231,11 +231,11 @@ def test_a_key_from_a_token_goes_into_a_file_where_every_agent_allows_it(scene, 
     key_id = canonical.hash_bytes(archived["mail"])
     place = {key_id: {"key": str(host.machine.folder / "out.key")}}
     request_id = _ask(scene, host, place)
-    with pytest.raises(_errors.FileNotAllowed):
+    with pytest.raises(errors.FileNotAllowed):
         _approve(scene, host, request_id)
     first, second = scene.agents[:2]
     first.approve(scene.vault_path, request_id, "mail1", allow_file=True)
-    with pytest.raises(_errors.QuorumNotReached):
+    with pytest.raises(errors.QuorumNotReached):
         _recover(host, request_id, place)
     second.approve(scene.vault_path, request_id, "mail1", allow_file=True)
     assert _recover(host, request_id, place)[0]["changed"]
@@ -265,7 +265,7 @@ def test_nss_gives_keys_out_and_takes_none_in(scene, host):
     assert nss.remove("mail", token) == 2
     request_id = _ask(scene, nss, place)
     _approve(scene, nss, request_id)
-    with pytest.raises(_errors.TokenMisbehaved, match="SIGN is true"):
+    with pytest.raises(errors.TokenMisbehaved, match="SIGN is true"):
         _recover(nss, request_id, place)
     assert nss.remove("back", token) == 0
     # Into SoftHSM: it does not know how NSS wraps.
@@ -274,7 +274,7 @@ def test_nss_gives_keys_out_and_takes_none_in(scene, host):
         place = {ids[1]: host.key("from-nss", "spare")}
         request_id = _ask(scene, host, place)
         _approve(scene, host, request_id)
-        with pytest.raises(_errors.OpenError, match="wrapped with aes-kw-pkcs7, cannot be unwrapped in the token"):
+        with pytest.raises(errors.OpenError, match="wrapped with aes-kw-pkcs7, cannot be unwrapped in the token"):
             _recover(host, request_id, place)
     finally:
         host.machine.name = before
@@ -352,7 +352,7 @@ def test_wrong_options_are_told(scene, host, archived):
     lacking = [{**groups[0], "agents": [{**groups[0]["agents"][0]}, *groups[0]["agents"][1:]]}]
     del lacking[0]["agents"][0]["wrapping_certificate"]
     host.make({**EC, "label": "fresh"})
-    with pytest.raises(_errors.RecoveryGroupError, match="missing for 'agent-1'"):
+    with pytest.raises(errors.RecoveryGroupError, match="missing for 'agent-1'"):
         _archive(scene, host, host.key("fresh"), recovery_groups=lacking)
     same = [
         {
@@ -362,13 +362,13 @@ def test_wrong_options_are_told(scene, host, archived):
             ],
         }
     ]
-    with pytest.raises(_errors.RecoveryGroupError):
+    with pytest.raises(errors.RecoveryGroupError):
         _archive(scene, host, host.key("fresh"), recovery_groups=same)
     for wrong, error in (
-        ({**key, "pin": None}, _errors.OptionError),
-        ({**key, "passphrase": "secret-passphrase"}, _errors.OptionError),
-        ({**key, "pin": "wrong-pin"}, _errors.WrongPin),
-        (host.key("nothing"), _errors.KeyNotFound),
+        ({**key, "pin": None}, errors.OptionError),
+        ({**key, "passphrase": "secret-passphrase"}, errors.OptionError),
+        ({**key, "pin": "wrong-pin"}, errors.WrongPin),
+        (host.key("nothing"), errors.KeyNotFound),
     ):
         with pytest.raises(error) as caught:
             _archive(scene, host, wrong)

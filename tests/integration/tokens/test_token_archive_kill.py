@@ -22,8 +22,8 @@ from hsm import token_scene
 from hsm.token_scene import Host
 from plays import story
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import key_pairs
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.tokens import key_pairs
 
 KILLS = soak.times(3)
 LABELS = ("agrees", "decrypts")

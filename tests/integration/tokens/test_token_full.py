@@ -17,8 +17,8 @@ from harness import prerequisites
 from hsm import token_scene, tokens
 from plays import story
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import TokenError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import TokenError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import canonical
 
 _PAGE = 4096
 

@@ -39,8 +39,8 @@ print(json.dumps({}))
 
 _IS_BACK = """
 import contextlib, json, sys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import KeyopsError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.locations.batches import StoreContext
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import installation
 asked = json.load(sys.stdin)
 try:

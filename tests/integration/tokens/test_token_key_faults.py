@@ -26,15 +26,15 @@ from harness import prerequisites, soak
 from hsm import token_host
 from hsm.token_host import TokenHost
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
     FileError,
     KeyExists,
     KeyopsError,
     TokenError,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.host_task import HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.tokens import key_pairs, library, objects
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import private_key
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import key_pairs, library, objects
 
 LABELS = [f"label-{number}" for number in range(8)]
 KILLS = soak.times(6)

@@ -20,7 +20,7 @@ from hsm import token_host
 from hsm.token_host import SEALED_KEY_DIGEST, TokenHost
 from stores.confirmations import confirm
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import probe
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.tokens import probe
 
 
 @pytest.fixture(scope="module")

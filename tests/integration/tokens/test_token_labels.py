@@ -22,7 +22,7 @@ from hsm import devices, token_host, token_scene
 from pkcs11 import _pkcs11
 from plays import story
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import key_pairs
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.tokens import key_pairs
 
 pytestmark = pytest.mark.full
 

@@ -25,7 +25,7 @@ from hsm.token_host import TokenHost
 from plays import story
 from plays.local_play import CHECKOUT
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
 
 pytestmark = pytest.mark.full
 

@@ -15,9 +15,9 @@ from types import SimpleNamespace
 from hsm import token_host, tokens
 from plays import local_play
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import signing_register
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import signing_register
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.log import event_log
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
 
 def _named(task: dict, name: str) -> dict:

@@ -17,7 +17,7 @@ from hsm import softhsm_object, token_host, token_scene
 from hsm.token_host import TokenHost
 from plays import story
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import canonical
 
 AGREES = ("mail", "ec-p256", "key_agreement")
 KEYS = (AGREES, ("letters", "rsa-2048", "key_transport"), ("login", "ec-p384", "authentication"))
@@ -65,8 +65,8 @@ def test_who_looks_is_told_and_nobody_works_with_one(host: TokenHost) -> None:
 
 _USED = """
 import json, sys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyUnreadable
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import card_logins, uri
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import KeyUnreadable
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.tokens import card_logins, uri
 asked = json.load(sys.stdin)
 try:
     requested = card_logins.RequestedKey("signing_key", uri.parse(asked["uri"]), asked["pin"])

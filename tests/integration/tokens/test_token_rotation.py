@@ -24,7 +24,7 @@ from ansible_collections.keyops.lifecycle.plugins.filter.successor_keys import s
 _AT_RANDOM = ""
 _DIE_AFTER_REMOVAL = """
 import itertools, os
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import key_pairs
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.tokens import key_pairs
 def destroy(item, label=None, real=key_pairs.destroy_object, counter=itertools.count(1)):
     real(item, label)
     if next(counter) == {}:
@@ -34,7 +34,7 @@ key_pairs.destroy_object = destroy
 # What SoftHSM leaves if it is killed in C_CopyObject: it stores the copy first, and then applies the new label.
 _DIE_IN_COPY = """
 import os
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import renaming
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.tokens import renaming
 def copy(key_objects, label):
     for item in key_objects:
         if item.kind == {!r}:

@@ -10,8 +10,8 @@ from hsm.token_scene import Host
 from key_files import old_archive
 from plays import story
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import signing_register
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import signing_register
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
 
 def test_only_a_token_key_with_an_explicit_signing_usage_is_remembered(tmp_path):

@@ -8,10 +8,10 @@ from __future__ import annotations
 
 from plays import story
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import vault_facts
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import share_statements
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._custody.retention import share_statements
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._oversight.audit import vault_facts
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
 
 class Office:

@@ -14,7 +14,7 @@ from pathlib import Path
 
 from plays import story
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
     FormatError,
     ObjectNotFound,
     RecoveryError,

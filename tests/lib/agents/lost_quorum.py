@@ -17,11 +17,15 @@ from plays import story
 
 from agents import company
 from agents.post import Post
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import records, retired_revisions, stored_shares
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats.record import Record
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import (
+    records,
+    retired_revisions,
+    stored_shares,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.contract import Vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
 _NAMES = ("anna", "ben", "carl", "dora", "emil", "finn", "gina", "hugo", "nina", "otto")
 _POST_QUANTUM_NAMES = ("pia", "quinn", "rosa", "sam")

@@ -13,7 +13,7 @@ from unittest import mock
 from click.testing import CliRunner
 
 from agents import company
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import spoken_code
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import spoken_code
 from keyops_agent import cli, dialogue, directory
 
 

@@ -18,7 +18,7 @@ from cryptography.exceptions import UnsupportedAlgorithm
 from cryptography.hazmat.primitives import serialization
 from harness.ordinary_user import drop_unreadable_ssh_files
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.host_task import HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import private_key_info
 from ansible_collections.keyops.lifecycle.plugins.modules.private_key_info import ARGUMENT_SPEC
 

@@ -15,7 +15,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import agent_certificate as certificates
+from ansible_collections.keyops.lifecycle.plugins.module_utils._custody.sealing import agent_certificate as certificates
 
 NOW = datetime.datetime(2026, 11, 22, 8, 0, 0, tzinfo=datetime.timezone.utc)
 _TIME_FORMAT = "%Y-%m-%dT%H:%M:%SZ"

@@ -26,14 +26,14 @@ from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from harness import prerequisites
 from plays import story
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import (
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import canonical, paths
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats.record import (
     Record,
     RecordedAgent,
     RecordedGroup,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import freezes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import freezes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 from auditing import gathered_facts as made
 
 CHECKOUT = Path(__file__).resolve().parents[3]

@@ -10,15 +10,18 @@ import base64
 import hashlib
 import random
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import BY_NAME
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, identity
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import (
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.algorithms import BY_NAME
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys import der, identity
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._oversight.audit import (
     accepted_findings,
     all_findings,
     audit_outcome,
     gathered_facts,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import AuditTime, ObservedVault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._oversight.audit.fleet_facts import (
+    AuditTime,
+    ObservedVault,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_loading
 from auditing import gathered_facts as fake_facts
 

@@ -18,7 +18,7 @@ from pathlib import Path
 from harness import prerequisites
 from plays import story
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import errors
 
 _ITEM = ("key", "usage", "certificates", "passphrase", "accept_declared_usage", "pin")
 
@@ -67,7 +67,7 @@ class Bench:
         keys = [{"key": self.path("mail.key"), **item}]
         result = self.host.run("key_archive", **{"keys": keys, **common, **options})
         if result.get("failed"):
-            raise getattr(_errors, result["error_class"])(result["msg"])
+            raise getattr(errors, result["error_class"])(result["msg"])
 
     def group(self, **options: object) -> None:
         """Archive with a recovery group that differs in this."""

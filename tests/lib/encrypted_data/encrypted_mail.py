@@ -16,7 +16,7 @@ from cryptography.hazmat.primitives.serialization import load_pem_private_key
 from faults.outside import build_openssl_environment
 from key_files import made_keys
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.decryptor import Decryptor
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery.decryption.cms.decryptor import Decryptor
 
 CURVES = {"p256": "P-256", "p384": "P-384", "p521": "P-521"}
 #: The types of keys that messages are encrypted to.

@@ -18,7 +18,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import NamedTuple
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.outlook import data_file
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery.decryption.outlook import data_file
 
 _STORE = 0x21
 _ROOT = 0x122

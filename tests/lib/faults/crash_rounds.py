@@ -13,8 +13,8 @@ from pathlib import Path
 from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import key_archive_info
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 from faults.outside import HostState, VaultFile, check_nothing_lost, inspect_host, inspect_vault
 
 KEYS = [f"{number}.key" for number in range(5)]

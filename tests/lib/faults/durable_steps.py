@@ -25,7 +25,7 @@ from dataclasses import dataclass
 
 from hsm import in_process
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.sqlite import SqliteVault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.sqlite import SqliteVault
 
 #: The Python functions after which something has changed for good, each as its owner and its name.
 DURABLE_WRITES = (

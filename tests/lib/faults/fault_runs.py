@@ -23,7 +23,7 @@ from functools import partial
 from plays import story
 from vaults.outside_server import OutsideServer
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import KeyopsError
 from faults.killing import fork
 from faults.outside import VaultFile, check_nothing_lost, inspect_host
 

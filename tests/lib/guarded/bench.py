@@ -21,7 +21,7 @@ from plays import story
 from simulation.player import modules, runs
 from simulation.player.templating import Variables
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
 PASSWORD = "a long password for a test"
 

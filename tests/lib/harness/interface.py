@@ -28,6 +28,8 @@ _PLUGIN_TYPES = ("filter", "lookup", "test", "callback")
 _INTERNAL_OPTIONS = {"step", "relay", "standalone", "logins"}
 #: The file that lists the variables which users can set in a checkout.
 _VARIABLE_NAMES = "plugins/plugin_utils/**/variable_names.py"
+#: The file that defines the error classes, and its path up to release 1.5.0.
+_ERROR_FILES = ("plugins/module_utils/_base/errors.py", "plugins/module_utils/_errors.py")
 #: Prints click's description of keyops-agent. It runs in its own process, which imports the checkout's code.
 _DUMP_COMMAND = """
 import json, click, keyops_agent.cli
@@ -56,6 +58,7 @@ def describe(checkout: Path) -> dict:
         old_names = [old for old, target in renamed.items() if target in members]
         action_groups[name] = sorted([*members, *old_names])
 
+    errors_file = next(checkout / name for name in _ERROR_FILES if (checkout / name).exists())
     variables_file = next(checkout.glob(_VARIABLE_NAMES))
     list_variables = runpy.run_path(str(variables_file))["list_settable"]
     return {
@@ -65,7 +68,7 @@ def describe(checkout: Path) -> dict:
         "playbooks": sorted(path.stem for path in (checkout / "playbooks").glob("[!_]*.yml")),
         "variables": sorted(list_variables()),
         "action_groups": action_groups,
-        "error_classes": _read_error_classes(checkout / "plugins" / "module_utils" / "_errors.py"),
+        "error_classes": _read_error_classes(errors_file),
         "keyops-agent": _describe_agent_command(checkout),
     }
 

@@ -12,8 +12,8 @@ from pathlib import Path
 
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Receipt
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import receipt_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.model import Receipt
 from ansible_collections.keyops.lifecycle.plugins.modules import csr, private_key
 from hsm import tokens
 
@@ -72,7 +72,7 @@ class TokenHost:
     def archived(self, row: dict) -> None:
         """Write the receipt file that tells a host that a key is archived; ``row`` is the key's module result."""
         receipt = Receipt(row["key_id"], row["usage"], SEALED_KEY_DIGEST, 1, "ef" * 32)
-        _receipts.write_receipts(str(self.state), [receipt])
+        receipt_files.write_receipts(str(self.state), [receipt])
 
     def tool(self, *arguments: str) -> subprocess.CompletedProcess[str]:
         """Run pkcs11-tool, logged in to the token."""

@@ -38,7 +38,7 @@ import importlib, json, sys
 asked = json.load(sys.stdin)
 base = "ansible_collections.keyops.lifecycle.plugins.module_utils."
 module = importlib.import_module(base + asked["module"])
-errors = importlib.import_module(base + "_errors")
+errors = importlib.import_module(base + "_base.errors")
 tasks = importlib.import_module(base + "_module")
 try:
     done = module.run(tasks.HostTask(asked["params"], asked["check"], asked["step"], asked["relay"]))
@@ -52,10 +52,10 @@ _STEP = """
 import importlib, json, sys
 asked = json.load(sys.stdin)
 base = "ansible_collections.keyops.lifecycle.plugins.module_utils."
-errors = importlib.import_module(base + "_errors")
+errors = importlib.import_module(base + "_base.errors")
 tasks = importlib.import_module(base + "_module")
 if asked["now"]:
-    times = importlib.import_module(base + "_formats.times")
+    times = importlib.import_module(base + "_base.formats.times")
     times.now = lambda: times.parse(asked["now"])
 try:
     done = importlib.import_module(asked["flow"]).run(tasks.HostTask(*asked["task"]))

@@ -13,7 +13,7 @@ from pathlib import Path
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from faults.outside import build_openssl_environment
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import key_export
 from ansible_collections.keyops.lifecycle.plugins.modules.key_export import ARGUMENT_SPEC
 from key_files.made_keys import generate_rsa_key

@@ -14,9 +14,9 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.host_task import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys import file as key_file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import _people_keys
 from key_files.made_keys import generate_rsa_key
 

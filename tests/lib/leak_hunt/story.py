@@ -24,7 +24,7 @@ from leak_hunt.needles import Secret
 from leak_hunt.short_secrets import LENGTHS
 from leak_hunt.world import AGENTS, World
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_layer_open
+from ansible_collections.keyops.lifecycle.plugins.module_utils._custody.sealing import post_quantum_layer_open
 
 #: Keys of the hosts: name, usage, algorithm, whether it has a passphrase, whether that is a nasty one.
 KEYS = {

@@ -6,12 +6,12 @@
 
 from plays import story
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import disk_key, locations
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import groups, seal_key
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import new_archives
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import slot_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._custody.sealing import groups, seal_key
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.disks import disk_key, locations
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._custody.archive import new_archives
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import slot_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
 UUID = "3f6c1d2e-0000-4000-8000-00000000000a"
 

@@ -17,12 +17,12 @@ from typing import Any, Union, get_args, get_origin, get_type_hints
 
 import yaml
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import option_specs
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import duty_logins
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import key_schema
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import key_entries
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.declaration import declared_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._workflows.people import key_entries
 
 Schema = dict[str, Any]
 #: An option of an argument spec or of a documentation fragment.
@@ -102,9 +102,9 @@ def _convert_variable(name: str, option: Option) -> Schema:
         return {**description, "allOf": [_ISSUER]}
     if name == "keyops_recovery_groups":
         documented = _read_fragment("recovery_groups")["recovery_groups"]
-        return {**_convert(_options.RECOVERY_GROUPS["recovery_groups"], documented), **description}
+        return {**_convert(option_specs.RECOVERY_GROUPS["recovery_groups"], documented), **description}
     if name == "keyops_disks":
-        return {**_convert(_options.DISKS["disks"], _read_fragment("disks")["disks"]), **description}
+        return {**_convert(option_specs.DISKS["disks"], _read_fragment("disks")["disks"]), **description}
     if name == "keyops_vault":
         return {**description, "allOf": [{"$ref": "#/$defs/vault"}]}
     return _convert(option, option)
@@ -148,7 +148,7 @@ def _build_people_key() -> Schema:
 
 def _build_vault() -> Schema:
     """Return the schema of ``keyops_vault``: the modules' option ``vault``, and a login for each everyday duty."""
-    schema = _convert(_options.VAULT["vault"], _read_fragment("vault")["vault"])
+    schema = _convert(option_specs.VAULT["vault"], _read_fragment("vault")["vault"])
     duties = {duty: {"$ref": "#/$defs/vault"} for duty in duty_logins.EVERYDAY_DUTIES}
     schema["anyOf"][0]["properties"]["logins"] = {
         "description": "The options for authentication of each everyday duty. Only `keyops_vault` may have them.",
@@ -185,7 +185,7 @@ def _convert(spec: Option, documentation: Option, name: str = "") -> Schema:
     schema = _describe(documentation)
     if spec.get("default") not in (None, [], {}):
         schema["default"] = spec["default"]
-    if spec.get("options") == _options.VAULT["vault"]["options"] and name:
+    if spec.get("options") == option_specs.VAULT["vault"]["options"] and name:
         return {**schema, "allOf": [{"$ref": "#/$defs/vault"}]}
 
     kind = "str" if name in _PERIODS else spec.get("type", "str")

@@ -19,7 +19,7 @@ from simulation.player import playbooks
 from simulation.player.host_variables import HostVariables
 from simulation.player.runs import Outcome, Run, Site
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.sqlite import SqliteVault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.sqlite import SqliteVault
 from plays.story import create_scene
 
 

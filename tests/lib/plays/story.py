@@ -25,25 +25,26 @@ from harness.ordinary_user import drop_unreadable_ssh_files
 from hsm import tokens
 from key_files.made_keys import create_key_and_certificate
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors, _vault_match
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import read_private_key
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _vault_match
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import errors
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import KeyopsError, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats.record import Record
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.host_task import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.key_access.key_files import read_private_key
 from ansible_collections.keyops.lifecycle.plugins.module_utils._module import compute_result_digest
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import signing_proof
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.statements import signing_proof
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks.agent_post_quantum_key import run as make_key
 from ansible_collections.keyops.lifecycle.plugins.modules import agent_post_quantum_key
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed, HostReply
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.vault_guard import VaultGuard
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._custody.archive.vault_guard import VaultGuard
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations, typed
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.signing_register import SigningKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import find_path_to_create, open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.declaration import declared_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.signing_register import SigningKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.contract import Vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import find_path_to_create, open_vault
 
 _COLLECTION = Path(__file__).parents[3]
 _PLUGINS = "ansible_collections.keyops.lifecycle.plugins"
@@ -214,7 +215,7 @@ class Machine:
         except HostFailed as error:
             cause = error.__cause__
             if not isinstance(cause, KeyopsError):  # The controller raised it after part of the work was done.
-                cause = getattr(_errors, error.result["error_class"])(error.result["msg"])
+                cause = getattr(errors, error.result["error_class"])(error.result["msg"])
                 cause.result = error.result
             raise cause from None
         finally:
@@ -227,7 +228,7 @@ class Machine:
             return flow(task)
         answer = self.store.step(flow.__module__, [task.params, task.check_mode, task.step, task.relay])
         if "error_class" in answer:
-            raise getattr(_errors, answer["error_class"])(answer["msg"])
+            raise getattr(errors, answer["error_class"])(answer["msg"])
         return FlowResult(**answer)
 
 

@@ -19,7 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.filter.by_issuer import by_iss
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
 from ansible_collections.keyops.lifecycle.plugins.filter.retired_keys import retired_keys
 from ansible_collections.keyops.lifecycle.plugins.filter.successor_keys import successor_keys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import key_services
 from ansible_collections.keyops.lifecycle.plugins.modules.key_services import ARGUMENT_SPEC
 

@@ -29,12 +29,12 @@ from ansible_collections.keyops.lifecycle.plugins.filter.delivered_keys import d
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
 from ansible_collections.keyops.lifecycle.plugins.filter.retired_keys import retired_keys
 from ansible_collections.keyops.lifecycle.plugins.filter.successor_keys import successor_keys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import canonical, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.host_task import HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks.private_key_info import run as run_search
 from ansible_collections.keyops.lifecycle.plugins.modules import private_key_info
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.contract import Vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
 #: The steps of the playbook retire_host.
 STAGES = ("check", "begin", "revoke", "record", "remove", "finish")

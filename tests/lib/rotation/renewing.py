@@ -17,9 +17,9 @@ from unittest import mock
 from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.modules.key_services import ARGUMENT_SPEC
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import service_reloads
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.provisioning import service_reloads
 
 #: A run that needs more rounds does not end.
 _MAX_ROUNDS = 40

@@ -15,10 +15,10 @@ from pathlib import Path
 from faults.outside import digest, inspect_vault, key_id
 from plays import story
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.draft_files import Draft
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.sqlite import SqliteVault
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.fs.draft_files import Draft
+from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.rotation import rotation_files
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.sqlite import SqliteVault
 from rotation.renewing import Roles
 
 _PAGE = Path(__file__).resolve().parents[3] / "docs/reference/rotation.md"

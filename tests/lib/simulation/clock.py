@@ -14,10 +14,10 @@ import time
 from collections.abc import Iterator
 from unittest import mock
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import served_certificates
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import service_reloads
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.certification import served_certificates
+from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.rotation import rotation_files
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.provisioning import service_reloads
 
 CONTROLLER = "localhost"
 _START = datetime.datetime(2030, 1, 1, tzinfo=datetime.timezone.utc)

@@ -17,7 +17,7 @@ from unittest import mock
 
 from plays import story
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
     FormatError,
     ObjectNotFound,
     RecoveryError,

@@ -21,8 +21,8 @@ from faults import durable_steps
 from hsm import in_process
 from hsm.tokens import SOFTHSM
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import cryptsetup
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.sqlite import SqliteVault
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.disks import cryptsetup
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.sqlite import SqliteVault
 from simulation import services, token_reader
 from simulation.player.runs import Outcome, Run, Site
 from simulation.world import World

@@ -11,12 +11,12 @@ import functools
 from collections.abc import Iterator
 from unittest import mock
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_replies
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import dsse, record
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import pbes2
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import dsse, record
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.ca import ca_replies
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.discovery import describe
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys import certificate_parts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys.containers import pbes2
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.usage import certificate_reading
 
 #: Instead of 600,000, which would take longer than the rest of a step.
 _PBKDF2_ITERATIONS = 1000

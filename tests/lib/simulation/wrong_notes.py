@@ -19,7 +19,7 @@ from contextlib import closing
 from cryptography import x509
 from cryptography.hazmat.primitives.serialization import Encoding
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import kinds
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import kinds
 from simulation import pki
 from simulation.runner import Simulation
 

@@ -6,7 +6,7 @@
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import removal_evidence
+from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.key_access import removal_evidence
 
 
 def confirm(sealed_keys: dict[str, str]) -> dict:

@@ -9,30 +9,34 @@ import json
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.loaded_keys import LoadedKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.store import ProvingStore
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyExists
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.store import (
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import KeyExists
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.locations.batches import StoreContext
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.locations.capabilities import Capabilities
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.locations.location import KeyLocation, StoreKind
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.model import PrivateKey
+from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.certification.loaded_keys import LoadedKey
+from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.certification.store import ProvingStore
+from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.generation.store import (
     AppliedDecision,
     ExistingKey,
     GeneratingStore,
     KeySpec,
     PlannedAction,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_removal import Permit
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.generate import generate
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
+from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.key_access.key_removal import Permit
+from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.rotation.rotation_files import PendingSwitch
+from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.rotation.store import (
+    RotatingStore,
+    Rotation,
+    StoredKey,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys import file as key_file
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys.generate import generate
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.statements import signing_proof
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr import KeyAccess
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import KeyItem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.rotation_files import PendingSwitch
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.store import RotatingStore, Rotation, StoredKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import signing_proof
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import registry
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.capabilities import Capabilities
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation, StoreKind
 
 TOY = StoreKind("toy", Capabilities())
 #: In the state directory. It maps each location to its key as PEM.

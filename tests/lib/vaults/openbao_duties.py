@@ -10,9 +10,9 @@ from collections.abc import Iterable
 
 from plays import story
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import vault_facts
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import share_statements
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._custody.retention import share_statements
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._oversight.audit import vault_facts
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 from vaults.openbao_cluster import Cluster
 from vaults.privileges import run_role
 

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Tests of the contract that every vault backend implements (plugins/plugin_utils/_vault/contract.py).
+"""Tests of the contract that every vault backend implements (plugins/plugin_utils/_state/vault/contract.py).
 
 A test module subclasses ``VaultContract`` and provides the fixture ``vault``, which is an open, empty vault.
 """
@@ -11,8 +11,8 @@ from __future__ import annotations
 
 import pytest
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ObjectNameError
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import CONTENT_LIMIT
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import ObjectNameError
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.contract import CONTENT_LIMIT
 
 KEY = "5" * 64
 

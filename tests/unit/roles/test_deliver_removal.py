@@ -12,7 +12,7 @@ import pytest
 from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.filter.delivered_keys import delivered_keys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import NotArchivedRefused
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import NotArchivedRefused
 
 
 @pytest.fixture(scope="module")

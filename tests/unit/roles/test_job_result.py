@@ -19,9 +19,9 @@ from plays.local_play import CHECKOUT
 from simulation.player.runs import Run
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.failures import Failure
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.job_result import JobResult
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.sqlite import SqliteVault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._oversight.report.job_result import JobResult
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.log import event_log
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.sqlite import SqliteVault
 
 UNREACHABLE = {"ansible_connection": "ssh", "ansible_ssh_executable": "./no-route"}
 

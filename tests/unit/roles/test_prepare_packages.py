@@ -17,7 +17,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.post_quantum import MINIMUM_VERSION
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys.post_quantum import MINIMUM_VERSION
 
 pytestmark = pytest.mark.system
 

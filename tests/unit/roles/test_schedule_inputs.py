@@ -24,7 +24,7 @@ from plays.local_play import CHECKOUT
 from rotation.job_place import RUNNER, ScheduledJob
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import ansible_internals
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._validation import job_inputs
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._workflows.validation import job_inputs
 
 DECRYPTS = {"keyops_keys": [{"key": "/etc/doc.key", "usage": "key_agreement", "passphrase": "{{ unset }}"}]}
 SIGNS = {"keyops_keys": [{"key": "/etc/www.key", "usage": "signature"}]}

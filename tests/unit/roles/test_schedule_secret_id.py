@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 from rotation.job_place import ScheduledJob
 
-from ansible_collections.keyops.lifecycle.tests.unit.plugins.plugin_utils._vault.scripted_server import (
+from ansible_collections.keyops.lifecycle.tests.unit.plugins.plugin_utils._state.vault.scripted_server import (
     Request,
     ScriptedServer,
 )

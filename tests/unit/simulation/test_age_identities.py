@@ -24,8 +24,8 @@ from simulation.player.runs import Run
 from simulation.steps import agents
 
 from ansible_collections.keyops.lifecycle.plugins.filter.run_summary import run_summary
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import age
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys import file as key_file
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys.containers import age
 
 pytestmark = pytest.mark.needs("age")
 

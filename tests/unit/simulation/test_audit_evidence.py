@@ -14,7 +14,7 @@ from key_files.post_quantum_files import compute_key_id
 from plays import story
 from simulation.player.runs import Run
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
 
 pytestmark = pytest.mark.system
 

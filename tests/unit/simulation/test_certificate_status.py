@@ -14,9 +14,13 @@ from simulation import drill
 from simulation.player import playbooks
 from simulation.player.runs import Run
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import bans, key_notes, observed_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.screen import list_sections
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.sqlite import SqliteVault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._oversight.status.screen import list_sections
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import (
+    bans,
+    key_notes,
+    observed_keys,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.sqlite import SqliteVault
 
 
 def provision(simulation, *names):

@@ -13,8 +13,8 @@ from cryptography import x509
 from issuers.mutual_tls_fleet import MutualTlsFleet
 from issuers.new_fleet import build_issuer
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import (
     delivered_cas,
     observed_keys,
     person_notes,

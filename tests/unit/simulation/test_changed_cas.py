@@ -11,7 +11,7 @@ from cryptography import x509
 from issuers.new_fleet import NewFleet, build_issuer, verifies
 from simulation.player.runs import Run
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys import identity
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import ca_lineages
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.ca_lineages import CaChange
 

@@ -13,7 +13,7 @@ import pytest
 from simulation.player.runs import Run
 from simulation.steps.sharing import declare_address
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import cloned_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.provisioning import cloned_keys
 
 COMMAND = re.compile(r"keyops\.lifecycle\.rotate -e keyops_rotate_key_ids=(\w+) --limit (\w+)")
 

@@ -10,8 +10,8 @@ import pytest
 from auditing.cbom_reader import Cbom
 from luks import luks_images
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import crypttab, headers
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import gathered_facts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.disks import crypttab, headers
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._oversight.audit import gathered_facts
 
 STALE = [("KL045", "data.img")]
 RETENTION = {"extends": "cnsa-2.0", "usages": {"key_agreement": {"archive_retention": "1y"}}}

@@ -11,17 +11,17 @@ import pytest
 from luks import luks_images
 from simulation.player import modules
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultFull
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import VaultFull
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.job_statistics import Statistics
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._custody.recoverability.survey import read_survey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import (
     location_notes,
     released_disk_keys,
     slot_notes,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._recoverability.survey import read_survey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.sqlite import SqliteVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import escrow_deposit
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.sqlite import SqliteVault
 
 pytestmark = pytest.mark.system
 

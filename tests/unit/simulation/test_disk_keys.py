@@ -23,9 +23,9 @@ from simulation.player.runs import Run
 from simulation.player.templating import COLLECTION
 from simulation.vault_reader import VaultContents
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import shares_split
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import released_disk_keys, slot_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.module_utils._custody.sealing import shares_split
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import released_disk_keys, slot_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
 
 class Server:

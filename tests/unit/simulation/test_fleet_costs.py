@@ -15,11 +15,11 @@ from faults.outside import key_id
 from plays.counted_fleet import Cost, CountedFleet
 from simulation.player.runs import Run, describe_scheduled_run
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import Records
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.sqlite import SqliteVault
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.ca.ca_records import Records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import certificate_standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import key_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.sqlite import SqliteVault
 
 #: Declares keys on these hosts of a fleet, runs what must come first, and returns the run to measure.
 Scenario = Callable[[CountedFleet, list[str]], Run]

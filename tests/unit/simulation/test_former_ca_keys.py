@@ -20,11 +20,11 @@ from key_files.post_quantum_files import compute_key_id, openssl
 from plays import story
 from simulation.player.runs import Run
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import trusted_cas
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import paths, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.ca import trusted_cas
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import authority_crls
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import CrlContext
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.sqlite import SqliteVault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.sqlite import SqliteVault
 
 pytestmark = pytest.mark.system
 

@@ -18,8 +18,8 @@ from key_files.post_quantum_files import compute_key_id
 from simulation import history
 from simulation.player.runs import Run
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import bans
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import bans
 
 pytestmark = pytest.mark.system
 

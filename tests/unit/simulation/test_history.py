@@ -13,7 +13,7 @@ from simulation.choices import Choices, Command, NotApplicable
 from simulation.player.templating import COLLECTION
 from simulation.remedies import HANDLERS
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import issuer_upkeep
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.provisioning import issuer_upkeep
 
 pytestmark = pytest.mark.system
 

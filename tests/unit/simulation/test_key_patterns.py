@@ -24,7 +24,7 @@ from simulation.services import PASSPHRASE
 from simulation.steps import agents
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _vault_match
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import key_patterns
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys import key_patterns
 
 HOST = {"keyops_host": "host1"}
 

@@ -12,8 +12,8 @@ from simulation.player import playbooks, real_ansible
 from simulation.player.runs import Run
 from simulation.steps import agents
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ObjectNotFound, OptionError
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import short_ids
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import ObjectNotFound, OptionError
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._custody.archive import short_ids
 from ansible_collections.keyops.lifecycle.tests.unit.plugins.plugin_utils.memory_vault import MemoryVault
 
 pytestmark = pytest.mark.system

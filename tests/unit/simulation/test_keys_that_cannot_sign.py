@@ -11,7 +11,7 @@ from cryptography import x509
 from simulation.player import playbooks
 from simulation.player.runs import Run
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_public_key
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys.identity import key_id_of_public_key
 
 
 def run(simulation, playbook, **variables):

@@ -10,8 +10,8 @@ import pytest
 from simulation.player import modules, playbooks
 from simulation.player.runs import Run
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import shares_split
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._custody.sealing import shares_split
 
 
 @pytest.mark.parametrize("options", [{"algorithm": "ec-p256"}, {"format": "age"}])

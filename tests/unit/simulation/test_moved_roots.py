@@ -12,7 +12,7 @@ from harness import prerequisites
 from simulation.hosts import ROOT_KEY
 from simulation.player.runs import Run
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import known_roots
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import known_roots
 
 
 @pytest.fixture(name="first")

@@ -22,10 +22,10 @@ from simulation.player.runs import Run
 from simulation.runner import Manner
 from simulation.staff_site import StaffSite
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._people import packing, releases
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import orders
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import FileError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.remedy_rows import offer
+from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.people import packing, releases
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._workflows.people import orders
 
 _CAREFULLY = Manner(is_previewed=True, is_repeated=True)
 

@@ -15,9 +15,9 @@ from cryptography.hazmat.primitives import hashes, serialization
 from simulation import pki
 from simulation.runner import Manner
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes, person_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import ca_certificates
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import key_notes, person_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._workflows.people import ca_certificates
 
 
 def connect(site):

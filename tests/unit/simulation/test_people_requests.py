@@ -15,9 +15,9 @@ from simulation.player.runs import Run
 from vaults import openbao_duties
 from vaults.openbao_cluster import Cluster
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import mailbox
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import read_cache
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server import Server
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._custody.approvals import mailbox
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault import read_cache
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.servers.server import Server
 
 #: Enough people that every question for all their keys takes a listing.
 GROUP = 34

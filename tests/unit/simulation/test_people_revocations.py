@@ -15,16 +15,16 @@ from simulation import pki
 from simulation.player.runs import Run
 from simulation.steps import backups
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import person_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import (
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._roles.routines import people
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import person_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.person import (
     KEY_COMPROMISE,
     Cause,
     Order,
     Revocation,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines import people
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
 pytestmark = pytest.mark.system
 

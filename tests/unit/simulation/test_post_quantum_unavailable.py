@@ -14,7 +14,7 @@ from simulation import hosts
 from simulation.player import modules, playbooks
 from simulation.player.runs import Run
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import post_quantum
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys import post_quantum
 
 pytestmark = pytest.mark.system
 

@@ -14,8 +14,8 @@ import pytest
 from simulation.player import playbooks
 from simulation.player.runs import Run
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import location_notes
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import VaultForbidden
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import location_notes
 
 pytestmark = pytest.mark.system
 

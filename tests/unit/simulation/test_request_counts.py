@@ -14,9 +14,9 @@ from simulation.player.runs import Run
 from vaults import openbao_duties
 from vaults.openbao_cluster import Cluster
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import read_cache
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server import Server
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault import read_cache
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.servers.server import Server
 
 HOSTS = ("host0", "host1")
 #: Two revisions and their end, the sealed key, two shares, the register, freezes and the receipt's event.

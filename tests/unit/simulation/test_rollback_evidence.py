@@ -15,12 +15,12 @@ from simulation.player import playbooks
 from simulation.player.runs import Run
 from simulation.player.templating import Template, Variables, _LookupTemplar
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import expected_heads, run_logins
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import signing_register
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import signing_register
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import key_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.log import event_log, known_heads
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
 pytestmark = pytest.mark.system
 

@@ -12,7 +12,7 @@ from cryptography import x509
 from issuers.mail_office import HOST, PERSON, MailOffice
 from simulation import pki
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
 
 
 def read_ca(item):

@@ -13,7 +13,7 @@ from plays.counted_fleet import CountedFleet
 from simulation.player import playbooks
 from simulation.player.runs import Run, Site, describe_scheduled_run
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._batches import planning
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.batches import planning
 
 UNARCHIVED = {"archive": False, "require_receipt": False}
 

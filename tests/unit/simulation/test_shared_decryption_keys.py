@@ -17,16 +17,16 @@ from simulation.remedies.registry import follow
 from simulation.runner import Manner
 from simulation.steps.sharing import ADDRESS, declare_address
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import canonical, paths
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.operations import shared_certificates
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import (
     host_states,
     key_notes,
     notes,
     reported_revocations,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import shared_certificates
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.sqlite import SqliteVault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault import numbered
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.sqlite import SqliteVault
 
 WARNING = f"host1 and host2 have different decryption keys for {ADDRESS}"
 CAREFULLY = Manner(is_previewed=True, is_repeated=True)

@@ -20,7 +20,7 @@ from simulation.player import playbooks
 from simulation.player.runs import Run, describe_scheduled_run
 from simulation.tokens import Token
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.locations.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import rotation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import ModuleRunner
 

@@ -12,7 +12,7 @@ from simulation.checks import deliveries
 from simulation.player.runs import Run
 from simulation.remedies import registry
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import CertificateAuthority
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.ca.authority import CertificateAuthority
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
 
 pytestmark = pytest.mark.system

@@ -18,7 +18,7 @@ from plays import story
 from simulation.player import playbooks
 from simulation.player.runs import Run
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.sqlite import SqliteVault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.sqlite import SqliteVault
 
 pytestmark = pytest.mark.system
 

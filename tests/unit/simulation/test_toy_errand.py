@@ -9,8 +9,8 @@ from dataclasses import dataclass
 from plays.counted_fleet import CountedFleet
 from simulation.player.runs import Run
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands.errand import Answer, CaErrand
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.provision import Provision
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._roles.errands.errand import Answer, CaErrand
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._roles.routines.provision import Provision
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -15,8 +15,8 @@ from issuers.new_fleet import build_issuer
 from plays.story import openssl, run_flow
 from simulation.player.runs import Run
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import crl_dates
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.ca import crl_dates
 
 pytestmark = pytest.mark.system
 

@@ -18,10 +18,10 @@ from simulation import services
 from simulation.player import real_ansible
 from simulation.player.runs import Run, Site
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import trusted_cas
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import ca_copies
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.ca import trusted_cas
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import ca_copies
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
 pytestmark = pytest.mark.system
 

@@ -18,7 +18,7 @@ from plays.story import create_scene
 from simulation.clock import Clock
 from simulation.player.runs import Outcome, Run
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
 
 pytestmark = pytest.mark.system
 

@@ -16,13 +16,13 @@ from simulation.player.runs import Run
 from simulation.runner import Manner
 from simulation.steps import agents
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import paths, times
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.authority_issuer import (
     AuthorityIssuer,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import destroyed_archives, records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import destroyed_archives, records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import key_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
 pytestmark = pytest.mark.system
 

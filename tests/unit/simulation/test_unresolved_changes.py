@@ -16,7 +16,7 @@ from simulation.player import modules, playbooks
 from simulation.player.runs import Run
 from simulation.player.templating import Variables
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import sqlite
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault import sqlite
 
 REVOKED = "KL049"
 ROLLED_BACK = "KL050"

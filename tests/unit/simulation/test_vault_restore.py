@@ -13,8 +13,8 @@ import pytest
 from simulation.player import playbooks
 from simulation.player.runs import Run
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import certificate_standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
 pytestmark = pytest.mark.system
 

@@ -13,9 +13,9 @@ from cryptography import x509
 from simulation.clock import CONTROLLER
 from simulation.player.runs import Run
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import clocks, times
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import released_disk_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.sqlite import SqliteVault
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import clocks, times
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import released_disk_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.sqlite import SqliteVault
 
 HOST = "host1"
 

@@ -24,8 +24,8 @@ from stores.observed_devices import Devices
 from stores.observed_stores import ID_DIGITS, AgeIdentities, Files, Tokens, Toys
 
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._inspection.store import InspectingStore
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.inspection.store import InspectingStore
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import contract
 
 CASES = [

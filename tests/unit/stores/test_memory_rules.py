@@ -7,9 +7,9 @@
 import pytest
 from plays import story
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import presealed_keys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, StateError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import (
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import OptionError, StateError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.archiving import presealed_keys
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.statements.request_statement import (
     NO_UNWRAPPING,
     RecoveryRequest,
 )

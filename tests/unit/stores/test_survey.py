@@ -18,10 +18,10 @@ from stores.observed_stores import ID_DIGITS, Files, Tokens, Toys
 
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
 from ansible_collections.keyops.lifecycle.plugins.filter.retired_keys import retired_keys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import TokenError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import TokenError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.locations.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.rotation import TokenRotation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey import reading
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._oversight.host_survey import reading
 
 
 class Host:

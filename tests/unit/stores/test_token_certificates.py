@@ -16,7 +16,7 @@ from hsm import tokens
 from hsm.token_site import TokenSite, get_key_id
 from plays import story
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import OptionError
 
 
 def store_by_hand(site: TokenSite, key_id: str, label: str) -> None:

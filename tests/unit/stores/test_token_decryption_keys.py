@@ -9,7 +9,7 @@ from __future__ import annotations
 import pytest
 from hsm.token_site import TokenSite, get_key_id
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import possession
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys import possession
 
 
 def move_from_file(site: TokenSite) -> str:

@@ -20,14 +20,14 @@ from plays import story
 from stores.observed_stores import ID_DIGITS, Tokens
 
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import TokenError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import TokenError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import paths, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.rotation import TokenRotation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holders, holdings, location_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import observed_keys, token_users
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import holders, holdings, location_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import observed_keys, token_users
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.key_evidence import KeyEvidence
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault import paging
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
 
 class Host:

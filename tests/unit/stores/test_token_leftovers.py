@@ -15,12 +15,15 @@ from faults import durable_steps
 from hsm import in_process, token_host, tokens
 from hsm.token_host import TokenHost
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import HalvesDiffer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_tokens import OpenTokens, RequestedKey
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import HalvesDiffer
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.host_task import HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.locations import uri
+from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.key_access.open_tokens import (
+    OpenTokens,
+    RequestedKey,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import destruction
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import host_retirement, private_key
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri
 
 
 @pytest.fixture

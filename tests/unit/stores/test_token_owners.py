@@ -12,7 +12,7 @@ import pytest
 from hsm import rehearsals, tokens
 from hsm.token_site import TokenSite, get_key_id
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import softhsm_owners
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.tokens import softhsm_owners
 
 pytestmark = pytest.mark.needs("root")
 USER = "daemon"

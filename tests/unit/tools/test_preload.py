@@ -85,7 +85,7 @@ def test_the_workers_of_a_play_share_their_logins_and_plays_do_not(tmp_path: Pat
     lookup = """
 import sys
 from ansible.plugins.lookup import LookupBase
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers import token_cache
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.servers import token_cache
 
 class LookupModule(LookupBase):
     def run(self, terms, variables):

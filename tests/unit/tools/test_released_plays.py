@@ -92,7 +92,9 @@ def test_only_helpers_import_the_code_of_the_release(tmp_path):
             arguments, cwd=tree, env=environment, input="", capture_output=True, text=True, check=False
         )
 
-    helper = run("cd .build/collections; python -m ansible_collections.keyops.lifecycle.plugins.module_utils._errors")
+    helper = run(
+        "cd .build/collections; python -m ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors"
+    )
     assert "code of the release" in helper.stderr
     # Only the second play is forked from a warm process.
     product = run("ansible-playbook ../play.yml; ansible-playbook ../play.yml; tests/tools/keyops-agent --help")

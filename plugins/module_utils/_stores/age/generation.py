@@ -13,17 +13,17 @@ import os
 from collections.abc import Collection, Sequence
 from dataclasses import replace
 
-from ... import _receipts
-from ..._errors import KeyExists, NotArchivedRefused, OptionError
-from ..._formats import age_locations
-from ..._fs import safe_directories, safe_files
-from ..._generation.store import AppliedDecision, ExistingKey, KeySpec, PlannedAction
-from ..._key_access import age_files, key_removal
-from ..._key_access.key_files import choose_next_protection, path_in_errors
-from ..._keys.containers import age
+from ..._base import receipt_files
+from ..._base.errors import KeyExists, NotArchivedRefused, OptionError
+from ..._base.formats import age_locations
+from ..._base.fs import safe_directories, safe_files
+from ..._base.locations.batches import StoreContext
+from ..._base.remedy_rows import offer
+from ..._lifecycle.generation.store import AppliedDecision, ExistingKey, KeySpec, PlannedAction
+from ..._lifecycle.key_access import age_files, key_removal
+from ..._lifecycle.key_access.key_files import choose_next_protection, path_in_errors
+from ..._pki.keys.containers import age
 from ..._protocol.private_key import KeyItem
-from ..._remedies import offer
-from ..batches import StoreContext
 from ..files.generation import FileStorage
 
 
@@ -50,7 +50,7 @@ class AgeStorage(FileStorage):
 
     def expand_specs(self, specs: Sequence[KeySpec], expected: Collection[str]) -> list[list[KeySpec]]:
         """Return each spec, followed by one for each further identity that is missing or to be removed."""
-        receipted = _receipts.read_expected_keys(self._state_dir, [spec.key for spec in specs])
+        receipted = receipt_files.read_expected_keys(self._state_dir, [spec.key for spec in specs])
         all_expected = {*expected, *receipted}
         listed = {spec.path for spec in specs}
         return [self._expand_item(spec, all_expected, listed) for spec in specs]
@@ -105,7 +105,7 @@ class AgeStorage(FileStorage):
         key = file.find(self._first_remaining.get(spec.path, spec.path))
         if key is None:
             return None
-        receipt = _receipts.read_receipt(self._state_dir, key.facts.key_id)
+        receipt = receipt_files.read_receipt(self._state_dir, key.facts.key_id)
         return ExistingKey(key.facts, key.facts.bound_usage, receipt, file.file, encrypted=False)
 
     def list_protection_differences(self, spec: KeySpec, existing: ExistingKey) -> list[str]:
@@ -143,7 +143,7 @@ class AgeStorage(FileStorage):
             receipt = removal.required_key.receipt
             if receipt and receipt.place == removal.spec.path:
                 released.append((receipt, ""))
-        _receipts.update_locations(self._state_dir, released)
+        receipt_files.update_locations(self._state_dir, released)
         permits = {removal.required_key.facts.key_id: removal.required_permit for removal in removals}
         key_removal.remove_identities(permits, removals[0].required_key.required_file)
         del self._files[file.path]

@@ -8,9 +8,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from ..._formats import age_locations
-from ..._inspection.store import InspectedKey, Inspection, KeptKey, build_found_item
-from ..._key_access import age_files, key_files
+from ..._base.formats import age_locations
+from ..._lifecycle.inspection.store import InspectedKey, Inspection, KeptKey, build_found_item
+from ..._lifecycle.key_access import age_files, key_files
 from ..._protocol.private_key_info import PREDECESSOR, KeyItem
 from ..files.inspection import FileInspection
 

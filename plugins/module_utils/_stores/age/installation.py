@@ -7,14 +7,14 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ..._errors import OptionError
-from ..._formats import age_locations
-from ..._fs import safe_files
-from ..._key_access import age_files
-from ..._key_access.key_files import choose_next_protection, read_mode
-from ..._key_recovery import recovered_certificates, recovered_files
-from ..._key_recovery.store import InstallingStore, KeyToInstall
-from ..._model import PrivateKey
+from ..._base.errors import OptionError
+from ..._base.formats import age_locations
+from ..._base.fs import safe_files
+from ..._base.model import PrivateKey
+from ..._lifecycle.key_access import age_files
+from ..._lifecycle.key_access.key_files import choose_next_protection, read_mode
+from ..._lifecycle.recovery import recovered_certificates, recovered_files
+from ..._lifecycle.recovery.store import InstallingStore, KeyToInstall
 from ..._protocol.key_recovery import KeyItem
 
 

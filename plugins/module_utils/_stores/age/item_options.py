@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from ..._errors import OptionError
-from ..._formats import age_locations
-from ..._remedies import offer
-from ..location import TOKEN
+from ..._base.errors import OptionError
+from ..._base.formats import age_locations
+from ..._base.locations.location import TOKEN
+from ..._base.remedy_rows import offer
 
 #: By option, why it cannot apply.
 _INAPPLICABLE = {

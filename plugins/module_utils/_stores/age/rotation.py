@@ -8,15 +8,15 @@ The successor is an ordinary key file until the switch, which adds it at the top
 
 from __future__ import annotations
 
-from ..._errors import FileError, KeyExists
-from ..._fs import safe_files
-from ..._key_access import age_files
-from ..._key_access.key_files import choose_next_protection, load_validated, read_facts, read_mode
-from ..._key_access.key_removal import Permit
-from ..._remedies import offer
-from ..._rotation import rotation_files
-from ..._rotation.rotation_files import PendingSwitch
-from ..._rotation.store import Rotation, StoredKey
+from ..._base.errors import FileError, KeyExists
+from ..._base.fs import safe_files
+from ..._base.remedy_rows import offer
+from ..._lifecycle.key_access import age_files
+from ..._lifecycle.key_access.key_files import choose_next_protection, load_validated, read_facts, read_mode
+from ..._lifecycle.key_access.key_removal import Permit
+from ..._lifecycle.rotation import rotation_files
+from ..._lifecycle.rotation.rotation_files import PendingSwitch
+from ..._lifecycle.rotation.store import Rotation, StoredKey
 from ..files.rotation import FileRotation
 
 

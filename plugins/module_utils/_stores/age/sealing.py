@@ -7,12 +7,12 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator
 
-from ..._archiving.store import FurtherKeys
-from ..._formats import age_locations
-from ..._key_access import age_files
+from ..._base.formats import age_locations
+from ..._base.locations.batches import StoreContext
+from ..._lifecycle.archiving.store import FurtherKeys
+from ..._lifecycle.key_access import age_files
+from ..._lifecycle.rotation import replaced_keys
 from ..._protocol.key_archive import KeyItem
-from ..._rotation import replaced_keys
-from ..batches import StoreContext
 from ..files.sealing import KeyFiles
 
 

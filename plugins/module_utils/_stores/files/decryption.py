@@ -9,8 +9,8 @@ from collections.abc import Mapping
 from contextlib import ExitStack
 from typing import Any
 
-from ..._errors import FileMissing, KeyNotFound, KeyopsError
-from ..._key_access.key_reader import KeyReader, load_with_quick_check
+from ..._base.errors import FileMissing, KeyNotFound, KeyopsError
+from ..._lifecycle.key_access.key_reader import KeyReader, load_with_quick_check
 from ..._protocol.data_recovery import KeyItem
 
 

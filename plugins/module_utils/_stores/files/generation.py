@@ -14,22 +14,22 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, replace
 from typing import TypeVar
 
-from ... import _mistaken_secrets, _platform, _receipts
-from ..._algorithms import NONSIGNING
-from ..._errors import FileError, HalvesDiffer, KeyExists, KeyopsError, KeyUnreadable, OptionError
-from ..._fs import safe_directories, safe_files
-from ..._generation import key_file_warnings
-from ..._generation.key_plan import list_differences
-from ..._generation.store import AppliedDecision, ExistingKey, GeneratingStore, KeySpec, PlannedAction
-from ..._key_access import key_bundles, key_removal
-from ..._key_access.key_files import choose_next_protection, explain_passphrase_change
-from ..._keys import availability, reference
-from ..._keys import file as key_file
-from ..._keys.generate import generate
-from ..._model import PrivateKey
+from ..._base import mistaken_secrets, portability, receipt_files
+from ..._base.algorithms import NONSIGNING
+from ..._base.errors import FileError, HalvesDiffer, KeyExists, KeyopsError, KeyUnreadable, OptionError
+from ..._base.fs import safe_directories, safe_files
+from ..._base.locations.batches import StoreContext
+from ..._base.model import PrivateKey
+from ..._base.remedy_rows import offer
+from ..._lifecycle.generation import key_file_warnings
+from ..._lifecycle.generation.key_plan import list_differences
+from ..._lifecycle.generation.store import AppliedDecision, ExistingKey, GeneratingStore, KeySpec, PlannedAction
+from ..._lifecycle.key_access import key_bundles, key_removal
+from ..._lifecycle.key_access.key_files import choose_next_protection, explain_passphrase_change
+from ..._pki.keys import availability, reference
+from ..._pki.keys import file as key_file
+from ..._pki.keys.generate import generate
 from ..._protocol.private_key import KeyItem
-from ..._remedies import offer
-from ..batches import StoreContext
 
 #: No private key file is larger: RSA-16384 in PEM has 13 kB.
 _MAX_KEY_FILE_SIZE = 256 * 1024
@@ -91,7 +91,7 @@ class FileStorage(GeneratingStore):
         except KeyopsError as error:
             raise type(error)(f"{spec.key}: {error}") from error
 
-        receipt = _receipts.read_receipt(self._state_dir, facts.key_id)
+        receipt = receipt_files.read_receipt(self._state_dir, facts.key_id)
         receipt_usage = receipt.usage if receipt else None
         return ExistingKey(facts, facts.bound_usage or receipt_usage, receipt, file, encrypted)
 
@@ -144,7 +144,7 @@ class FileStorage(GeneratingStore):
             return
         if decision.action in ("create", "replace"):
             availability.require(spec.new_algorithm, spec.key, spec.usage)
-            _mistaken_secrets.check_new_secret(f"{spec.key}: passphrase", spec.passphrase)
+            mistaken_secrets.check_new_secret(f"{spec.key}: passphrase", spec.passphrase)
         _require_matching_private_key(decision)
 
         try:
@@ -163,7 +163,7 @@ class FileStorage(GeneratingStore):
     def build_signing_proof(self, spec: KeySpec, existing: ExistingKey) -> bytes | None:
         """Sign a proof of possession with the key; return None if its type is not used to sign."""
         # Not at the top: a key that is registered needs no proof.
-        from ..._statements import signing_proof
+        from ..._pki.statements import signing_proof
 
         private_key = key_file.validate_and_load(key_bundles.load(existing.required_file.content, spec.passphrase))
         return signing_proof.prove(private_key, existing.facts.key_id)
@@ -248,8 +248,8 @@ def _find_certificate_objection(spec: KeySpec, existing: ExistingKey) -> str | N
     if not os.path.exists(spec.certificate):
         return f"its certificate {spec.certificate} does not exist: install it, or correct the option certificate"
     # Not at the top: keys that this collection has generated store their usage.
-    from ..._certification import certificate_files
-    from ..._usage import usages
+    from ..._lifecycle.certification import certificate_files
+    from ..._pki.usage import usages
 
     certificates = certificate_files.read_key_certificates(spec.certificate, existing.facts.key_id, spec.passphrase)
     if not certificates:
@@ -383,5 +383,5 @@ def _map_all(function: Callable[[_Item], _Result], items: Sequence[_Item], has_p
     """Apply a function to each item; with passphrases in threads, since key derivation is slow and releases the GIL."""
     if not has_passphrases:
         return [function(item) for item in items]
-    with ThreadPoolExecutor(_platform.count_cores()) as pool:
+    with ThreadPoolExecutor(portability.count_cores()) as pool:
         return list(pool.map(function, items))

@@ -9,14 +9,14 @@ import os
 from collections.abc import Sequence
 from dataclasses import replace
 
-from ..._discovery.search import FileInfo
-from ..._errors import KeyopsError, KeyUnreadable
-from ..._fs import safe_files
-from ..._fs.safe_directories import explain_error
-from ..._inspection.store import InspectedKey, InspectingStore, Inspection
-from ..._key_access.key_files import MAX_KEY_FILE_SIZE
-from ..._key_access.key_reader import KeyReader, is_encrypted
-from ..._keys import reference
+from ..._base.errors import KeyopsError, KeyUnreadable
+from ..._base.fs import safe_files
+from ..._base.fs.safe_directories import explain_error
+from ..._lifecycle.inspection.store import InspectedKey, InspectingStore, Inspection
+from ..._lifecycle.key_access.key_files import MAX_KEY_FILE_SIZE
+from ..._lifecycle.key_access.key_reader import KeyReader, is_encrypted
+from ..._pki.discovery.search import FileInfo
+from ..._pki.keys import reference
 from ..._protocol.private_key_info import KeyItem
 
 

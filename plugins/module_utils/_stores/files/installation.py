@@ -7,18 +7,18 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ... import _mistaken_secrets
-from ..._errors import AlgorithmUnavailable, KeyExists, KeyUnreadable, WrongPassphrase
-from ..._fs import safe_files
-from ..._key_access import key_bundles
-from ..._key_access.key_files import load_validated, read_facts, read_mode
-from ..._key_recovery import recovered_certificates, recovered_files
-from ..._key_recovery.store import InstallingStore, KeyToInstall
-from ..._keys import file as key_file
-from ..._keys import reference
-from ..._model import KeyFacts
+from ..._base import mistaken_secrets
+from ..._base.errors import AlgorithmUnavailable, KeyExists, KeyUnreadable, WrongPassphrase
+from ..._base.fs import safe_files
+from ..._base.model import KeyFacts
+from ..._base.remedy_rows import offer
+from ..._lifecycle.key_access import key_bundles
+from ..._lifecycle.key_access.key_files import load_validated, read_facts, read_mode
+from ..._lifecycle.recovery import recovered_certificates, recovered_files
+from ..._lifecycle.recovery.store import InstallingStore, KeyToInstall
+from ..._pki.keys import file as key_file
+from ..._pki.keys import reference
 from ..._protocol.key_recovery import KeyItem
-from ..._remedies import offer
 
 
 class FileTargets(InstallingStore):
@@ -29,7 +29,7 @@ class FileTargets(InstallingStore):
         path = recovered_files.read_path(item)
         existing = _validate_existing_key(path, item["passphrase"])
         if existing is None:
-            _mistaken_secrets.check_new_secret("passphrase", item["passphrase"])
+            mistaken_secrets.check_new_secret("passphrase", item["passphrase"])
             recovered_certificates.check_target(path, item, new_directory)
             return False
         if existing.key_id != item["key_id"]:

@@ -4,22 +4,22 @@
 """Give a successor key the format of the key file that it replaces, and undo that after a restore.
 
 Only PKCS#8 can hold the usage mark. A TLS key can do without it, because its declared usage and its certificate show
-that it only signs (_usage/encryption_evidence.py). So only a TLS key keeps a traditional format: PKCS#1 or SEC1.
+that it only signs (_pki/usage/encryption_evidence.py). So only a TLS key keeps a traditional format: PKCS#1 or SEC1.
 """
 
 from __future__ import annotations
 
-from ..._errors import FileError, record_missing_library
-from ..._fs import safe_files
-from ..._key_access import key_bundles
-from ..._key_access.key_files import MAX_KEY_FILE_SIZE
-from ..._keys import file as key_file
-from ..._keys import pem
-from ..._model import KeyFacts
+from ..._base.errors import FileError, record_missing_library
+from ..._base.fs import safe_files
+from ..._base.model import KeyFacts
+from ..._base.remedy_rows import offer
+from ..._lifecycle.key_access import key_bundles
+from ..._lifecycle.key_access.key_files import MAX_KEY_FILE_SIZE
+from ..._pki.keys import file as key_file
+from ..._pki.keys import pem
+from ..._pki.usage import usages
+from ..._pki.usage.key_evidence import CertificateFacts
 from ..._protocol.key_rotation import KeyItem
-from ..._remedies import offer
-from ..._usage import usages
-from ..._usage.key_evidence import CertificateFacts
 
 try:
     from cryptography.hazmat.primitives import serialization

@@ -1,22 +1,22 @@
 # Copyright: keyops.lifecycle contributors
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Undo the switch of a key file. Both keys have a file name at all times; _rotation/key_restore.py has the order."""
+"""Undo the switch of a key file. Both keys have a file name at all times; rotation/key_restore.py has the order."""
 
 from __future__ import annotations
 
 import os
 
-from ..._certification import certificate_files
-from ..._errors import KeyExists, KeyNotFound
-from ..._fs import safe_files
-from ..._key_access import key_bundles
-from ..._key_access.key_files import load_validated, read_facts
-from ..._model import KeyFacts
-from ..._rotation import rotation_files
-from ..._rotation.key_restore import get_next_path, get_old_path
-from ..._rotation.rotation_files import PendingSwitch
-from ..._rotation.store import RestoreItem, RestoringStore
+from ..._base.errors import KeyExists, KeyNotFound
+from ..._base.fs import safe_files
+from ..._base.model import KeyFacts
+from ..._lifecycle.certification import certificate_files
+from ..._lifecycle.key_access import key_bundles
+from ..._lifecycle.key_access.key_files import load_validated, read_facts
+from ..._lifecycle.rotation import rotation_files
+from ..._lifecycle.rotation.key_restore import get_next_path, get_old_path
+from ..._lifecycle.rotation.rotation_files import PendingSwitch
+from ..._lifecycle.rotation.store import RestoreItem, RestoringStore
 from . import key_formats
 
 

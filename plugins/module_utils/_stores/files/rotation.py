@@ -1,7 +1,7 @@
 # Copyright: keyops.lifecycle contributors
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Rotate key files: PEM, DER, combined files and keystores. _rotation/rotation_files.py defines the names.
+"""Rotate key files: PEM, DER, combined files and keystores. _lifecycle/rotation/rotation_files.py defines the names.
 
 The old key is linked to its predecessor's name before the successor is renamed over it, so each key has a name at all
 times. A file that merely has a predecessor's name, such as a backup with a date, is reported and left alone.
@@ -12,11 +12,14 @@ from __future__ import annotations
 import os
 from dataclasses import replace
 
-from ..._certification import certificate_files
-from ..._errors import FileError, KeyUnreadable, OptionError, WrongPassphrase
-from ..._fs import safe_files
-from ..._key_access import key_bundles, key_removal
-from ..._key_access.key_files import (
+from ..._base.errors import FileError, KeyUnreadable, OptionError, WrongPassphrase
+from ..._base.fs import safe_files
+from ..._base.locations.batches import StoreContext
+from ..._base.locations.location import KeyLocation, build_predecessor_name, build_successor_name
+from ..._base.remedy_rows import offer
+from ..._lifecycle.certification import certificate_files
+from ..._lifecycle.key_access import key_bundles, key_removal
+from ..._lifecycle.key_access.key_files import (
     MAX_KEY_FILE_SIZE,
     choose_next_protection,
     explain_passphrase_change,
@@ -25,15 +28,12 @@ from ..._key_access.key_files import (
     read_facts,
     read_mode,
 )
-from ..._keys import file as key_file
-from ..._keys import reference
+from ..._lifecycle.rotation import replaced_keys, rotation_certificates, rotation_files, switch_files
+from ..._lifecycle.rotation.rotation_files import PendingSwitch
+from ..._lifecycle.rotation.store import RotatingStore, Rotation, StoredKey
+from ..._pki.keys import file as key_file
+from ..._pki.keys import reference
 from ..._protocol.key_rotation import KeyItem
-from ..._remedies import offer
-from ..._rotation import replaced_keys, rotation_certificates, rotation_files, switch_files
-from ..._rotation.rotation_files import PendingSwitch
-from ..._rotation.store import RotatingStore, Rotation, StoredKey
-from ..batches import StoreContext
-from ..location import KeyLocation, build_predecessor_name, build_successor_name
 from . import rotation_obstacles
 
 

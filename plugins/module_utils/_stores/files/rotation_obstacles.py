@@ -11,16 +11,16 @@ import pwd
 import stat
 from collections.abc import Callable
 
-from ..._certification import certificate_files
-from ..._errors import FileError, OptionError
-from ..._fs import file_owners, safe_files
-from ..._generation import key_file_warnings
-from ..._key_access import key_bundles
-from ..._key_access.key_files import MAX_KEY_FILE_SIZE, choose_next_protection, read_mode
-from ..._keys import pem, reference
+from ..._base.errors import FileError, OptionError
+from ..._base.fs import file_owners, safe_files
+from ..._base.remedy_rows import offer
+from ..._lifecycle.certification import certificate_files
+from ..._lifecycle.generation import key_file_warnings
+from ..._lifecycle.key_access import key_bundles
+from ..._lifecycle.key_access.key_files import MAX_KEY_FILE_SIZE, choose_next_protection, read_mode
+from ..._lifecycle.rotation import rotation_files, switch_obstacles
+from ..._pki.keys import pem, reference
 from ..._protocol.key_rotation import KeyItem
-from ..._remedies import offer
-from ..._rotation import rotation_files, switch_obstacles
 
 
 def check_key_file(item: KeyItem, key_id: str) -> None:

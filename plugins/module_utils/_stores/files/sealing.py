@@ -9,16 +9,16 @@ import os
 import re
 from collections.abc import Iterator
 
-from ..._archiving.store import SealingJob, SealingStore
-from ..._errors import KeyNotFound, KeyopsError, OptionError, StateError
-from ..._key_access.key_files import explain_passphrase_change
-from ..._key_access.key_reader import KeyReader
-from ..._keys import reference
-from ..._model import KeyFacts
+from ..._base.errors import KeyNotFound, KeyopsError, OptionError, StateError
+from ..._base.locations.location import KeyLocation, build_predecessor_name, build_rotation_base
+from ..._base.model import KeyFacts
+from ..._base.remedy_rows import offer
+from ..._lifecycle.archiving.store import SealingJob, SealingStore
+from ..._lifecycle.key_access.key_files import explain_passphrase_change
+from ..._lifecycle.key_access.key_reader import KeyReader
+from ..._pki.keys import reference
+from ..._pki.usage.directory_certificates import Findings
 from ..._protocol.key_archive import KeyItem, RelayedKey
-from ..._remedies import offer
-from ..._usage.directory_certificates import Findings
-from ..location import KeyLocation, build_predecessor_name, build_rotation_base
 
 _PREDECESSOR_NAME = re.compile(r"(.+)\.[0-9a-f]{16}")
 
@@ -53,7 +53,7 @@ class KeyFiles(SealingStore):
     def seal(self, job: SealingJob) -> RelayedKey:
         """Load and validate a key, check that it is unchanged, and encrypt it for the archive."""
         # Imported here, so that a host whose keys are all archived loads no sealing code.
-        from ..._archiving import key_sealing
+        from ..._lifecycle.archiving import key_sealing
 
         key, private_key = self._reader.load_validated(KeyLocation.of_item(job.item).text, job.item["passphrase"])
         if key.facts.key_id != job.key_id:

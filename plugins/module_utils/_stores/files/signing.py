@@ -8,15 +8,15 @@ from __future__ import annotations
 import os
 from typing import TYPE_CHECKING
 
-from ..._certification.loaded_keys import LoadedKey
-from ..._certification.store import ProvingStore
-from ..._key_access import key_bundles
-from ..._key_access.key_files import read_content, read_private_key
-from ..._keys import reference
+from ..._lifecycle.certification.loaded_keys import LoadedKey
+from ..._lifecycle.certification.store import ProvingStore
+from ..._lifecycle.key_access import key_bundles
+from ..._lifecycle.key_access.key_files import read_content, read_private_key
+from ..._pki.keys import reference
 from ..._protocol.csr import KeyAccess
 
 if TYPE_CHECKING:
-    from ..._usage.possession_statement import Signer
+    from ..._pki.usage.possession_statement import Signer
 
 
 class FileKeys(ProvingStore):
@@ -33,7 +33,7 @@ class FileKeys(ProvingStore):
     def load_possession_signer(self, access: KeyAccess) -> Signer:
         """Return the signer for the key file that the option ``possession`` names, which is not a keystore."""
         # Not at the top: most keys sign their own CSRs.
-        from ..._usage import possession_statement
+        from ..._pki.usage import possession_statement
 
         return possession_statement.build_signer(
             read_private_key(access["key"], access["passphrase"], "possession.key")

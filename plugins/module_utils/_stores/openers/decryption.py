@@ -9,8 +9,8 @@ from collections.abc import Callable, Mapping
 from contextlib import ExitStack
 from typing import Any, Optional
 
+from ..._base.locations.location import AGE, FILE, TOKEN, StoreKind
 from ..._protocol.data_recovery import KeyItem
-from ..location import AGE, FILE, TOKEN, StoreKind
 
 #: Takes items by option name, the directory with the locks or None, and a stack that closes the store. Returns each
 #: private key object, with the DER certificates that the store has for it. Error messages begin with the option name.

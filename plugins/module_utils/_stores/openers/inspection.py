@@ -7,11 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 
-from ..._inspection.store import InspectingStore
+from ..._base.locations.batches import StoreContext, group_by_kind
+from ..._base.locations.location import AGE, FILE, TOKEN, KeyLocation, StoreKind
+from ..._lifecycle.inspection.store import InspectingStore
 from ..._protocol.private_key_info import KeyItem, TokenItem
 from .. import registry
-from ..batches import StoreContext, group_by_kind
-from ..location import AGE, FILE, TOKEN, KeyLocation, StoreKind
 
 
 def group_items(items: Sequence[KeyItem], tokens: Sequence[TokenItem]) -> dict[StoreKind, list[KeyItem]]:
@@ -43,8 +43,8 @@ def open_store(
 
 
 def _open_registered_store(kind: StoreKind, context: StoreContext) -> InspectingStore:
-    from ..._inspection.rotating_stores import RotatingStoreInspection
-    from ..._rotation.store import RotatingStore
+    from ..._lifecycle.inspection.rotating_stores import RotatingStoreInspection
+    from ..._lifecycle.rotation.store import RotatingStore
 
     store = registry.open_store(kind, context, (InspectingStore, RotatingStore), "inspected")
     if isinstance(store, InspectingStore):

@@ -5,10 +5,10 @@
 
 from __future__ import annotations
 
-from ..._rotation.store import RestoringStore
+from ..._base.locations.batches import StoreContext
+from ..._base.locations.location import FILE, StoreKind
+from ..._lifecycle.rotation.store import RestoringStore
 from .. import registry
-from ..batches import StoreContext
-from ..location import FILE, StoreKind
 
 
 def open_store(kind: StoreKind, context: StoreContext) -> RestoringStore:

@@ -5,10 +5,10 @@
 
 from __future__ import annotations
 
-from ..._rotation.store import RotatingStore
+from ..._base.locations.batches import StoreContext
+from ..._base.locations.location import AGE, FILE, TOKEN, StoreKind
+from ..._lifecycle.rotation.store import RotatingStore
 from .. import registry
-from ..batches import StoreContext
-from ..location import AGE, FILE, TOKEN, StoreKind
 
 
 def open_store(kind: StoreKind, context: StoreContext) -> RotatingStore:

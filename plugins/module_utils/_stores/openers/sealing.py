@@ -5,10 +5,10 @@
 
 from __future__ import annotations
 
-from ..._archiving.store import SealingStore
+from ..._base.locations.batches import StoreContext
+from ..._base.locations.location import AGE, FILE, TOKEN, StoreKind
+from ..._lifecycle.archiving.store import SealingStore
 from .. import registry
-from ..batches import StoreContext
-from ..location import AGE, FILE, TOKEN, StoreKind
 
 
 def open_store(kind: StoreKind, context: StoreContext, missing_ok: bool) -> SealingStore:

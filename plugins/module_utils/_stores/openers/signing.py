@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from typing import cast
 
-from ..._certification.store import ProvingStore
+from ..._base.locations.batches import StoreContext
+from ..._base.locations.location import AGE, FILE, TOKEN, StoreKind
+from ..._lifecycle.certification.store import ProvingStore
 from .. import registry
-from ..batches import StoreContext
-from ..location import AGE, FILE, TOKEN, StoreKind
 
 
 def open_store(kind: StoreKind, context: StoreContext) -> ProvingStore:

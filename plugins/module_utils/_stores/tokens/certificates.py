@@ -21,17 +21,17 @@ import hashlib
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 
-from ..._certification import installed_certificates
-from ..._certification.store import WantedCertificate
-from ..._errors import FormatError, TokenError
-from ..._formats import times, x509_loading
-from ..._key_access.open_tokens import OpenToken
-from ..._keys import identity
-from ..._sealing.agent_certificate import get_validity_time
-from ..._tokens import deviations, importing, key_pairs, objects, templates
-from ..._tokens.library import describe_write_error, token_errors
-from ..._tokens.objects import TokenObject
-from ..location import build_predecessor_name, build_successor_name
+from ..._base.errors import FormatError, TokenError
+from ..._base.formats import times, x509_loading
+from ..._base.locations.location import build_predecessor_name, build_successor_name
+from ..._custody.sealing.agent_certificate import get_validity_time
+from ..._lifecycle.certification import installed_certificates
+from ..._lifecycle.certification.store import WantedCertificate
+from ..._lifecycle.key_access.open_tokens import OpenToken
+from ..._pki.keys import identity
+from ..._pki.tokens import deviations, importing, key_pairs, objects, templates
+from ..._pki.tokens.library import describe_write_error, token_errors
+from ..._pki.tokens.objects import TokenObject
 
 with contextlib.suppress(ImportError):  # opening a token reports a missing library first
     from pkcs11 import Attribute, ObjectHandleInvalid, PKCS11Error

@@ -9,10 +9,10 @@ from collections.abc import Mapping
 from contextlib import ExitStack
 from typing import Any
 
-from ..._errors import KeyReferenceError
+from ..._base.errors import KeyReferenceError
+from ..._base.locations import uri as uris
+from ..._pki.tokens import card_logins
 from ..._protocol.data_recovery import KeyItem
-from ..._tokens import card_logins
-from ..._tokens import uri as uris
 
 
 def load_keys(items: Mapping[str, KeyItem], lock_in: str | None, stack: ExitStack) -> list[tuple[Any, list[bytes]]]:

@@ -9,15 +9,16 @@ if a verified copy remains. Otherwise it stays with its public key. Other object
 
 from __future__ import annotations
 
-from ..._errors import HalvesDiffer, KeyUnreadable, TokenError
-from ..._key_access import key_removal, removal_reasons
-from ..._key_access.key_removal import Permit
-from ..._key_access.open_tokens import OpenToken
-from ..._key_access.removal_evidence import EarlierNote, VerifiedDuplicate
-from ..._keys import token_key_match
-from ..._tokens import key_pairs, objects, uri
-from ..._tokens.key_pairs import Pair
-from ..._tokens.objects import TokenObject
+from ..._base.errors import HalvesDiffer, KeyUnreadable, TokenError
+from ..._base.locations import uri
+from ..._lifecycle.key_access import key_removal, removal_reasons
+from ..._lifecycle.key_access.key_removal import Permit
+from ..._lifecycle.key_access.open_tokens import OpenToken
+from ..._lifecycle.key_access.removal_evidence import EarlierNote, VerifiedDuplicate
+from ..._pki.keys import token_key_match
+from ..._pki.tokens import key_pairs, objects
+from ..._pki.tokens.key_pairs import Pair
+from ..._pki.tokens.objects import TokenObject
 
 
 def destroy_key(token: OpenToken, permit: Permit, pair: Pair) -> None:

@@ -14,13 +14,13 @@ import contextlib
 import os
 from dataclasses import replace
 
-from ..._errors import TokenMisbehaved, UnsafeTokenRefused
-from ..._generation.store import ExistingKey, KeySpec
-from ..._key_access.open_tokens import OpenToken
-from ..._key_access.untested_keys import UntestedKeys
-from ..._tokens import objects, probe
-from ..._tokens.final_draft import FinalDraft
-from ..._tokens.key_pairs import CardDraft, Draft, NewKey
+from ..._base.errors import TokenMisbehaved, UnsafeTokenRefused
+from ..._lifecycle.generation.store import ExistingKey, KeySpec
+from ..._lifecycle.key_access.open_tokens import OpenToken
+from ..._lifecycle.key_access.untested_keys import UntestedKeys
+from ..._pki.tokens import objects, probe
+from ..._pki.tokens.final_draft import FinalDraft
+from ..._pki.tokens.key_pairs import CardDraft, Draft, NewKey
 from . import generation_checks
 from .generation_options import get_options, get_pair
 

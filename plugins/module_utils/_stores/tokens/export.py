@@ -16,19 +16,19 @@ import os
 from collections.abc import Iterator, Sequence
 from typing import TypedDict
 
-from ..._errors import KeyExists, KeyNotFound, KeyopsError, UnsafeTokenRefused
-from ..._export.export_options import ExportSpec
-from ..._export.export_sources import ExportFacts, SourceKey, get_recorded_facts
-from ..._exports import ExportVersion
-from ..._key_access.open_tokens import OpenToken, OpenTokens, RequestedKey, key_in_errors
-from ..._keys import file as key_file
-from ..._keys import post_quantum, token_key_match
-from ..._model import PrivateKey
-from ..._tokens import importing, key_pairs, leftovers, objects, probe, probe_cache, session, templates
-from ..._tokens import uri as uris
-from ..._tokens.library import token_errors
-from ..._tokens.unwrapping import NewKey
-from ..._usage import usages
+from ..._base.errors import KeyExists, KeyNotFound, KeyopsError, UnsafeTokenRefused
+from ..._base.export_history import ExportVersion
+from ..._base.locations import uri as uris
+from ..._base.model import PrivateKey
+from ..._lifecycle.export.export_options import ExportSpec
+from ..._lifecycle.export.export_sources import ExportFacts, SourceKey, get_recorded_facts
+from ..._lifecycle.key_access.open_tokens import OpenToken, OpenTokens, RequestedKey, key_in_errors
+from ..._pki.keys import file as key_file
+from ..._pki.keys import post_quantum, token_key_match
+from ..._pki.tokens import importing, key_pairs, leftovers, objects, probe, probe_cache, session, templates
+from ..._pki.tokens.library import token_errors
+from ..._pki.tokens.unwrapping import NewKey
+from ..._pki.usage import usages
 from . import further_certificates
 from .further_certificates import Completion
 

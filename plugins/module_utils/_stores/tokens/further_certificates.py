@@ -12,10 +12,10 @@ from __future__ import annotations
 import hashlib
 from dataclasses import dataclass, field
 
-from ..._delivery import key_certificates
-from ..._errors import FormatError, TokenError
-from ..._export.export_sources import SourceKey
-from ..._key_access.open_tokens import OpenToken
+from ..._base.errors import FormatError, TokenError
+from ..._lifecycle.export.export_sources import SourceKey
+from ..._lifecycle.key_access.open_tokens import OpenToken
+from ..._lifecycle.pkcs12 import key_certificates
 from . import certificates
 
 

@@ -27,34 +27,34 @@ from collections.abc import Hashable, Sequence
 from dataclasses import replace
 from typing import cast
 
-from ... import _receipts
-from ..._algorithms import NONSIGNING
-from ..._archiving import presealed_keys
-from ..._certification import certificate_files
-from ..._certification.store import WantedCertificate
-from ..._errors import KeyExists, OptionError, TokenAmbiguous, TokenError, UnsafeTokenRefused
-from ..._fs import safe_files
-from ..._generation.store import AppliedDecision, ExistingKey, GeneratingStore, KeySpec, PlannedAction
-from ..._key_access import key_removal
-from ..._key_access.key_files import choose_lock_directory
-from ..._key_access.open_tokens import OpenToken, OpenTokens, RequestedKey, key_in_errors
-from ..._key_access.removal_evidence import OperatorRequest
-from ..._key_access.removal_reasons import Reason
-from ..._key_access.untested_keys import UntestedKeys
-from ..._keys import token_facts, token_key_match
+from ..._base import receipt_files
+from ..._base.algorithms import NONSIGNING
+from ..._base.errors import KeyExists, OptionError, TokenAmbiguous, TokenError, UnsafeTokenRefused
+from ..._base.fs import safe_files
+from ..._base.locations import uri as uris
+from ..._base.locations.batches import StoreContext
+from ..._base.remedy_rows import offer
+from ..._lifecycle.archiving import presealed_keys
+from ..._lifecycle.certification import certificate_files
+from ..._lifecycle.certification.store import WantedCertificate
+from ..._lifecycle.generation.store import AppliedDecision, ExistingKey, GeneratingStore, KeySpec, PlannedAction
+from ..._lifecycle.key_access import key_removal
+from ..._lifecycle.key_access.key_files import choose_lock_directory
+from ..._lifecycle.key_access.open_tokens import OpenToken, OpenTokens, RequestedKey, key_in_errors
+from ..._lifecycle.key_access.removal_evidence import OperatorRequest
+from ..._lifecycle.key_access.removal_reasons import Reason
+from ..._lifecycle.key_access.untested_keys import UntestedKeys
+from ..._pki.keys import token_facts, token_key_match
+from ..._pki.statements import signing_proof
+from ..._pki.tokens import card, key_pairs, leftovers, probe
+from ..._pki.tokens import library as libraries
+from ..._pki.tokens.key_pairs import CardDraft, Draft, NewKey, Pair
+from ..._pki.tokens.library import TokenFacts
+from ..._pki.tokens.objects import UNFINISHED, TokenObject
+from ..._pki.tokens.probe_cache import read_findings
+from ..._pki.tokens.wrapping import Wrapper
 from ..._protocol.csr_content import RequestOptions
 from ..._protocol.private_key import KeyItem
-from ..._remedies import offer
-from ..._statements import signing_proof
-from ..._tokens import card, key_pairs, leftovers, probe
-from ..._tokens import library as libraries
-from ..._tokens import uri as uris
-from ..._tokens.key_pairs import CardDraft, Draft, NewKey, Pair
-from ..._tokens.library import TokenFacts
-from ..._tokens.objects import UNFINISHED, TokenObject
-from ..._tokens.probe_cache import read_findings
-from ..._tokens.wrapping import Wrapper
-from ..batches import StoreContext
 from . import (
     certificates,
     destruction,
@@ -236,7 +236,7 @@ class TokenStorage(GeneratingStore):
     def _describe_key_pair(self, spec: KeySpec, pair: Pair) -> ExistingKey:
         """Return the public key, algorithm and usage of a key pair on a token."""
         facts = token_facts.read_facts(pair.private)
-        receipt = _receipts.read_receipt(self._state_dir, facts.key_id)
+        receipt = receipt_files.read_receipt(self._state_dir, facts.key_id)
         receipt_usage = receipt.usage if receipt else None
         usage = facts.bound_usage or receipt_usage
         if usage == "signature" and spec.usage and spec.usage not in NONSIGNING:

@@ -8,17 +8,17 @@ from __future__ import annotations
 import time
 from collections.abc import Mapping
 
-from ..._algorithms import NONSIGNING
-from ..._errors import KeyExists, NotArchivedRefused, NotWrappable, OptionError, TokenError
-from ..._generation.store import ExistingKey, KeySpec, PlannedAction
-from ..._key_access.open_tokens import OpenToken, key_in_errors
-from ..._keys import token_key_match
-from ..._remedies import offer
-from ..._tokens import deviations, key_pairs, objects, probe, renaming, templates
-from ..._tokens import library as libraries
-from ..._tokens.key_pairs import Pair
-from ..._tokens.objects import TokenObject
-from ..location import KeyLocation
+from ..._base.algorithms import NONSIGNING
+from ..._base.errors import KeyExists, NotArchivedRefused, NotWrappable, OptionError, TokenError
+from ..._base.locations.location import KeyLocation
+from ..._base.remedy_rows import offer
+from ..._lifecycle.generation.store import ExistingKey, KeySpec, PlannedAction
+from ..._lifecycle.key_access.open_tokens import OpenToken, key_in_errors
+from ..._pki.keys import token_key_match
+from ..._pki.tokens import deviations, key_pairs, objects, probe, renaming, templates
+from ..._pki.tokens import library as libraries
+from ..._pki.tokens.key_pairs import Pair
+from ..._pki.tokens.objects import TokenObject
 from . import vendor_backup
 from .generation_options import get_options, get_pair
 

@@ -8,15 +8,15 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import cast
 
-from ..._algorithms import DEFAULT_BY_USAGE, NONSIGNING
-from ..._errors import OptionError
-from ..._generation.store import ExistingKey, KeySpec
-from ..._keys import post_quantum
+from ..._base.algorithms import DEFAULT_BY_USAGE, NONSIGNING
+from ..._base.errors import OptionError
+from ..._base.locations.uri import TokenUri
+from ..._lifecycle.generation.store import ExistingKey, KeySpec
+from ..._pki.keys import post_quantum
+from ..._pki.tokens import probe, session
+from ..._pki.tokens.key_pairs import Pair
 from ..._protocol.csr_content import RequestOptions
 from ..._protocol.private_key import KeyItem
-from ..._tokens import probe, session
-from ..._tokens.key_pairs import Pair
-from ..._tokens.uri import TokenUri
 from .stored_csrs import check_csr_options
 
 

@@ -15,19 +15,20 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
-from ..._errors import KeyopsError, KeyUnreadable, OptionError, TokenAmbiguous, TokenError, WrongPin
-from ..._inspection import kept_keys
-from ..._inspection.store import InspectedKey, InspectingStore, Inspection, KeptKey, build_found_item
-from ..._key_access.token_items import lock_for_logins, read_token
-from ..._keys import token_facts
+from ..._base.errors import KeyopsError, KeyUnreadable, OptionError, TokenAmbiguous, TokenError, WrongPin
+from ..._base.locations import uri
+from ..._base.locations.batches import StoreContext
+from ..._base.locations.location import TOKEN, remove_rotation_suffix
+from ..._base.locations.uri import TokenUri
+from ..._lifecycle.inspection import kept_keys
+from ..._lifecycle.inspection.store import InspectedKey, InspectingStore, Inspection, KeptKey, build_found_item
+from ..._lifecycle.key_access.token_items import lock_for_logins, read_token
+from ..._lifecycle.rotation import rotation_files
+from ..._pki.keys import token_facts
+from ..._pki.tokens import leftovers, session
+from ..._pki.tokens.objects import TokenObject
+from ..._pki.usage import untrusted_files
 from ..._protocol.private_key_info import KeyItem, TokenItem, TokenRow
-from ..._rotation import rotation_files
-from ..._tokens import leftovers, session, uri
-from ..._tokens.objects import TokenObject
-from ..._tokens.uri import TokenUri
-from ..._usage import untrusted_files
-from ..batches import StoreContext
-from ..location import TOKEN, remove_rotation_suffix
 from .token_reading import TokenContents, TokenReader
 
 

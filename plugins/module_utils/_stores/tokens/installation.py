@@ -23,9 +23,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, cast
 
-from ..._archiving import presealed_keys
-from ..._certification.store import WantedCertificate
-from ..._errors import (
+from ..._base.errors import (
     AlgorithmError,
     FormatError,
     KeyExists,
@@ -37,28 +35,30 @@ from ..._errors import (
     WrongKeyRecovered,
     record_missing_library,
 )
-from ..._formats import times
-from ..._formats.record import Record
-from ..._key_access.key_files import choose_lock_directory
-from ..._key_access.open_tokens import OpenToken, OpenTokens, RequestedKey, key_in_errors
-from ..._key_recovery import in_memory_recovery
-from ..._key_recovery.store import InstallingStore, KeyToInstall
-from ..._keys import file as key_file
-from ..._keys import identity, possession, post_quantum, token_key_match
-from ..._model import PrivateKey
+from ..._base.formats import times
+from ..._base.formats.record import Record
+from ..._base.locations import uri as uris
+from ..._base.locations.batches import StoreContext
+from ..._base.locations.uri import TokenUri
+from ..._base.model import PrivateKey
+from ..._base.remedy_rows import offer
+from ..._custody.release.approved_keys import RecoveredKey, WrappedRecoveredKey
+from ..._custody.release.pending_requests import PendingRecovery
+from ..._custody.sealing import wrapped_key_open
+from ..._lifecycle.archiving import presealed_keys
+from ..._lifecycle.certification.store import WantedCertificate
+from ..._lifecycle.key_access.key_files import choose_lock_directory
+from ..._lifecycle.key_access.open_tokens import OpenToken, OpenTokens, RequestedKey, key_in_errors
+from ..._lifecycle.recovery import in_memory_recovery
+from ..._lifecycle.recovery.store import InstallingStore, KeyToInstall
+from ..._pki.keys import file as key_file
+from ..._pki.keys import identity, possession, post_quantum, token_key_match
+from ..._pki.statements.request_statement import RecoveryRequest
+from ..._pki.tokens import card, key_pairs, leftovers, objects, probe, session, unwrapping
+from ..._pki.tokens.objects import TokenObject
+from ..._pki.tokens.unwrapping import Envelope, NewKey
 from ..._protocol.approvals import KeysRequest, TokenItem
 from ..._protocol.key_recovery import KeyItem
-from ..._recovery.approved_keys import RecoveredKey, WrappedRecoveredKey
-from ..._recovery.pending_requests import PendingRecovery
-from ..._remedies import offer
-from ..._sealing import wrapped_key_open
-from ..._statements.request_statement import RecoveryRequest
-from ..._tokens import card, key_pairs, leftovers, objects, probe, session, unwrapping
-from ..._tokens import uri as uris
-from ..._tokens.objects import TokenObject
-from ..._tokens.unwrapping import Envelope, NewKey
-from ..._tokens.uri import TokenUri
-from ..batches import StoreContext
 from . import certificates, memory_keys
 
 try:

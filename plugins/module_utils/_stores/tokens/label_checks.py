@@ -9,13 +9,13 @@ successor, which may be activated or discarded.
 
 from __future__ import annotations
 
-from ..._certification import certificate_files
-from ..._errors import KeyExists
-from ..._key_access.open_tokens import OpenToken
-from ..._remedies import offer
-from ..._rotation import replaced_keys, rotation_files
-from ..._tokens import objects
-from ..location import TOKEN, build_predecessor_name, build_successor_name, normalize
+from ..._base.errors import KeyExists
+from ..._base.locations.location import TOKEN, build_predecessor_name, build_successor_name, normalize
+from ..._base.remedy_rows import offer
+from ..._lifecycle.certification import certificate_files
+from ..._lifecycle.key_access.open_tokens import OpenToken
+from ..._lifecycle.rotation import replaced_keys, rotation_files
+from ..._pki.tokens import objects
 
 
 def refuse_vacated_label(token: OpenToken, location: str, state_dir: str) -> None:

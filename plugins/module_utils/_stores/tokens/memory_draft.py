@@ -7,16 +7,16 @@ from __future__ import annotations
 
 from typing import cast
 
-from ..._archiving import presealed_keys
-from ..._errors import OptionError
-from ..._generation.store import KeySpec
-from ..._key_access.open_tokens import OpenToken
-from ..._keys import file as key_file
-from ..._keys.generate import generate
+from ..._base.errors import OptionError
+from ..._lifecycle.archiving import presealed_keys
+from ..._lifecycle.generation.store import KeySpec
+from ..._lifecycle.key_access.open_tokens import OpenToken
+from ..._pki.keys import file as key_file
+from ..._pki.keys.generate import generate
+from ..._pki.tokens.key_pairs import Pair
+from ..._pki.tokens.unwrapping import NewKey
+from ..._pki.usage import csr_profiles
 from ..._protocol.common import Presealing
-from ..._tokens.key_pairs import Pair
-from ..._tokens.unwrapping import NewKey
-from ..._usage import csr_profiles
 from . import memory_keys, shared_csrs
 from .generation_options import get_options
 from .stored_csrs import StoredCsrs, build_csr_content

@@ -15,19 +15,19 @@ from __future__ import annotations
 from collections.abc import Collection
 from typing import Any
 
-from ..._archiving import presealed_keys
-from ..._errors import AlgorithmError, KeyopsError, NotWrappable
-from ..._formats import times
-from ..._key_access.open_tokens import OpenToken
-from ..._keys import token_key_match
-from ..._model import PrivateKey
+from ..._base.errors import AlgorithmError, KeyopsError, NotWrappable
+from ..._base.formats import times
+from ..._base.model import PrivateKey
+from ..._custody.sealing import seal_key
+from ..._custody.sealing.groups import parse_groups
+from ..._lifecycle.archiving import presealed_keys
+from ..._lifecycle.key_access.open_tokens import OpenToken
+from ..._pki.keys import token_key_match
+from ..._pki.tokens import imported_keys, importing, leftovers
+from ..._pki.tokens.key_pairs import Pair
+from ..._pki.tokens.unwrapping import NewKey
+from ..._pki.tokens.wrapping import Wrapper
 from ..._protocol.common import Presealing
-from ..._sealing import seal_key
-from ..._sealing.groups import parse_groups
-from ..._tokens import imported_keys, importing, leftovers
-from ..._tokens.key_pairs import Pair
-from ..._tokens.unwrapping import NewKey
-from ..._tokens.wrapping import Wrapper
 
 
 def can_wrap(token: OpenToken) -> bool:

@@ -10,12 +10,12 @@ keys. Nothing attests that the key is in a token: agents who need certainty chec
 
 from __future__ import annotations
 
-from ..._errors import NotWrappable, OptionError
-from ..._formats import times
-from ..._key_access.open_tokens import key_in_errors
-from ..._statements.request_statement import NO_UNWRAPPING
-from ..._tokens import objects, unwrapping
-from ..batches import StoreContext
+from ..._base.errors import NotWrappable, OptionError
+from ..._base.formats import times
+from ..._base.locations.batches import StoreContext
+from ..._lifecycle.key_access.open_tokens import key_in_errors
+from ..._pki.statements.request_statement import NO_UNWRAPPING
+from ..._pki.tokens import objects, unwrapping
 from . import memory_keys
 from .installation import open_target_tokens
 

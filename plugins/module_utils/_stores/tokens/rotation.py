@@ -25,26 +25,27 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any
 
-from ..._algorithms import NONSIGNING
-from ..._certification import certificate_files
-from ..._certification.store import WantedCertificate
-from ..._errors import KeyExists, KeyNotFound, OptionError, RotationRefused
-from ..._key_access import key_removal, removal_reasons, untested_keys
-from ..._key_access.key_files import choose_lock_directory
-from ..._key_access.open_tokens import OpenToken, OpenTokens, RequestedKey, key_in_errors
-from ..._key_access.removal_evidence import OperatorRequest, ProvenSuccessor, RemovalEvidence
-from ..._keys import token_facts, token_key_match
+from ..._base.algorithms import NONSIGNING
+from ..._base.errors import KeyExists, KeyNotFound, OptionError, RotationRefused
+from ..._base.locations import uri
+from ..._base.locations import uri as uris
+from ..._base.locations.batches import StoreContext
+from ..._base.locations.location import TOKEN, build_predecessor_name, build_successor_name, normalize
+from ..._base.remedy_rows import offer
+from ..._lifecycle.certification import certificate_files
+from ..._lifecycle.certification.store import WantedCertificate
+from ..._lifecycle.key_access import key_removal, removal_reasons, untested_keys
+from ..._lifecycle.key_access.key_files import choose_lock_directory
+from ..._lifecycle.key_access.open_tokens import OpenToken, OpenTokens, RequestedKey, key_in_errors
+from ..._lifecycle.key_access.removal_evidence import OperatorRequest, ProvenSuccessor, RemovalEvidence
+from ..._lifecycle.rotation import predecessors
+from ..._lifecycle.rotation.rotation_files import PendingSwitch
+from ..._lifecycle.rotation.store import RotatingStore, Rotation, StoredKey
+from ..._pki.keys import token_facts, token_key_match
+from ..._pki.tokens import key_pairs, leftovers, renaming, session
+from ..._pki.tokens.key_pairs import Pair
+from ..._pki.tokens.objects import TokenObject
 from ..._protocol.key_rotation import KeyItem
-from ..._remedies import offer
-from ..._rotation import predecessors
-from ..._rotation.rotation_files import PendingSwitch
-from ..._rotation.store import RotatingStore, Rotation, StoredKey
-from ..._tokens import key_pairs, leftovers, renaming, session, uri
-from ..._tokens import uri as uris
-from ..._tokens.key_pairs import Pair
-from ..._tokens.objects import TokenObject
-from ..batches import StoreContext
-from ..location import TOKEN, build_predecessor_name, build_successor_name, normalize
 from . import certificates, destruction, label_checks, memory_keys, switch_notes
 
 _DECRYPTION_ATTRIBUTES = ("decrypt", "unwrap", "derive")

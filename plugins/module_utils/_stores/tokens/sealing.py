@@ -19,32 +19,32 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import cast
 
-from ... import _receipts
-from ..._archiving import presealed_keys
-from ..._archiving.store import SealingJob, SealingStore
-from ..._errors import KeyNotFound, NotWrappable, OptionError, StateError
-from ..._formats import canonical
-from ..._key_access import token_certificates
-from ..._key_access.key_files import choose_lock_directory
-from ..._key_access.open_tokens import OpenToken, OpenTokens, RequestedKey
-from ..._keys import possession, token_facts, token_key_match
-from ..._model import KeyFacts
+from ..._base import receipt_files
+from ..._base.errors import KeyNotFound, NotWrappable, OptionError, StateError
+from ..._base.formats import canonical
+from ..._base.locations import uri as uris
+from ..._base.locations.batches import StoreContext
+from ..._base.locations.location import TOKEN, KeyLocation, build_predecessor_name
+from ..._base.model import KeyFacts
+from ..._base.remedy_rows import offer
+from ..._custody.sealing import cms_parts
+from ..._custody.sealing.groups import require_wrapping_certificates
+from ..._custody.sealing.seal_key import encode_sealed_key, seal_token_key
+from ..._custody.sealing.sealed_keys import RecoveryGroup
+from ..._custody.sealing.wrapped_key import TokenKey, WrappedKey, build_mac_input
+from ..._lifecycle.archiving import presealed_keys
+from ..._lifecycle.archiving.store import SealingJob, SealingStore
+from ..._lifecycle.key_access import token_certificates
+from ..._lifecycle.key_access.key_files import choose_lock_directory
+from ..._lifecycle.key_access.open_tokens import OpenToken, OpenTokens, RequestedKey
+from ..._pki.keys import possession, token_facts, token_key_match
+from ..._pki.tokens import card, imported_keys, session
+from ..._pki.tokens.objects import TokenObject
+from ..._pki.tokens.wrapping import Wrapped, Wrapper
+from ..._pki.usage import untrusted_files
+from ..._pki.usage.directory_certificates import Findings
+from ..._pki.usage.key_evidence import CertificateFacts
 from ..._protocol.key_archive import KeyItem, PresealedFacts, RelayedKey
-from ..._remedies import offer
-from ..._sealing import cms_parts
-from ..._sealing.groups import require_wrapping_certificates
-from ..._sealing.seal_key import encode_sealed_key, seal_token_key
-from ..._sealing.sealed_keys import RecoveryGroup
-from ..._sealing.wrapped_key import TokenKey, WrappedKey, build_mac_input
-from ..._tokens import card, imported_keys, session
-from ..._tokens import uri as uris
-from ..._tokens.objects import TokenObject
-from ..._tokens.wrapping import Wrapped, Wrapper
-from ..._usage import untrusted_files
-from ..._usage.directory_certificates import Findings
-from ..._usage.key_evidence import CertificateFacts
-from ..batches import StoreContext
-from ..location import TOKEN, KeyLocation, build_predecessor_name
 
 
 @dataclass(frozen=True)
@@ -142,7 +142,7 @@ class TokenKeys(SealingStore):
         presealed = presealed_keys.read(self._state_dir, facts.key_id) if facts else None
         if facts is None or presealed is None:
             return None
-        receipt = _receipts.read_receipt(self._state_dir, facts.key_id)
+        receipt = receipt_files.read_receipt(self._state_dir, facts.key_id)
         if receipt is None or receipt.sealed_key != presealed.sealed["digest"]:
             return PresealedFacts(sealed_key=presealed.sealed["digest"], settings=presealed.settings)
         if not self._read_only:  # a run was killed just after it had written the receipt
@@ -163,7 +163,7 @@ class TokenKeys(SealingStore):
         """Return the sealed form from before a key's import. A kill may have prevented the key's test."""
         if presealed.settings != presealed_keys.hash_settings(job.key_owner, job.groups):
             raise StateError(f"{job.item['key']} was sealed again while it was being archived: run again")
-        if _receipts.read_receipt(self._state_dir, job.key_id) is None:
+        if receipt_files.read_receipt(self._state_dir, job.key_id) is None:
             imported_keys.require_single_usage(self._get_private_key(job), job.usage, presealed.accepted)
         return {**presealed.sealed, "possession": self.prove_possession(job)}
 

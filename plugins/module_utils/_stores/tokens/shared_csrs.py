@@ -11,11 +11,11 @@ from __future__ import annotations
 
 import contextlib
 
-from ..._errors import FormatError
-from ..._key_access.open_tokens import OpenToken
-from ..._tokens import key_pairs, library, objects
-from ..._tokens.objects import TokenObject
-from ..._usage import csr_profiles
+from ..._base.errors import FormatError
+from ..._lifecycle.key_access.open_tokens import OpenToken
+from ..._pki.tokens import key_pairs, library, objects
+from ..._pki.tokens.objects import TokenObject
+from ..._pki.usage import csr_profiles
 
 with contextlib.suppress(ImportError):  # opening a token reports a missing library first
     from pkcs11 import Attribute, ObjectClass

@@ -14,20 +14,20 @@ from __future__ import annotations
 from dataclasses import dataclass, field, replace
 from typing import Final
 
-from ..._certification.store import ProvingKey, ProvingStore, WantedCertificate, explain_missing_key
-from ..._errors import OptionError, StateError, record_missing_library
-from ..._key_access.key_files import choose_lock_directory
-from ..._key_access.open_tokens import OpenTokens, RequestedKey, key_in_errors
-from ..._keys import identity, possession, token_facts, token_key_match
+from ..._base.errors import OptionError, StateError, record_missing_library
+from ..._base.locations import uri as uris
+from ..._base.locations.batches import StoreContext
+from ..._lifecycle.certification.store import ProvingKey, ProvingStore, WantedCertificate, explain_missing_key
+from ..._lifecycle.key_access.key_files import choose_lock_directory
+from ..._lifecycle.key_access.open_tokens import OpenTokens, RequestedKey, key_in_errors
+from ..._pki.keys import identity, possession, token_facts, token_key_match
+from ..._pki.tokens import card, session, signing
+from ..._pki.tokens.objects import TokenObject
+from ..._pki.usage import csr_profiles, external_csr, unsigned_csr, usages
+from ..._pki.usage.possession_statement import Signer
 from ..._protocol.challenge import Challenge
 from ..._protocol.csr import KeyAccess
 from ..._protocol.csr_content import ContentOptions
-from ..._tokens import card, session, signing
-from ..._tokens import uri as uris
-from ..._tokens.objects import TokenObject
-from ..._usage import csr_profiles, external_csr, unsigned_csr, usages
-from ..._usage.possession_statement import Signer
-from ..batches import StoreContext
 from . import certificates, shared_csrs
 from .stored_csrs import StoredCsrs
 

@@ -12,14 +12,14 @@ from __future__ import annotations
 
 import os
 
-from ..._algorithms import NONSIGNING, cannot_sign
-from ..._errors import OptionError
-from ..._fs import safe_files
-from ..._keys.identity import read_algorithm_name
+from ..._base.algorithms import NONSIGNING, cannot_sign
+from ..._base.errors import OptionError
+from ..._base.fs import safe_files
+from ..._pki.keys.identity import read_algorithm_name
+from ..._pki.tokens import signing
+from ..._pki.tokens.key_pairs import Draft
+from ..._pki.usage import csr_profiles, external_csr
 from ..._protocol.csr_content import PartialContentOptions, RequestOptions
-from ..._tokens import signing
-from ..._tokens.key_pairs import Draft
-from ..._usage import csr_profiles, external_csr
 
 #: Even a CSR with thousands of names is smaller.
 _MAX_CSR_SIZE = 1024 * 1024

@@ -12,10 +12,10 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Collection
 
-from ..._key_access.open_tokens import OpenToken
-from ..._rotation.rotation_files import PendingSwitch
-from ..._tokens import key_pairs
-from ..._tokens.objects import TokenObject
+from ..._lifecycle.key_access.open_tokens import OpenToken
+from ..._lifecycle.rotation.rotation_files import PendingSwitch
+from ..._pki.tokens import key_pairs
+from ..._pki.tokens.objects import TokenObject
 
 with contextlib.suppress(ImportError):  # opening a token reports a missing library first
     from pkcs11 import Attribute, ObjectClass, PKCS11Error

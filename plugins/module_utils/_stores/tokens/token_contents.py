@@ -12,13 +12,14 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from ..._errors import KeyReferenceError, WrongPin
+from ..._base.errors import KeyReferenceError, WrongPin
+from ..._base.locations import uri
+from ..._base.locations.location import TOKEN, build_predecessor_name, build_successor_name
+from ..._base.locations.uri import TokenUri
+from ..._pki.tokens import objects, session
+from ..._pki.tokens.library import TokenFacts
+from ..._pki.tokens.objects import TokenObject
 from ..._protocol.hsm_token import Contents
-from ..._tokens import objects, session, uri
-from ..._tokens.library import TokenFacts
-from ..._tokens.objects import TokenObject
-from ..._tokens.uri import TokenUri
-from ..location import TOKEN, build_predecessor_name, build_successor_name
 
 
 def inspect(token_uri: str, facts: TokenFacts, token: Any, pins: Sequence[str], protected: Sequence[str]) -> Contents:

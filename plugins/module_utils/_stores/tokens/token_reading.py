@@ -8,16 +8,16 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Any
 
-from ..._errors import WrongPin
-from ..._key_access import token_certificates
-from ..._key_access.token_items import TOKEN_PARTS
-from ..._keys import token_key_match
-from ..._tokens import library as libraries
-from ..._tokens import objects, session
-from ..._tokens.library import TokenFacts
-from ..._tokens.objects import TokenObject
-from ..._tokens.uri import TokenUri
-from ..._usage.key_evidence import CertificateFacts
+from ..._base.errors import WrongPin
+from ..._base.locations.uri import TokenUri
+from ..._lifecycle.key_access import token_certificates
+from ..._lifecycle.key_access.token_items import TOKEN_PARTS
+from ..._pki.keys import token_key_match
+from ..._pki.tokens import library as libraries
+from ..._pki.tokens import objects, session
+from ..._pki.tokens.library import TokenFacts
+from ..._pki.tokens.objects import TokenObject
+from ..._pki.usage.key_evidence import CertificateFacts
 
 
 @dataclass(frozen=True)

@@ -4,13 +4,13 @@
 """Warn of a CA's key that its device's own backup may omit. It is never archived, so it has no other backup.
 
 The controller passes the option ``extractable`` for such a key only if the policy allows it
-(plugin_utils/_operations/extractable_keys.py). The key still signs, so this collection never wraps it.
+(plugin_utils/_lifecycle/operations/extractable_keys.py). The key still signs, so this collection never wraps it.
 """
 
 from __future__ import annotations
 
-from ..._generation.store import ExistingKey, KeySpec
-from ..._key_access.open_tokens import OpenToken
+from ..._lifecycle.generation.store import ExistingKey, KeySpec
+from ..._lifecycle.key_access.open_tokens import OpenToken
 from .generation_options import get_options, get_pair
 
 #: The two settings that an extractable CA key needs.

@@ -16,8 +16,8 @@ import re
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
-from ....module_utils._errors import FormatError, KeyopsError, OptionError
-from ....module_utils._formats.names import escape_controls
+from ....module_utils._base.errors import FormatError, KeyopsError, OptionError
+from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._protocol.issuer_types import AcmeSettings
 from . import acme_account_key
 from .acme_connection import LIBRARY_MISSING, AcmeConnection, AcmeResponse

@@ -12,10 +12,10 @@ from __future__ import annotations
 import json
 from typing import Any
 
-from ....module_utils._algorithms import NONSIGNING
-from ....module_utils._errors import FileMissing, KeyNotFound, KeyUnreadable, OptionError
-from ....module_utils._key_access import key_files
-from ....module_utils._stores.location import KeyLocation
+from ....module_utils._base.algorithms import NONSIGNING
+from ....module_utils._base.errors import FileMissing, KeyNotFound, KeyUnreadable, OptionError
+from ....module_utils._base.locations.location import KeyLocation
+from ....module_utils._lifecycle.key_access import key_files
 
 try:
     import josepy

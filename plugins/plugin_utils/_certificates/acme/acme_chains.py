@@ -9,10 +9,10 @@ point, so a problem with another chain is only a warning.
 
 from __future__ import annotations
 
-from ....module_utils._errors import FormatError, KeyopsError, record_missing_library
-from ....module_utils._formats import x509_loading
-from ....module_utils._formats.names import escape_controls
-from ....module_utils._keys import pem
+from ....module_utils._base.errors import FormatError, KeyopsError, record_missing_library
+from ....module_utils._base.formats import x509_loading
+from ....module_utils._base.formats.names import escape_controls
+from ....module_utils._pki.keys import pem
 from .acme_account import Account
 from .acme_connection import AcmeResponse
 

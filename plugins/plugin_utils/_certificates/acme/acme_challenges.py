@@ -16,8 +16,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from ....module_utils._errors import FormatError, IssuerRefused, OptionError
-from ....module_utils._formats.names import escape_controls
+from ....module_utils._base.errors import FormatError, IssuerRefused, OptionError
+from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._protocol.acme_order import Challenge
 from ....module_utils._protocol.issuer_types import AcmeSettings
 from .acme_account import Account, encode_base64url

@@ -28,10 +28,10 @@ from typing import Any
 from urllib.parse import urlsplit
 from urllib.request import getproxies_environment
 
-from ....module_utils._errors import FormatError, IssuerRefused, IssuerUnavailable, KeyopsError, OptionError
-from ....module_utils._formats import times
-from ....module_utils._formats.names import escape_controls
-from ..._vault.servers.server_options import is_loopback
+from ....module_utils._base.errors import FormatError, IssuerRefused, IssuerUnavailable, KeyopsError, OptionError
+from ....module_utils._base.formats import times
+from ....module_utils._base.formats.names import escape_controls
+from ..._state.vault.servers.server_options import is_loopback
 
 try:
     import requests

@@ -16,9 +16,9 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from ....module_utils._errors import IssuerRefused, OptionError, record_missing_library
-from ....module_utils._formats.names import escape_controls
-from ....module_utils._usage import certificate_reading
+from ....module_utils._base.errors import IssuerRefused, OptionError, record_missing_library
+from ....module_utils._base.formats.names import escape_controls
+from ....module_utils._pki.usage import certificate_reading
 from .acme_account import MIN_POLL_DELAY, Account, encode_base64url
 from .acme_connection import AcmeResponse, describe_problem
 

@@ -16,8 +16,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ....module_utils._errors import FormatError, KeyopsError, record_missing_library
-from ....module_utils._formats import x509_loading
+from ....module_utils._base.errors import FormatError, KeyopsError, record_missing_library
+from ....module_utils._base.formats import x509_loading
 from ....module_utils._protocol.common import TaskResult
 from ....module_utils._protocol.issuer_types import AcmeSettings
 from ..._ansible.host_reply import add_warnings

@@ -12,8 +12,8 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from typing import TypeVar
 
-from ....module_utils._errors import IssuerRefused, KeyopsError, OptionError
-from ....module_utils._formats.names import join_first
+from ....module_utils._base.errors import IssuerRefused, KeyopsError, OptionError
+from ....module_utils._base.formats.names import join_first
 from ....module_utils._protocol.acme_order import OrderItem, Row
 from ....module_utils._protocol.common import TaskResult
 from ....module_utils._protocol.issuer_types import AcmeSettings, IssuedRow

@@ -15,12 +15,12 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
 
-from ....module_utils._errors import FileError, FormatError, IssuerUnavailable
-from ....module_utils._formats import canonical, times
-from ....module_utils._formats.names import escape_controls
-from ....module_utils._fs import safe_files
-from ....module_utils._fs.draft_files import NewFile
-from ..._log import known_heads
+from ....module_utils._base.errors import FileError, FormatError, IssuerUnavailable
+from ....module_utils._base.formats import canonical, times
+from ....module_utils._base.formats.names import escape_controls
+from ....module_utils._base.fs import safe_files
+from ....module_utils._base.fs.draft_files import NewFile
+from ..._state.log import known_heads
 from .acme_connection import MAX_RETRY_DELAY, RetryLater
 
 _FORMAT = "keyops-acme-delay/1"

@@ -17,8 +17,8 @@ import re
 from collections.abc import Mapping, Sequence
 from typing import TypedDict
 
-from ....module_utils._errors import FormatError, IssuerUnavailable, KeyopsError, record_missing_library
-from ....module_utils._formats import times, x509_loading
+from ....module_utils._base.errors import FormatError, IssuerUnavailable, KeyopsError, record_missing_library
+from ....module_utils._base.formats import times, x509_loading
 from ....module_utils._protocol.key_rotation import InspectionRow, KeyItem
 from .acme_account import encode_base64url
 from .acme_connection import AcmeConnection, AcmeResponse

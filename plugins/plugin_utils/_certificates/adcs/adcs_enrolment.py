@@ -14,12 +14,12 @@ import contextlib
 from collections.abc import Sequence
 from dataclasses import replace
 
-from ....module_utils._ca import ca_replies
-from ....module_utils._errors import IssuerRefused, IssuerUnavailable, KeyopsError
-from ....module_utils._keys import pem
+from ....module_utils._base.errors import IssuerRefused, IssuerUnavailable, KeyopsError
+from ....module_utils._pki.ca import ca_replies
+from ....module_utils._pki.keys import pem
+from ....module_utils._pki.usage.key_evidence import CertificateFacts
 from ....module_utils._protocol.common import TaskResult
 from ....module_utils._protocol.issuer_types import IssuedRow
-from ....module_utils._usage.key_evidence import CertificateFacts
 from .. import reported_chains
 from ..issuer_kinds.issuer import Order
 from . import certsrv_pages

@@ -13,9 +13,9 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Sequence
 
-from ....module_utils._errors import KeyopsError, record_missing_library
-from ....module_utils._formats import x509_loading
-from ....module_utils._keys import certificate_signature
+from ....module_utils._base.errors import KeyopsError, record_missing_library
+from ....module_utils._base.formats import x509_loading
+from ....module_utils._pki.keys import certificate_signature
 from ....module_utils._protocol.common import TaskResult
 from .. import revocation_outcomes
 from ..revocation_outcomes import Outcome

@@ -13,9 +13,9 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from ....module_utils._errors import MissingLibrary, OptionError
+from ....module_utils._base.errors import MissingLibrary, OptionError
+from ....module_utils._base.remedy_rows import offer
 from ....module_utils._protocol.common import ArgumentSpec
-from ....module_utils._remedies import offer
 
 OPTIONS: ArgumentSpec = {
     "url": {"type": "str", "required": True},

@@ -16,12 +16,12 @@ from typing import Any
 from urllib.parse import urlsplit
 from urllib.request import getproxies_environment
 
-from ....module_utils._ca import ca_replies
-from ....module_utils._errors import IssuerRefused, IssuerUnavailable, MissingLibrary, record_missing_library
-from ....module_utils._formats.names import escape_controls
-from ....module_utils._remedies import offer
-from ....module_utils._usage.key_evidence import CertificateFacts
-from ..._vault.servers.server_options import is_loopback
+from ....module_utils._base.errors import IssuerRefused, IssuerUnavailable, MissingLibrary, record_missing_library
+from ....module_utils._base.formats.names import escape_controls
+from ....module_utils._base.remedy_rows import offer
+from ....module_utils._pki.ca import ca_replies
+from ....module_utils._pki.usage.key_evidence import CertificateFacts
+from ..._state.vault.servers.server_options import is_loopback
 from . import certsrv_pages
 from .adcs_settings import AdcsSettings
 from .certsrv_pages import Disposition

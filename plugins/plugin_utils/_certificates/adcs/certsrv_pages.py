@@ -15,7 +15,7 @@ import re
 from dataclasses import dataclass
 from html.parser import HTMLParser
 
-from ....module_utils._formats.names import escape_controls
+from ....module_utils._base.formats.names import escape_controls
 
 REQUEST_NUMBER = re.compile(r"[0-9]{1,10}")
 

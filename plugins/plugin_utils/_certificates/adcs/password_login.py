@@ -13,9 +13,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from ....module_utils._errors import IssuerRefused, IssuerUnavailable
-from ....module_utils._logins import compute_digest
-from ....module_utils._remedies import offer
+from ....module_utils._base.errors import IssuerRefused, IssuerUnavailable
+from ....module_utils._base.rejected_pins import compute_digest
+from ....module_utils._base.remedy_rows import offer
 from ..._ansible import run_logins
 from .adcs_settings import AdcsSettings
 

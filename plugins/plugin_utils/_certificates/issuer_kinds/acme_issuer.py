@@ -14,9 +14,9 @@ import os
 from collections.abc import Sequence
 from typing import Any, ClassVar
 
-from ....module_utils import _options
-from ....module_utils._algorithms import ML_DSA, NONSIGNING
-from ....module_utils._errors import OptionError
+from ....module_utils._base import option_specs
+from ....module_utils._base.algorithms import ML_DSA, NONSIGNING
+from ....module_utils._base.errors import OptionError
 from ....module_utils._protocol import acme_order
 from ....module_utils._protocol.common import ArgumentSpec, TaskResult
 from ....module_utils._protocol.issuer_types import AcmeSettings, IssuedRow
@@ -34,7 +34,7 @@ class AcmeIssuer(Issuer):
 
     kind = "acme"
     accepts_address_as_common_name = False  # Let's Encrypt refuses such a CSR
-    options: ClassVar[ArgumentSpec] = _options.ACME["acme"]["options"]
+    options: ClassVar[ArgumentSpec] = option_specs.ACME["acme"]["options"]
 
     def validate(self, key: str) -> None:
         super().validate(key)
@@ -52,7 +52,7 @@ class AcmeIssuer(Issuer):
         return f"acme {self.settings['directory']}"
 
     def check(self, context: CheckContext) -> None:
-        options, _warnings = issuer_settings.read_options(_options.ACME, {"acme": dict(self.settings)})
+        options, _warnings = issuer_settings.read_options(option_specs.ACME, {"acme": dict(self.settings)})
         acme: AcmeSettings = options["acme"]
         if acme["dns_tasks"]:
             task_files.check_task_file(acme["dns_tasks"], "issuer.acme.dns_tasks")
@@ -114,7 +114,7 @@ class AcmeIssuer(Issuer):
     def _read_settings(self, context: IssuerContext) -> AcmeSettings:
         """Return the validated settings with their defaults."""
         settings = dict(issuer_settings.require_dictionary(self.settings))
-        acme: AcmeSettings = context.read_options(_options.ACME, {"acme": settings})["acme"]
+        acme: AcmeSettings = context.read_options(option_specs.ACME, {"acme": settings})["acme"]
         return acme
 
 

@@ -8,15 +8,15 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from ....module_utils._ca import ca_settings
-from ....module_utils._ca.authority import CertificateAuthority, compute_validity
-from ....module_utils._ca.ca_records import Records
-from ....module_utils._errors import FileMissing, KeyNotFound, KeyopsError, WrongPassphrase
-from ....module_utils._key_access import key_file_facts
+from ....module_utils._base.errors import FileMissing, KeyNotFound, KeyopsError, WrongPassphrase
+from ....module_utils._base.locations.location import KeyLocation
+from ....module_utils._base.remedy_rows import offer
+from ....module_utils._lifecycle.key_access import key_file_facts
+from ....module_utils._pki.ca import ca_settings
+from ....module_utils._pki.ca.authority import CertificateAuthority, compute_validity
+from ....module_utils._pki.ca.ca_records import Records
 from ....module_utils._protocol.key_storage import UNKNOWN_FILE
 from ....module_utils._protocol.signed_certificates import CaKeyFacts, Options
-from ....module_utils._remedies import offer
-from ....module_utils._stores.location import KeyLocation
 from .. import absent_cas, issuer_settings
 from . import issuer_keys
 
@@ -47,7 +47,7 @@ def _check_ca_key(params: Options, ca: CertificateAuthority, decrypt: bool) -> N
             return
 
     # Not at the top: only a key that looks wrong needs it.
-    from ....module_utils._key_access import personal_keys
+    from ....module_utils._lifecycle.key_access import personal_keys
 
     with personal_keys.open_keys(params, ["key"]) as (key,):
         ca.check_key(key)

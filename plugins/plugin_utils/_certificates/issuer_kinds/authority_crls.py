@@ -11,12 +11,12 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any, cast
 
-from ....module_utils._ca import ca_settings, crl_dates, former_keys, shared_revocations
-from ....module_utils._ca.authority import CertificateAuthority
-from ....module_utils._ca.ca_records import Records
-from ....module_utils._errors import KeyopsError
-from ....module_utils._fs import safe_directories
-from ....module_utils._host_task import FlowResult, HostTask
+from ....module_utils._base.errors import KeyopsError
+from ....module_utils._base.fs import safe_directories
+from ....module_utils._base.host_task import FlowResult, HostTask
+from ....module_utils._pki.ca import ca_settings, crl_dates, former_keys, shared_revocations
+from ....module_utils._pki.ca.authority import CertificateAuthority
+from ....module_utils._pki.ca.ca_records import Records
 from ....module_utils._protocol import revoked_certificates as revocation_protocol
 from ....module_utils._protocol.common import TaskResult
 from ....module_utils._protocol.issuer_types import RevocationRow

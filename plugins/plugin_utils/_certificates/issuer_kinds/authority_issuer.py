@@ -16,28 +16,30 @@ import os
 from collections.abc import Collection, Sequence
 from typing import ClassVar
 
-from ....module_utils import _options
-from ....module_utils._ca import ca_settings, crl_dates
-from ....module_utils._ca.ca_records import Records
-from ....module_utils._errors import FileMissing, KeyopsError
-from ....module_utils._formats import canonical, times
-from ....module_utils._fs import safe_files
-from ....module_utils._host_task import FlowResult, HostTask
+from ....module_utils._base import option_specs
+from ....module_utils._base.errors import FileMissing, KeyopsError
+from ....module_utils._base.formats import canonical, times
+from ....module_utils._base.fs import safe_files
+from ....module_utils._base.host_task import FlowResult, HostTask
+from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._module import run_flow
+from ....module_utils._pki.ca import ca_settings, crl_dates
+from ....module_utils._pki.ca.ca_records import Records
+from ....module_utils._pki.usage import certificate_reading
 from ....module_utils._protocol.acme_order import OrderItem
 from ....module_utils._protocol.common import ArgumentSpec, TaskResult
 from ....module_utils._protocol.revoked_certificates import CaDates
-from ....module_utils._stores.location import KeyLocation
-from ....module_utils._usage import certificate_reading
 from ..._ansible import named_hosts
-from ..._vault.contract import Vault
+from ..._state.vault.contract import Vault
 from .. import absent_cas, ca_lineages, issuer_settings, new_ca_keys, present_cas, reported_chains
 from ..present_cas import PresentCa
 from . import authority_checks, authority_crls
 from .issuer import CheckContext, CrlContext, Issuer, IssuerContext, IssuerStatus
 
 _SECRET_SETTINGS = ("key_passphrase", "key_pin")
-_SIGNING_OPTIONS = {name: spec for name, spec in _options.SIGNING_CA.items() if name not in ("requests", "on_refusal")}
+_SIGNING_OPTIONS = {
+    name: spec for name, spec in option_specs.SIGNING_CA.items() if name not in ("requests", "on_refusal")
+}
 
 
 class AuthorityIssuer(Issuer):
@@ -117,7 +119,7 @@ class AuthorityIssuer(Issuer):
 
     def revoke(self, certificates: Sequence[str], reason: str, context: IssuerContext) -> TaskResult:
         """Revoke, and sign a new CRL. The settings that concern only new certificates need not be valid."""
-        settings = issuer_settings.select(self.settings, _options.CA)
+        settings = issuer_settings.select(self.settings, option_specs.CA)
         params, warnings = issuer_settings.read_ca_options(settings, context.playbook_dir)
         context.warnings.extend(warnings)
         crl_context = CrlContext(context.vault, context.playbook_dir, context.check_mode, context.warnings)

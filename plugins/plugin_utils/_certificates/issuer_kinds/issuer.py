@@ -18,18 +18,18 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, ClassVar
 
-from ....module_utils._algorithms import cannot_sign
-from ....module_utils._ca.ca_records import Records
-from ....module_utils._errors import IssuerRefused, OptionError
-from ....module_utils._keys import post_quantum
+from ....module_utils._base.algorithms import cannot_sign
+from ....module_utils._base.errors import IssuerRefused, OptionError
+from ....module_utils._base.remedy_rows import offer
+from ....module_utils._pki.ca.ca_records import Records
+from ....module_utils._pki.keys import post_quantum
+from ....module_utils._pki.usage.csr_profiles import Content
 from ....module_utils._protocol.acme_order import OrderItem
 from ....module_utils._protocol.common import ArgumentSpec, TaskResult
 from ....module_utils._protocol.revoked_certificates import CaDates
-from ....module_utils._remedies import offer
-from ....module_utils._usage.csr_profiles import Content
 from ..._ansible.host_reply import CallStep
-from ..._ledger.entries import issuer_notes
-from ..._vault.contract import Vault
+from ..._state.ledger.entries import issuer_notes
+from ..._state.vault.contract import Vault
 from .. import issuer_settings
 from ..ca_lineages import Subject
 from ..present_cas import PresentCa
@@ -242,11 +242,11 @@ class Issuer(ABC):
         return []
 
     def needs_tasks(self) -> bool:
-        """Return whether it issues only through errands (_routines/certification.py), and not by ``issue``."""
+        """Return whether it issues only through errands (_roles/routines/certification.py), and not by ``issue``."""
         return False
 
     def find_revoking_module(self) -> str | None:
-        """Return the module that _routines/revoke.py must run instead of ``revoke``, if any."""
+        """Return the module that _roles/routines/revoke.py must run instead of ``revoke``, if any."""
         return None
 
     def select_noted(self, certificates: Iterable[bytes], vault: Vault | None) -> set[bytes]:

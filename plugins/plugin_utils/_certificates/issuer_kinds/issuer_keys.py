@@ -12,11 +12,11 @@ from __future__ import annotations
 
 import resource
 
-from ....module_utils._errors import KeyopsError
-from ....module_utils._fs import safe_files
-from ....module_utils._keys import file as key_file
-from ....module_utils._keys import reference
-from ....module_utils._model import KeyFacts
+from ....module_utils._base.errors import KeyopsError
+from ....module_utils._base.fs import safe_files
+from ....module_utils._base.model import KeyFacts
+from ....module_utils._pki.keys import file as key_file
+from ....module_utils._pki.keys import reference
 
 
 def is_encrypted(path: str, passphrase: str | None) -> bool:

@@ -14,8 +14,8 @@ import os
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, Any, ClassVar, cast
 
-from ....module_utils import _mistaken_secrets, _options
-from ....module_utils._errors import OptionError
+from ....module_utils._base import mistaken_secrets, option_specs
+from ....module_utils._base.errors import OptionError
 from ....module_utils._protocol.acme_order import OrderItem
 from ....module_utils._protocol.common import ArgumentSpec, TaskResult
 from ....module_utils._protocol.vault_certificates import Options
@@ -23,7 +23,7 @@ from .. import issuer_settings
 from .issuer import CheckContext, Issuer, IssuerContext
 
 if TYPE_CHECKING:
-    from ..._vault.servers.server import Server
+    from ..._state.vault.servers.server import Server
 
 
 class PkiIssuer(Issuer):
@@ -34,7 +34,9 @@ class PkiIssuer(Issuer):
     lifetime_remedy = (
         "Set the role's ttl, or issuer.pki.days, to a year or more; its max_ttl and the mount must allow that"
     )
-    options: ClassVar[ArgumentSpec] = {name: spec for name, spec in _options.PKI_ENGINE.items() if name != "requests"}
+    options: ClassVar[ArgumentSpec] = {
+        name: spec for name, spec in option_specs.PKI_ENGINE.items() if name != "requests"
+    }
 
     def identify(self) -> str:
         return f"pki {self.get_mount()}/{self.settings['role']}"
@@ -50,7 +52,7 @@ class PkiIssuer(Issuer):
         from .. import pki_engine
 
         csrs = [order["request"] for order in orders]
-        params = context.read_options(_options.PKI_ENGINE, {**self.settings, "requests": csrs})
+        params = context.read_options(option_specs.PKI_ENGINE, {**self.settings, "requests": csrs})
         with _connect(params["vault"], context) as server:
             return pki_engine.sign(server, cast(Options, params))
 
@@ -79,8 +81,8 @@ class PkiIssuer(Issuer):
 @contextlib.contextmanager
 def _connect(vault_options: dict[str, Any] | None, context: IssuerContext) -> Iterator[Server]:
     """Yield a client for the issuer's own server, or else for the task's. Raise OptionError if there is neither."""
-    from ..._vault.servers.server import Server
-    from ..._vault.servers.server_options import read_server_options
+    from ..._state.vault.servers.server import Server
+    from ..._state.vault.servers.server_options import read_server_options
 
     if vault_options is None and hasattr(context.vault, "server"):
         yield context.vault.server
@@ -91,7 +93,7 @@ def _connect(vault_options: dict[str, Any] | None, context: IssuerContext) -> It
             "issuer"
         )
 
-    _mistaken_secrets.check_header_secret("issuer.pki.vault.token", vault_options["token"])
+    mistaken_secrets.check_header_secret("issuer.pki.vault.token", vault_options["token"])
     with contextlib.closing(Server(read_server_options(vault_options, os.environ))) as server:
         yield server
         context.warnings.extend(server.warnings())

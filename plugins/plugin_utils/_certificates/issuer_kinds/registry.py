@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from ....module_utils._errors import OptionError
+from ....module_utils._base.errors import OptionError
 from .acme_issuer import AcmeIssuer
 from .adcs_issuer import AdcsIssuer
 from .authority_issuer import AuthorityIssuer

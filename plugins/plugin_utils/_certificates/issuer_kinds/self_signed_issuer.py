@@ -9,16 +9,16 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, ClassVar
 
-from ....module_utils._algorithms import NONSIGNING
-from ....module_utils._ca.authority import compute_validity
-from ....module_utils._certification import self_signing
-from ....module_utils._discovery import describe
-from ....module_utils._errors import FormatError, OptionError
-from ....module_utils._formats import canonical, times
-from ....module_utils._options import SELF_SIGNED
+from ....module_utils._base.algorithms import NONSIGNING
+from ....module_utils._base.errors import FormatError, OptionError
+from ....module_utils._base.formats import canonical, times
+from ....module_utils._base.option_specs import SELF_SIGNED
+from ....module_utils._lifecycle.certification import self_signing
+from ....module_utils._pki.ca.authority import compute_validity
+from ....module_utils._pki.discovery import describe
+from ....module_utils._pki.usage.csr_profiles import Content
 from ....module_utils._protocol.common import ArgumentSpec, TaskResult
 from ....module_utils._protocol.key_certificate import SELF_SIGN, SelfSigningRequest
-from ....module_utils._usage.csr_profiles import Content
 from ..._ansible.host_reply import explain_malformed_reply
 from .. import issuer_settings, revocation_outcomes
 from ..revocation_outcomes import Outcome

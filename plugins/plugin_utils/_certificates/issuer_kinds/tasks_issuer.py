@@ -13,12 +13,12 @@ import os
 from collections.abc import Mapping, Sequence
 from typing import ClassVar
 
-from ....module_utils._algorithms import cannot_sign
-from ....module_utils._errors import OptionError, record_missing_library
+from ....module_utils._base.algorithms import cannot_sign
+from ....module_utils._base.errors import OptionError, record_missing_library
 from ....module_utils._protocol.acme_order import OrderItem
 from ....module_utils._protocol.common import ArgumentSpec, TaskResult
-from ..._ledger import certificate_standing
-from ..._ledger.certificate_chains import Leaf
+from ..._state.ledger import certificate_standing
+from ..._state.ledger.certificate_chains import Leaf
 from .. import revocation_outcomes, task_files
 from ..revocation_outcomes import Outcome
 from .issuer import CheckContext, Issuer, IssuerContext, SubjectKey
@@ -88,7 +88,7 @@ class TasksIssuer(Issuer):
         raise OptionError("issuer.tasks: only Ansible can run a task file; use the role certify")
 
     def revoke(self, certificates: Sequence[str], reason: str, context: IssuerContext) -> TaskResult:
-        """Find the certificates for the user's tasks, which only _routines/revoke.py can run.
+        """Find the certificates for the user's tasks, which only _roles/routines/revoke.py can run.
 
         If there are any, the result has ``waiting``, and they are the ones that have failed.
         """

@@ -25,7 +25,8 @@ from ansible.parsing.dataloader import DataLoader
 from hsm import in_process
 from hsm.tokens import SOFTHSM
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _module, _predictions, _remedies
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _module
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import predictions, remedy_rows
 from simulation import services
 from simulation.player.runs import Site
 from simulation.player.templating import PLUGINS, Template, Variables
@@ -142,7 +143,7 @@ def _run_nested(
 @contextlib.contextmanager
 def _own_process() -> Iterator[None]:
     """Give a task or a call on a host the global state of a new process."""
-    with mock.patch.dict(_predictions._state, warnings=None), mock.patch.dict(_remedies._offers, clear=True):
+    with mock.patch.dict(predictions._state, warnings=None), mock.patch.dict(remedy_rows._offers, clear=True):
         yield
 
 

@@ -6,7 +6,7 @@
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
 from simulation.choices import Choices, NotApplicable
 from simulation.hosts import Host
 from simulation.player.runs import Run

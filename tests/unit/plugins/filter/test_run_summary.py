@@ -9,7 +9,7 @@ from __future__ import annotations
 import pytest
 
 from ansible_collections.keyops.lifecycle.plugins.filter.run_summary import run_summary
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_results import Archived
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._custody.archive.archive_results import Archived
 
 
 def test_a_lost_key_comes_first_and_the_rest_is_counted() -> None:

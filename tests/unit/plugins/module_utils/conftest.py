@@ -20,7 +20,7 @@ from cryptography.hazmat.primitives.asymmetric import rsa
 from faults.outside import build_openssl_environment
 from harness import other_openssl
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import ssh
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.usage import ssh
 
 _ALGORITHMS = {
     "rsa": ("-algorithm", "RSA", "-pkeyopt", "rsa_keygen_bits:2048"),

@@ -2,13 +2,13 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""A vault in memory, for tests: it passes the same contract suite as the real ones (_vault/test_contract.py)."""
+"""A vault in memory, for tests: it passes the same contract suite as the real ones (_state/vault/test_contract.py)."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Paths, Vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.contract import Paths, Vault
 
 
 class MemoryVault(Vault):

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.host_task import HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import private_key
 from ansible_collections.keyops.lifecycle.plugins.modules.private_key import ARGUMENT_SPEC
 

@@ -15,8 +15,8 @@ from cryptography import x509
 from cryptography.hazmat.primitives.asymmetric import ec, ed25519, padding, rsa
 from key_files import made_keys
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, KeyNotFound, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import FormatError, KeyNotFound, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import agent_certificates
 
 ALGORITHMS = {

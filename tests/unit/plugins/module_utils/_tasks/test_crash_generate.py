@@ -14,7 +14,7 @@ import stat
 import pytest
 from faults.killing import die_after
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys import file as key_file
 
 KEYS = 3
 #: Every call that changes what a killed process leaves behind. A new temporary file is locked as soon as it exists.

@@ -12,12 +12,12 @@ from pathlib import Path
 import pytest
 from key_files import file_acl, made_keys
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors, _receipts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.generate import generate
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Receipt
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import errors, receipt_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.host_task import HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.model import Receipt
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys import der
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys import file as key_file
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys.generate import generate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import csr
 
 OPTIONS = {
@@ -52,7 +52,7 @@ class Host:
 
     def archive(self, key: str, usage: str, passphrase: str | None = None) -> None:
         facts = key_file.read_facts(Path(key).read_bytes(), passphrase)
-        _receipts.write_receipts(str(self.workshop.state), [Receipt(facts.key_id, usage, "0" * 64, 0, "0" * 64)])
+        receipt_files.write_receipts(str(self.workshop.state), [Receipt(facts.key_id, usage, "0" * 64, 0, "0" * 64)])
 
     def path(self, name: str = "request.pem") -> str:
         return str(self.workshop.keys / name)
@@ -178,7 +178,7 @@ def test_encrypted_key(host: Host) -> None:
     host.archive(key, "key_agreement", "correct horse")
     host.request({"key": key, "passphrase": "correct horse"})
     assert "Key Agreement" in host.text()
-    with pytest.raises(_errors.WrongPassphrase):
+    with pytest.raises(errors.WrongPassphrase):
         host.request({"key": key})
 
 
@@ -305,7 +305,7 @@ def test_check_mode_without_a_key(host: Host) -> None:
 def test_check_mode_without_a_key_looks_at_the_names(host: Host) -> None:
     later = {"key": str(host.workshop.keys / "later.pem"), "usage": "signature"}
     for names in ({"subject": {"emailAddress": "jürgen@example.com"}}, {"subject_alt_name": ["DNS:" + "a" * 64]}):
-        with pytest.raises(_errors.OptionError):
+        with pytest.raises(errors.OptionError):
             host.request({**later, **names}, check_mode=True)
 
 
@@ -423,7 +423,7 @@ def test_refused_before_anything_is_written(host: Host, expected: str, make) -> 
     good = {"key": host.key("ed25519", "signature", "good.pem"), "path": host.path("good.csr")}
     item = make(host)
     before = {path: path.read_bytes() for path in host.workshop.keys.iterdir()}
-    with pytest.raises(_errors.KeyopsError) as refused:
+    with pytest.raises(errors.KeyopsError) as refused:
         host.request(good, item)
     assert type(refused.value).__name__ == expected
     assert {path: path.read_bytes() for path in host.workshop.keys.iterdir()} == before
@@ -432,7 +432,7 @@ def test_refused_before_anything_is_written(host: Host, expected: str, make) -> 
 def test_two_requests_in_one_file(host: Host) -> None:
     key = host.key("ed25519", "signature")
     for item in ({"key": key}, {"key": key, "path": key}):
-        with pytest.raises(_errors.OptionError):
+        with pytest.raises(errors.OptionError):
             host.request({"key": key}, item)
 
 
@@ -440,7 +440,7 @@ def test_a_public_half_of_another_key_is_not_signed(host: Host) -> None:
     key, other = Path(host.key("ec-p256", "signature")), Path(host.key("ec-p256", "signature", "other.pem"))
     private, public = (host.workshop.run("openssl", "pkey", "-in", path, "-outform", "DER") for path in (key, other))
     key.write_bytes(host.workshop.armor("EC PRIVATE KEY", private[:-65] + public[-65:]))
-    with pytest.raises(_errors.KeyUnreadable):
+    with pytest.raises(errors.KeyUnreadable):
         host.request({"key": str(key), "usage": "signature"})
 
 
@@ -467,7 +467,7 @@ def stated(host: Host, algorithm: str, subject: str = "/CN=user", usage: str = "
 def test_another_key_states_the_possession(host: Host, algorithm: str, owner: str) -> None:
     key = host.key(algorithm, "key_agreement")
     item = {"key": key, "possession": stated(host, owner), "subject_alt_name": ["email:user@example.com"]}
-    with pytest.raises(_errors.NotArchivedRefused):
+    with pytest.raises(errors.NotArchivedRefused):
         host.request(item)
     host.archive(key, "key_agreement")
     assert host.request(item, check_mode=True).changed
@@ -513,7 +513,7 @@ def test_whose_statement_counts(host: Host) -> None:
         {"key": signing, "possession": good},
     ]
     for item in refused:
-        with pytest.raises((_errors.OptionError, _errors.KeyUnreadable)):
+        with pytest.raises((errors.OptionError, errors.KeyUnreadable)):
             host.request(item)
     assert not (host.workshop.keys / "request.pem").exists()
 
@@ -543,7 +543,7 @@ def test_time_stamping_is_critical_and_alone(host: Host) -> None:
     key = host.key("ec-p256", "signature")
     host.request({"key": key, "extended_key_usage": ["timeStamping"]})
     assert "Extended Key Usage: critical Time Stamping" in host.text()
-    with pytest.raises(_errors.OptionError):
+    with pytest.raises(errors.OptionError):
         host.request({"key": key, "extended_key_usage": ["timeStamping", "codeSigning"]})
 
 
@@ -558,6 +558,6 @@ def test_a_challenge_password_is_in_the_file_and_nowhere_else(host: Host, algori
         assert f"{kind} :{password}" in parsed and os.stat(host.path()).st_mode & 0o777 == 0o600
         assert first.results[0]["request"] is again.results[0]["request"] is None and password not in repr(first)
     for wrong in ({"mode": "0644"}, {"challenge_password": ""}, {"challenge_password": "a\n"}):
-        with pytest.raises(_errors.OptionError):
+        with pytest.raises(errors.OptionError):
             host.request({**item, "challenge_password": "a", **wrong})
     assert host.request(item).changed and "challengePassword" not in host.text()

@@ -13,7 +13,7 @@ from concurrent.futures import ThreadPoolExecutor, wait
 import pytest
 from hsm import tokens
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import library
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.tokens import library
 
 PROMISES = {
     "signing_key_does_not_decrypt",

@@ -10,12 +10,12 @@ from pathlib import Path
 
 import pytest
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import (
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.archiving import (
     import_files,
     import_list,
     import_owners,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 
 TEXT = 'file,owner,password\na.pfx,Jörg,"s3cret,;""€"\nb.pfx,,007\n'
 ROWS = [("a.pfx", "Jörg", 's3cret,;"€'), ("b.pfx", "", "007")]

@@ -10,9 +10,9 @@ import base64
 import subprocess
 from pathlib import Path
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Receipt
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import receipt_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.host_task import HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.model import Receipt
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import private_key_info
 from ansible_collections.keyops.lifecycle.plugins.modules.private_key_info import ARGUMENT_SPEC
 
@@ -46,7 +46,7 @@ def test_contents_on_demand_and_never_of_roots(tmp_path: Path) -> None:
 def test_every_receipt_is_reported_also_when_its_key_is_gone(tmp_path: Path) -> None:
     assert search(tmp_path)["receipts"] == []
     receipt = Receipt("a" * 64, "key_agreement", "b" * 64, 7, "c" * 64)
-    _receipts.write_receipts(str(tmp_path / "state"), [receipt])
+    receipt_files.write_receipts(str(tmp_path / "state"), [receipt])
     (tmp_path / "state/receipts" / f"{'d' * 64}.json").write_text("rubbish")
     (tmp_path / "state/receipts/notes.txt").write_text("something else")
     answer = search(tmp_path)

@@ -18,17 +18,17 @@ from types import SimpleNamespace
 import pytest
 from key_files.exporting import PASSWORD, Host, decrypt_password, openssl, read_pkcs12
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors, _exports
-from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import (
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import errors, export_history
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.export import export_options
+from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.pkcs12 import (
     export_profiles,
     pkcs12_mac,
     pkcs12_summary,
     pkcs12_write,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._export import export_options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import pbes2
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys import der
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys.containers import pbes2
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import key_export
 
 
@@ -124,7 +124,7 @@ def test_every_form_is_known_again(host, options, expected):
 def test_a_file_that_holds_another_key_is_not_replaced(host):
     host.run(host.item("new", "old"))
     before = host.snapshot()
-    with pytest.raises(_errors.KeyExists, match="would be lost"):
+    with pytest.raises(errors.KeyExists, match="would be lost"):
         host.run(host.item("new"))
     assert host.snapshot() == before
     assert host.run(host.item("new", force=True)).results[0]["action"] == "replaced"
@@ -144,7 +144,7 @@ def test_what_does_not_open_stays(host, kind):
         data[len(data) // 2] ^= 1
         path.write_bytes({"rubbish": b"rubbish", "cut": bytes(data[:900]), "flipped": bytes(data)}[kind])
     left = path.read_bytes()
-    with pytest.raises((_errors.WrongPassphrase, _errors.KeyUnreadable), match="force"):
+    with pytest.raises((errors.WrongPassphrase, errors.KeyUnreadable), match="force"):
         host.run(item)
     assert path.read_bytes() == left
     assert host.run({**item, "force": True}).results[0]["action"] == "replaced"
@@ -158,7 +158,7 @@ def test_a_dest_that_is_something_else_is_reported(host):
         (b"text", "it is not a PKCS#12 file"),
     ):
         path.write_bytes(content)
-        with pytest.raises(_errors.KeyUnreadable) as caught:
+        with pytest.raises(errors.KeyUnreadable) as caught:
             host.run(host.item("new"))
         assert str(caught.value).startswith(f"dest: {path}: it is ") and what in str(caught.value)
         assert "name another file, move it away, or give force: true" in str(caught.value)
@@ -183,7 +183,7 @@ def test_a_generated_password_reaches_its_owner_and_nobody_else(host):
     assert not (host.out / "password.p7m").exists()
     # A file that somebody exchanged is not believed.
     (host.out / "a.p12").write_bytes(b"another")
-    with pytest.raises(_errors.KeyExists, match="force"):
+    with pytest.raises(errors.KeyExists, match="force"):
         host.run(item)
     # With the file away, a new one has a new password.
     (host.out / "a.p12").unlink()
@@ -235,7 +235,7 @@ def test_a_key_that_left_its_station_was_delivered(host):
     (host.folder / "new.key").unlink()
     result = host.run(item)
     assert (result.changed, result.results[0]["action"], result.warnings) == (False, "delivered", [])
-    with pytest.raises(_errors.KeyNotFound, match="the requested export differs"):
+    with pytest.raises(errors.KeyNotFound, match="the requested export differs"):
         host.run({**item, "profile": "legacy"})
     (host.out / "a.p12").unlink()
     result = host.run(item)
@@ -259,7 +259,7 @@ def test_not_even_force_replaces_a_working_key(host, form):
     path.write_bytes(data)
     to = {"certificate": host.pem("owner"), "dest": str(path)}
     for item in (host.item("new"), host.item("new", dest="b.p12", password=None, password_to=to)):
-        with pytest.raises(_errors.KeyExists, match="rather than an export"):
+        with pytest.raises(errors.KeyExists, match="rather than an export"):
             host.run({**item, "force": True})
         assert path.read_bytes() == data
 
@@ -275,12 +275,12 @@ def test_what_was_sealed_to_a_certificate_that_has_expired_stays(host, monkeypat
     later = times.now() + datetime.timedelta(days=30)
     monkeypatch.setattr(export_options, "times", SimpleNamespace(now=lambda: later))
     assert host.run(item(old)).results[0]["action"] == "kept"
-    with pytest.raises(_errors.OptionError, match="certificate: has expired"):
+    with pytest.raises(errors.OptionError, match="certificate: has expired"):
         host.run(item(old, dest="b.p12"))
     (host.folder / "new.key").unlink()
     assert host.run(item(old)).results[0]["action"] == "delivered"
     assert host.run(item(new)).results[0]["action"] == "delivered"
-    with pytest.raises(_errors.KeyNotFound, match="password_to"):
+    with pytest.raises(errors.KeyNotFound, match="password_to"):
         host.run(host.item("new", encrypt_to={"certificate": old}))
 
 
@@ -310,14 +310,14 @@ def test_what_was_sealed_to_a_certificate_that_has_expired_stays(host, monkeypat
 )
 def test_wrong_options_are_reported_and_nothing_is_written(host, change, error):
     before = host.snapshot()
-    with pytest.raises(getattr(_errors, error)):
+    with pytest.raises(getattr(errors, error)):
         host.run({**host.item("new"), **change})
     assert host.snapshot() == before
 
 
 def test_a_header_cannot_be_smuggled_in(host):
     item = host.item("new", encrypt_to={"certificate": host.pem("owner"), "to": "a@b\r\nBcc: c@d"})
-    with pytest.raises(_errors.OptionError):
+    with pytest.raises(errors.OptionError):
         host.run(item)
 
 
@@ -340,7 +340,7 @@ def test_what_may_not_be_archived_is_not_exported_into_a_file(host, change, erro
     if change["certificate"]:
         item["keys"][0]["certificate"] = f"{host.folder}/elsewhere/{change['certificate']}"
     item["keys"][0] = {name: value for name, value in item["keys"][0].items() if value is not None}
-    with pytest.raises(getattr(_errors, error), match="it is not exported"):
+    with pytest.raises(getattr(errors, error), match="it is not exported"):
         host.run(item, relay={"signing": signing})
     assert not list(host.out.iterdir())
 
@@ -352,7 +352,7 @@ def test_a_chain_that_lets_the_key_sign(host):
     openssl(*request, "-addext", "keyUsage=digitalSignature", "-out", signs)
     item = host.item("new")
     item["keys"][0]["chain"] = [str(signs)]
-    with pytest.raises(_errors.SigningCertificateRefused, match="it is not exported"):
+    with pytest.raises(errors.SigningCertificateRefused, match="it is not exported"):
         host.run(item)
 
 
@@ -394,7 +394,7 @@ def test_a_signing_key_goes_out_as_what_its_certificates_say(tmp_path, usage, pu
     asked = {"dest": _CARD, "format": "token", "keys": [source]}
     relay = {"signing": ["authentication", "signature"]}
     if error:
-        with pytest.raises(getattr(_errors, error)):
+        with pytest.raises(getattr(errors, error)):
             host.run(asked, step="facts", relay=relay)
         return
     assert host.run(asked, step="facts", relay=relay).results[0]["usage"] == declared
@@ -434,13 +434,15 @@ def test_a_kill_between_message_and_file_is_mended(host, monkeypatch):
 def test_notes_without_a_vault_do_not_grow_without_end(tmp_path):
     made = ()
     for number in range(60):
-        export = _exports.ExportVersion(f"{number}", {}, [], pending="a" * 20000)
-        _exports.write(str(tmp_path), "/a", (*made, export))
-        made = _exports.read(str(tmp_path), "/a")
+        export = export_history.ExportVersion(f"{number}", {}, [], pending="a" * 20000)
+        export_history.write(str(tmp_path), "/a", (*made, export))
+        made = export_history.read(str(tmp_path), "/a")
     assert [export.digest for export in made] == [str(number) for number in range(60 - len(made), 60)]
     assert 10 < len(made) < 30
-    _exports.write(str(tmp_path), "/a", tuple(dataclasses.replace(export, pending="", told=True) for export in made))
-    assert len(_exports.read(str(tmp_path), "/a")) == 2
+    export_history.write(
+        str(tmp_path), "/a", tuple(dataclasses.replace(export, pending="", told=True) for export in made)
+    )
+    assert len(export_history.read(str(tmp_path), "/a")) == 2
 
 
 def test_the_note_of_an_export_holds_public_facts_only(host):
@@ -450,7 +452,7 @@ def test_the_note_of_an_export_holds_public_facts_only(host):
     assert PASSWORD.encode() not in note.read_bytes()
     assert set(json.loads(note.read_bytes())) == {"format", "dest", "made"}
     note.write_bytes(b"{}")
-    with pytest.raises(_errors.StateError, match="remove it"):
+    with pytest.raises(errors.StateError, match="remove it"):
         host.run(host.item("new"))
 
 
@@ -458,11 +460,11 @@ def test_the_note_of_an_export_holds_public_facts_only(host):
 def test_what_is_read_is_never_overwritten(host, which):
     item = host.item("new", force=True)
     item["dest"] = item["keys"][0][which]
-    with pytest.raises(_errors.OptionError, match="overwritten"):
+    with pytest.raises(errors.OptionError, match="overwritten"):
         host.run(item)
     link = host.folder / "link"
     link.symlink_to(host.folder)
-    with pytest.raises(_errors.OptionError, match="overwritten"):
+    with pytest.raises(errors.OptionError, match="overwritten"):
         host.run({**item, "dest": str(link / "new.key")})
 
 
@@ -473,7 +475,7 @@ def test_names_that_are_alike_are_distinguished(host):
     item = host.item("new", "old", dest="b.p12")
     for key in item["keys"]:
         key["friendly_name"] = "mine"
-    with pytest.raises(_errors.OptionError, match="twice"):
+    with pytest.raises(errors.OptionError, match="twice"):
         host.run(item)
 
 
@@ -486,7 +488,7 @@ def test_damaged_files_are_errors_of_ours_and_cost_little(host):
         flipped = bytearray(data)
         flipped[place] ^= 0x55
         for damaged in (bytes(flipped), data[:place]):
-            with pytest.raises((_errors.WrongPassphrase, _errors.KeyUnreadable)):
+            with pytest.raises((errors.WrongPassphrase, errors.KeyUnreadable)):
                 pkcs12_summary.read(damaged, PASSWORD)
 
 
@@ -496,13 +498,13 @@ def test_work_without_measure_is_not_done(host):
     for kind in ("hmac", "pbmac1"):
         mac = pkcs12_mac.compute(b"", PASSWORD, pkcs12_mac.Mac(kind, "sha256", 999))
         assert mac.count(b"\x02\x02\x03\xe7") == 1
-        with pytest.raises(_errors.FormatError, match="unreasonable"):
+        with pytest.raises(errors.FormatError, match="unreasonable"):
             pkcs12_mac.verify(der.read(_with_huge(mac)), b"", PASSWORD)
     key = b"\x30\x00"
     algorithm = der.read_sequence(pkcs12_write.encrypt(key, PASSWORD, dataclasses.replace(huge, iterations=999)))[0]
     bag = der.write(0x30, _with_huge(algorithm.whole), der.write(0x04, bytes(16)))
     assert export_profiles.identify_scheme(_with_huge(algorithm.whole)).iterations == 0x3B9AC9FF
-    with pytest.raises(_errors.FormatError, match="unreasonable"):
+    with pytest.raises(errors.FormatError, match="unreasonable"):
         pbes2.decrypt(bag, PASSWORD, (1_000_000, 1, 1))
 
 
@@ -518,7 +520,7 @@ def test_x25519_has_no_place_in_pkcs12(host):
     openssl("genpkey", "-algorithm", "X25519", "-out", host.folder / "x.key")
     item = {"dest": str(host.out / "x"), "password": PASSWORD, "keys": [{"key": str(host.folder / "x.key")}]}
     item["keys"][0].update(usage="key_agreement", accept_declared_usage=True)
-    with pytest.raises(_errors.AlgorithmError, match="pkcs8"):
+    with pytest.raises(errors.AlgorithmError, match="pkcs8"):
         host.run(item)
     assert host.run({**item, "format": "pkcs8"}).changed
 
@@ -532,7 +534,7 @@ def test_an_old_file_is_read_by_every_library(host, options):
     opened = pkcs12_summary.read(path.read_bytes(), PASSWORD)
     assert [key.key_id for key in opened.keys] == [host.key_id("new")]
     assert (opened.keys[0].certificate is not None, opened.chain, opened.profile) == (True, (), "other")
-    with pytest.raises(_errors.WrongPassphrase):
+    with pytest.raises(errors.WrongPassphrase):
         pkcs12_summary.read(path.read_bytes(), "wrong")
 
 
@@ -546,5 +548,5 @@ def test_a_windows_provider_is_named_on_each_key_and_compared(host):
     assert shown.count(f"Microsoft CSP Name: {name}\n") == 2
     assert host.run(plain).results[0]["action"] == "replaced"
     for wrong in ({**named, "windows_provider": ""}, host.item("new", format="pkcs8", windows_provider=name)):
-        with pytest.raises(_errors.OptionError):
+        with pytest.raises(errors.OptionError):
             host.run(wrong)

@@ -11,16 +11,17 @@ from types import SimpleNamespace
 
 import pytest
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import open_tokens
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_tokens import (
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import errors
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.locations import uri
+from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.key_access import open_tokens
+from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.key_access.open_tokens import (
     OpenToken,
     OpenTokens,
     RequestedKey,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import library, uri
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import TokenFacts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.tokens import library
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.tokens.library import TokenFacts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.tokens.objects import TokenObject
 
 OPS = TokenFacts(0, "", "ops", "maker", "model", "0001", ("TOKEN_INITIALIZED",), "1.0", "2.0")
 
@@ -81,7 +82,7 @@ def test_check_mode_treats_a_token_without_user_pin_as_missing(logins, monkeypat
 
 def test_two_pins_for_one_token_are_refused_before_any_login(logins):
     with (
-        pytest.raises(_errors.OptionError, match="a different PIN") as caught,
+        pytest.raises(errors.OptionError, match="a different PIN") as caught,
         OpenTokens([asked("token=ops;object=a"), asked("serial=0001;object=b", "5678")], None),
     ):
         pass
@@ -91,7 +92,7 @@ def test_two_pins_for_one_token_are_refused_before_any_login(logins):
 
 def test_a_missing_token(logins):
     missing = [asked("token=ops;object=a"), asked("token=none;object=b")]
-    with pytest.raises(_errors.TokenMissing, match="object=b"), OpenTokens(missing, None):
+    with pytest.raises(errors.TokenMissing, match="object=b"), OpenTokens(missing, None):
         pass
     assert logins == []
     with OpenTokens(missing, None, missing_ok=True) as tokens:
@@ -102,7 +103,7 @@ def test_a_missing_token(logins):
 def test_a_missing_python_library_is_reported_as_such(monkeypatch):
     monkeypatch.setattr(library, "pkcs11", None)
     with (
-        pytest.raises(_errors.MissingLibrary, match="Install python-pkcs11 "),
+        pytest.raises(errors.MissingLibrary, match="Install python-pkcs11 "),
         OpenTokens([asked("token=ops;object=a")], None),
     ):
         pass
@@ -130,7 +131,7 @@ def test_the_key_that_a_uri_names():
     assert key("object=two;id=%03").private is token.objects[3]
     assert key("object=two;id=%03").public is None
     assert key("object=alone") is None
-    with pytest.raises(_errors.TokenAmbiguous, match=r"%02.*%03"):
+    with pytest.raises(errors.TokenAmbiguous, match=r"%02.*%03"):
         key("object=two")
-    with pytest.raises(_errors.KeyExists, match="01"):
+    with pytest.raises(errors.KeyExists, match="01"):
         key("object=one;id=%09")

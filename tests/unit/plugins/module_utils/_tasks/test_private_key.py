@@ -18,8 +18,8 @@ from key_files import file_acl
 from key_files.mixed_halves import replace_private_numbers
 from stores.confirmations import confirm
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import receipt_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
     AlgorithmError,
     FileError,
     FileMissing,
@@ -31,10 +31,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     OptionError,
     WrongPassphrase,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import usage_attribute
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Receipt
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.model import Receipt
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys import file as key_file
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys import usage_attribute
 
 SEALED = "cd" * 32
 
@@ -47,7 +47,7 @@ def openssl(command, path):
 def archive(host, row):
     """Pretend that the key was archived."""
     receipt = Receipt(row["key_id"], row["usage"], SEALED, 1, "ef" * 32)
-    _receipts.write_receipts(str(host.state), [receipt])
+    receipt_files.write_receipts(str(host.state), [receipt])
 
 
 # --- the plain life of a key -----------------------------------------------------------------------------------------

@@ -14,11 +14,11 @@ from pathlib import Path
 
 import pytest
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors, _receipts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Receipt
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import errors, receipt_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.host_task import HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.model import Receipt
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.usage import ssh
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import private_key_info
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import ssh
 
 SEARCH = {"recursive": True, "exclude": [], "one_file_system": True, "max_files": 1000, "max_seconds": 60}
 SEARCH |= {"max_results": 1000, "passphrases": [], "contents": False, "missing_paths": "fail"}
@@ -65,7 +65,7 @@ def test_evidence(workshop, look) -> None:
     named = workshop.certificate(key, KU_RSA, "extendedKeyUsage = emailProtection, 1.2.3.4")
     request = workshop.request(key, "keyUsage = digitalSignature")
     (workshop.home / ".ssh/authorized_keys").write_text(workshop.ssh_line(key))
-    _receipts.write_receipts(
+    receipt_files.write_receipts(
         str(workshop.state), [Receipt(key_id(workshop, key), "key_transport", "1" * 64, 7, "2" * 64)]
     )
     row = look({"key": str(key), "certificates": [str(named)]}).results[0]
@@ -88,7 +88,7 @@ def test_declared_usage_and_further_authorized_keys(workshop, look) -> None:
     extra = workshop.folder / "extra"
     extra.write_text(workshop.ssh_line(key))
     assert look(item, authorized_keys=(str(extra),)).results[0]["refusal"]["class"] == "SshUseRefused"
-    with pytest.raises(_errors.FileError):
+    with pytest.raises(errors.FileError):
         look(item, authorized_keys=(str(extra) + "2",))
 
 
@@ -218,7 +218,7 @@ def test_a_name_of_any_bytes(workshop, look) -> None:
 
 @pytest.mark.parametrize("paths", [["relative"], ["/no/such/folder"]])
 def test_search_wants_folders(look, paths: list[str]) -> None:
-    with pytest.raises(_errors.OptionError):
+    with pytest.raises(errors.OptionError):
         look(search={"paths": paths})
 
 
@@ -232,7 +232,7 @@ def test_a_search_goes_on_without_folders_that_are_missing(workshop, look) -> No
         assert [row["key"] for row in result.results] == [str(key)] and result.extra["searched"]["complete"]
         missing = [text for text in result.extra["not_looked_at"] if "is not a directory" in text]
         assert missing == [f"{path}: is not a directory on this host" for path in reported]
-        with pytest.raises(_errors.OptionError):
+        with pytest.raises(errors.OptionError):
             look(search={"paths": [*paths, "relative"], "missing_paths": wanted})
 
 

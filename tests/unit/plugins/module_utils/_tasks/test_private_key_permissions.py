@@ -12,9 +12,9 @@ from pathlib import Path
 
 import pytest
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.host_task import HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys import file as key_file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import private_key_permissions
 
 

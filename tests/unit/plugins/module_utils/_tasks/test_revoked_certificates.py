@@ -24,17 +24,17 @@ from issuers import authorities
 from issuers.authorities import CaFiles, authority, verify_with_openssl
 from plays import story
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import get_utc_time
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.crl import Crl
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
     FileError,
     IssuerRefused,
     OptionError,
     StateError,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.fs import safe_directories
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.host_task import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.ca.authority import get_utc_time
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.ca.crl import Crl
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import revoked_certificates, signed_certificates
 
 

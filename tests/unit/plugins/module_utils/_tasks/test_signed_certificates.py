@@ -18,9 +18,13 @@ from issuers import authorities
 from issuers.authorities import CaFiles, authority, verify_with_certtool, verify_with_openssl
 from plays import story
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import IssuerRefused, KeyopsError, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
+    IssuerRefused,
+    KeyopsError,
+    OptionError,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.host_task import HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import signed_certificates
 
 SERVER = ("keyUsage=critical,digitalSignature", "extendedKeyUsage=serverAuth", "subjectAltName=DNS:web.example.com")

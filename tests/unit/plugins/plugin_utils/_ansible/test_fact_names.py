@@ -12,11 +12,11 @@ import pytest
 from ansible import template
 from ansible.parsing.dataloader import DataLoader
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import fact_names, host_output
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations, short_form
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.unknown_names import UNKNOWN
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import recorded_names
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.rotation import recorded_names
 
 TEMPLAR = template.Templar(loader=DataLoader())
 #: Before ansible-core 2.19, every text is trusted.

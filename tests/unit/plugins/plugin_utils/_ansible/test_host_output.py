@@ -11,7 +11,7 @@ import json
 import pytest
 from ansible.plugins.action import ActionBase
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AnsibleNotKnown
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import AnsibleNotKnown
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import host_output
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import ModuleRunner
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 import pytest
 from ansible.parsing.dataloader import DataLoader
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import InventoryMistake
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import InventoryMistake
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_patterns import require_match
 
 GROUPS = {"all": ["web1", "web2", "db1", "fd00::1"], "web": ["web1", "web2"], "empty": []}

@@ -25,11 +25,12 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_pro
 
 UTILS = "ansible_collections.keyops.lifecycle.plugins.module_utils"
 SOURCES = {
-    f"{UTILS}._module": f"import {UTILS}._errors",
-    f"{UTILS}._errors": "missing = []\ndef has_missing_libraries(): return bool(missing)",
+    f"{UTILS}._module": f"import {UTILS}._base.errors",
+    f"{UTILS}._base.__init__": "",
+    f"{UTILS}._base.errors": "missing = []\ndef has_missing_libraries(): return bool(missing)",
     f"{UTILS}._tasks.first": "import os\nloaded_by = os.getpid()\nstate = []",
     "lazy": "import os\nloaded_by = os.getpid()",
-    "lacks_library": f"from {UTILS} import _errors\n_errors.missing.append('pkcs11')",
+    "lacks_library": f"from {UTILS}._base import errors\nerrors.missing.append('pkcs11')",
 }
 
 
@@ -77,7 +78,7 @@ def test_later_steps_inherit_what_a_step_has_imported(process):
 
 def test_a_missing_library_does_not_affect_later_steps(process):
     run(process, "import lacks_library")
-    assert run(process, f"from {UTILS} import _errors; print(_errors.missing)") == "[]"
+    assert run(process, f"from {UTILS}._base import errors; print(errors.missing)") == "[]"
 
 
 def test_another_module_adds_only_the_files_that_are_missing(process):

@@ -6,7 +6,7 @@
 
 import pytest
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _remedies
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import remedy_rows
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import host_remedies
 
 VALID = {"text": "move it away", "action": "move_file", "path": "/a"}
@@ -14,7 +14,7 @@ VALID = {"text": "move it away", "action": "move_file", "path": "/a"}
 
 @pytest.fixture(autouse=True)
 def _new_process(monkeypatch):
-    monkeypatch.setattr(_remedies, "_offers", {})
+    monkeypatch.setattr(remedy_rows, "_offers", {})
 
 
 @pytest.mark.parametrize(
@@ -31,7 +31,7 @@ def _new_process(monkeypatch):
 def test_only_well_formed_remedies_are_returned(other):
     host_remedies.offer_again([other, VALID])
 
-    assert _remedies.attach({"msg": "move it away"})["remedies"] == [VALID]
+    assert remedy_rows.attach({"msg": "move it away"})["remedies"] == [VALID]
 
 
 def test_a_host_cannot_have_the_result_searched_without_a_limit():
@@ -39,4 +39,4 @@ def test_a_host_cannot_have_the_result_searched_without_a_limit():
 
     host_remedies.offer_again(remedies)
 
-    assert _remedies.attach({"msg": [remedy["text"] for remedy in remedies]})["remedies"] == remedies[:100]
+    assert remedy_rows.attach({"msg": [remedy["text"] for remedy in remedies]})["remedies"] == remedies[:100]

@@ -14,11 +14,11 @@ from pathlib import Path
 
 import pytest
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import errors
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.worker_imports import WorkerImports
 
 WITHOUT_LIBRARY = f"""
-from {_errors.__name__} import record_missing_library
+from {errors.__name__} import record_missing_library
 try:
     import keyops_absent_library
 except ImportError as error:

@@ -10,9 +10,9 @@ from typing import Any
 
 import pytest
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import InventoryMistake
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._validation import inventory_mistakes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._validation.inventory_mistakes import Host
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import InventoryMistake
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._workflows.validation import inventory_mistakes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._workflows.validation.inventory_mistakes import Host
 
 KEY = {"key": "/etc/keyops/mail.key", "usage": "key_transport"}
 ARCHIVE = {"keyops_vault": {"path": "/vault.db"}, "keyops_recovery_groups": [{"name": "office"}]}

@@ -12,7 +12,7 @@ from ansible.vars.hostvars import HostVars
 from ansible.vars.manager import VariableManager
 from plays.project import Project
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import InventoryMistake, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import InventoryMistake, OptionError
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import (
     ansible_internals,
     host_samples,
@@ -21,7 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import (
     variable_names,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import _validate_inventory
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._validation import hidden_lists
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._workflows.validation import hidden_lists
 
 TLS = {"key": "/etc/shop/tls.key", "purpose": "tls_server", "names": ["{{ shop_name }}"]}
 ORDERS = {"key": "/etc/shop/orders.key", "usage": "key_agreement"}

@@ -10,9 +10,9 @@ import importlib
 
 import pytest
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import key_schema
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.declaration import declared_keys
 
 ISSUER = {"tasks": "/issue.yml"}
 #: A key on a token, for which private_key also consumes ``archive`` and ``request``.

@@ -16,8 +16,8 @@ import pytest
 from ansible.plugins.action import ActionBase
 
 from ansible_collections.keyops.lifecycle.plugins.action import escrow_deposit
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _masking, _options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import masking, option_specs
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
     KeyopsError,
     OptionError,
     VaultFull,
@@ -87,7 +87,7 @@ class TwoVaults(LifecycleAction):
     """A module with three options that name vaults, of which one is left out."""
 
     argument_spec: ClassVar[dict] = {
-        **dict.fromkeys(("old", "new", "vault"), _options.VAULT["vault"]),
+        **dict.fromkeys(("old", "new", "vault"), option_specs.VAULT["vault"]),
         "key": {"type": "str", "no_log": False},
     }
     opened: ClassVar[list[Server]] = []
@@ -131,7 +131,7 @@ def test_every_option_that_names_a_vault_is_taken_out_masked_and_closed() -> Non
     assert result["params"] == action.sent == {"key": "/k"}
     assert all(vault.closed for vault in action.opened) and len(action.opened) == 2
     shown = json.dumps([result["invocation"], action._task.args])
-    assert "secret" not in shown and shown.count(_masking.MASK) == 4
+    assert "secret" not in shown and shown.count(masking.MASK) == 4
 
 
 @pytest.mark.usefixtures("_no_ansible")

@@ -9,7 +9,7 @@ from __future__ import annotations
 import pytest
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator, ValidationResult
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import option_specs
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import validation
 
 
@@ -25,10 +25,10 @@ def test_only_the_secrets_of_an_issuer_are_registered(monkeypatch: pytest.Monkey
     monkeypatch.setattr(validation, "ArgumentSpecValidator", RecordingValidator)
     engine = {"role": "tls", "days": 45, "vault": {"backend": "openbao", "token": "the-token"}}
     item = {"issuer": {"pki": engine}}
-    item_spec = {"issuer": _options.DECLARED_KEYS["issuer"]}
+    item_spec = {"issuer": option_specs.DECLARED_KEYS["issuer"]}
     spec = {**item_spec, "keys": {"type": "list", "elements": "dict", "options": item_spec}}
 
     validation.read(spec, {**item, "keys": [item]})
-    validation.read(_options.PKI_ENGINE, {**engine, "requests": ["a CSR"]})
+    validation.read(option_specs.PKI_ENGINE, {**engine, "requests": ["a CSR"]})
 
     assert registered == {"the-token"}

@@ -12,8 +12,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _logins
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import rejected_pins
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import hsm_keys, run_logins
 
 OPS = SimpleNamespace(label="ops", serial="1")
@@ -32,9 +32,9 @@ def fail_login(host, token=OPS, pin="1234", shared_keys=(), is_pin_set=False):
     """Make a call in which a token would reject a PIN, and return whether the PIN was tried."""
 
     def send(logins):
-        with _logins.remembered(json.loads(logins)) as verdicts:
-            is_tried = not _logins.is_rejected(token, "user", pin)
-            _logins.record(token, "user", pin, is_accepted=is_pin_set)
+        with rejected_pins.remembered(json.loads(logins)) as verdicts:
+            is_tried = not rejected_pins.is_rejected(token, "user", pin)
+            rejected_pins.record(token, "user", pin, is_accepted=is_pin_set)
         return {"tried": is_tried, "logins": list(verdicts.values())}
 
     result = run_logins.call(host, shared_keys, {"keys": [{"pin": pin}]}, send)

@@ -9,7 +9,7 @@ import os
 from unittest import mock
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_logins, run_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal import token_removal
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.removal import token_removal
 
 
 def test_no_note_counts_after_one_was_lost(monkeypatch):

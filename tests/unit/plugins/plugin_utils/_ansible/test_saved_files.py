@@ -16,8 +16,8 @@ from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from key_files.saved_text import FORMS
 from plays import story
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms import messages
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.host_task import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery.decryption.cms import messages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import (
     agent_certificates,
     requester_certificate,
@@ -30,7 +30,7 @@ from ansible_collections.keyops.lifecycle.plugins.modules import key_export as k
 from ansible_collections.keyops.lifecycle.plugins.modules import private_key_info as private_key_info_module
 from ansible_collections.keyops.lifecycle.plugins.modules import requester_certificate as requester_certificate_module
 from ansible_collections.keyops.lifecycle.plugins.modules import signed_certificates as signed_certificates_module
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
 PAIRS = {"mail": "keyAgreement", "signer": "digitalSignature", "authority": "keyCertSign"}
 

@@ -12,7 +12,7 @@ import pytest
 from ansible.parsing.dataloader import DataLoader
 from ansible.template import Templar
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import TokenError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import TokenError
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import hsm_keys, shared_hsms
 
 WWW = "pkcs11:token=ops;object=www?module-path=/lib/hsm.so"

@@ -11,15 +11,15 @@ import pytest
 from ansible_collections.keyops.lifecycle.plugins.filter.card_certificates import card_certificates
 from ansible_collections.keyops.lifecycle.plugins.filter.successor_keys import successor_keys
 from ansible_collections.keyops.lifecycle.plugins.filter.waiting_keys import waiting_keys
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import csr_profiles
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import option_specs
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.usage import csr_profiles
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import validation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import key_locations
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._custody.archive import key_locations
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._custody.owners import declared_owners
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import short_form
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.declaration import declared_keys
 
 ISSUER = {"tasks": "/issue.yml"}
 TOKEN_KEY = "pkcs11:token=hsm;object=www?module-path=/lib/token.so"
@@ -46,7 +46,7 @@ def select(item, module):
 
 def describe_csr(item, algorithm="ec-p256"):
     """Return the content of the CSR that a host would write for an item."""
-    params, warnings = validation.read(_options.CSR_KEYS, {"keys": select(item, "csr")})
+    params, warnings = validation.read(option_specs.CSR_KEYS, {"keys": select(item, "csr")})
     assert warnings == []
     (options,) = params["keys"]
     return csr_profiles.build_desired_content(options, options["usage"], "0" * 64, algorithm).describe()

@@ -13,7 +13,7 @@ from plays.local_play import Controller, task
 from simulation.player.modules import load_action
 from vaults.openbao_cluster import wait
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import step_deadlines
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.scheduled_run import ScheduledRun
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.step_deadlines import DeadlinePassed

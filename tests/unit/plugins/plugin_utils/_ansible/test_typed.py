@@ -18,11 +18,11 @@ from ansible.errors import AnsibleFilterError
 from plays import local_play, story
 
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import subjects
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import gathered_facts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import KeyopsError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.usage import subjects
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import typed
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._oversight.audit import gathered_facts
 
 PACKAGE = "ansible_collections.keyops.lifecycle.plugins."
 ID = "4f0c2d11" * 8

@@ -11,10 +11,10 @@ import pytest
 from ansible import template
 from ansible.parsing.dataloader import DataLoader
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import InventoryMistake
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import InventoryMistake
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ca_inventory import CaInventory
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.run import Run
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._validation import station_lists
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._roles.routines.run import Run
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._workflows.validation import station_lists
 
 TEMPLAR = template.Templar(loader=DataLoader())
 trust = getattr(template, "trust_as_template", str)

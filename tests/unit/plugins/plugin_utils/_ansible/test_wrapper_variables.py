@@ -9,9 +9,9 @@ from __future__ import annotations
 import pytest
 from ansible.parsing.dataloader import DataLoader
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import InventoryMistake
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import InventoryMistake
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import wrapper_variables
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._validation.inventory_mistakes import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._workflows.validation.inventory_mistakes import (
     Host,
     check_wrapper_variables,
 )

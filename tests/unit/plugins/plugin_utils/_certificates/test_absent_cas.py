@@ -10,12 +10,12 @@ from dataclasses import replace
 import pytest
 from issuers.authorities import authority
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.host_task import HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import signed_certificates
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import absent_cas
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import ca_copies
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import ca_copies
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
 
 @pytest.fixture

@@ -16,8 +16,8 @@ from issuers.authorities import authority, create_csr, verify_with_openssl
 from issuers.new_fleet import build_issuer
 from plays import story
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import recorded_names
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.rotation import recorded_names
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
 CONSTRAINTS = "critical,permitted;DNS:example.com,permitted;IP:10.0.0.0/255.0.0.0,permitted;IP:fd00::/ff00::"
 

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 from plays import story
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import NotArchivedRefused
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import NotArchivedRefused
 
 
 @pytest.fixture

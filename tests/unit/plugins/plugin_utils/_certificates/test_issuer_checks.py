@@ -16,8 +16,7 @@ from issuers import authorities
 from issuers.authorities import CaFiles, authority, verify_with_openssl
 from plays import story
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import Records
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
     FileError,
     FileMissing,
     KeyNotFound,
@@ -27,8 +26,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     PolicyRefused,
     WrongPassphrase,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.ca.ca_records import Records
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys import file as key_file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.acme_order import OrderItem
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates, issuing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry

@@ -16,7 +16,11 @@ from issuers.scripted_acme import run_module
 from plays import story
 from rotation.renewing import Roles
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import IssuerRefused, KeyopsError, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
+    IssuerRefused,
+    KeyopsError,
+    OptionError,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers, revocation_outcomes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import Issuer

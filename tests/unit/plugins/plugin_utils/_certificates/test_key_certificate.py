@@ -20,12 +20,7 @@ from issuers import authorities
 from issuers.authorities import CaFiles, authority, signed_by_openssl
 from plays import story
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import (
-    certificate_files,
-    certificate_restore,
-    uninstalled_certificates,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
     CertificateRefused,
     FileError,
     FileMissing,
@@ -34,21 +29,26 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     PolicyRefused,
     StateError,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import canonical, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.certification import (
+    certificate_files,
+    certificate_restore,
+    uninstalled_certificates,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys import file as key_file
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.usage import csr_profiles
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.signing import TokenKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import csr_profiles
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.authority_issuer import (
     AuthorityIssuer,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import (
     bans,
     key_notes,
     reported_revocations,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
 KEYS = {
     "mail": ("key_transport", "rsa-2048", ["emailProtection"]),

@@ -8,10 +8,10 @@ import pytest
 from issuers.authorities import authority, create_csr, signed_by_openssl
 from plays.story import openssl
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import Records, Revocation
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import FormatError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.ca.ca_records import Records, Revocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import known_revocations
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_standing import RevocationCause
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.certificate_standing import RevocationCause
 
 #: DER needs a leading zero for it, which the records do not have.
 RANDOM_SERIAL = "8f00112233445566778899"

@@ -13,9 +13,9 @@ from issuers.authorities import authority, create_csr, verify_with_openssl
 from issuers.new_fleet import build_issuer, verifies
 from plays import story
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import ca_limits
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.usage import ca_limits
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.declaration import declared_keys
 
 
 @pytest.fixture(name="bench")

@@ -12,7 +12,7 @@ import pytest
 from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.filter.run_summary import run_summary
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.declaration import declared_keys
 
 
 def test_items_with_names_and_an_issuer_but_no_request_are_listed() -> None:

@@ -14,7 +14,7 @@ from cryptography import x509
 from guarded.bench import Bench
 from plays import story
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
 
 
 @pytest.fixture(name="bench")

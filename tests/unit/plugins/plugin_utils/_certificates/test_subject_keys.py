@@ -11,13 +11,13 @@ import pytest
 from issuers.authorities import authority
 from plays import story
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
     FormatError,
     IssuerRefused,
     OptionError,
     PossessionNotProven,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import csr_profiles, external_csr
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.usage import csr_profiles, external_csr
 
 USAGES = {"ml-kem-768": "key_transport", "x25519": "key_agreement", "ml-dsa-44": "signature", "ec-p256": "signature"}
 ACME = {"acme": {"directory": "https://127.0.0.1:1/", "account_key": "/missing.key"}}

@@ -15,7 +15,7 @@ import pytest
 from plays import story
 from rotation import rotating
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
 
 
 @pytest.fixture

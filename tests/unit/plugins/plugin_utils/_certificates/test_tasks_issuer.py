@@ -10,7 +10,7 @@ import ssl
 import pytest
 from issuers.authorities import authority
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import (
     CheckContext,
     IssuerContext,
@@ -18,12 +18,12 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.iss
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.tasks_issuer import (
     TasksIssuer,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import (
     issuer_notes,
     key_notes,
     reported_revocations,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
 
 @pytest.fixture(name="vault")

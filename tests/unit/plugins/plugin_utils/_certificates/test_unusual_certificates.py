@@ -20,15 +20,15 @@ from issuers.scripted_acme import run_module
 from plays import story
 from rotation.renewing import Roles
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import CertificateAuthority
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import kept_chains
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import IssuerRefused, KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_signature, der, identity
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.certificate_signature import Verification
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import csr_profiles
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.proof_of_signing import TrustStore
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import IssuerRefused, KeyopsError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.certification import kept_chains
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.ca.authority import CertificateAuthority
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys import certificate_signature, der, identity
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys.certificate_signature import Verification
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.usage import csr_profiles
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issued, server_names
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._oversight.audit.proof_of_signing import TrustStore
 
 SERVER = ("keyUsage=critical,digitalSignature", "extendedKeyUsage=serverAuth")
 ML_DSA_65 = der.oid("2.16.840.1.101.3.4.3.18")

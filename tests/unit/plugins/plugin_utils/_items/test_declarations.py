@@ -17,7 +17,7 @@ from guarded.bench import Bench
 
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
 from ansible_collections.keyops.lifecycle.plugins.filter.waiting_keys import waiting_keys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import short_form
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
 
@@ -33,7 +33,7 @@ def test_only_declarations_expand_items():
 def test_rules_receive_declarations_and_create_none():
     creating = re.compile(r"\b(Declaration\(|map\(Declaration|(declarations|declared_keys)\.read(_leniently)?\()")
     files = [path for path in (PLUGINS / "plugin_utils").rglob("*.py") if creating.search(path.read_text())]
-    rules = {path.name for path in files if path.parent.name not in ("_items", "_ansible", "_tasks", "_routines")}
+    rules = {path.name for path in files if path.parent.name not in ("_items", "_ansible", "_tasks", "routines")}
     # On behalf of plugins; for a successor; for the items that validate and prepare evaluate without secrets.
     of_inventory = {"declared_keys.py", "rotation_items.py", "item_checks.py", "host_preparation.py"}
     of_inventory |= {"inventory_mistakes.py", "job_inputs.py"}  # on behalf of the plugins that check the inventory

@@ -15,7 +15,7 @@ from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from ansible.plugins.action import ActionBase
 
 from ansible_collections.keyops.lifecycle.plugins.action import csr, private_key
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.host_task import HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._module import compute_result_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import csr as certificate_request
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import private_key as provision

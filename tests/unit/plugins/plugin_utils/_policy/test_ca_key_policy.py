@@ -16,7 +16,7 @@ from rotation.estate import Estate
 from rotation.renewing import Roles
 
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import PolicyRefused
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import PolicyRefused
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
 
 ON_TOKEN = {"usages": {"certificate_signing": {"protection": ["token"]}}}

@@ -14,13 +14,13 @@ from pathlib import Path
 import pytest
 from plays import story
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import PolicyError, PolicyRefused
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import event_statement
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import PolicyError, PolicyRefused
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import paths
+from ansible_collections.keyops.lifecycle.plugins.module_utils._custody.sealing.sealed_keys import RecoveryGroup
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.statements import event_statement
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_enforcement
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.log import event_log
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
 STRICT = {
     "extends": "nist-sp800-57",

@@ -10,7 +10,7 @@ from datetime import datetime, timedelta, timezone
 
 import pytest
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.periods import add_period
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats.periods import add_period
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_evaluation, policy_loading
 
 MADE = datetime(2024, 2, 29, 12, tzinfo=timezone.utc)

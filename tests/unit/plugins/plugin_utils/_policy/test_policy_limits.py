@@ -9,7 +9,7 @@ from __future__ import annotations
 import pytest
 import yaml
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import PolicyError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import PolicyError
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_limits
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_loading import load_policy
 

@@ -11,10 +11,10 @@ from pathlib import Path
 
 import pytest
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import get_usages
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import PolicyError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._options import ALGORITHMS, USAGES
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.usages import SIGNING
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.algorithms import get_usages
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import PolicyError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.option_specs import ALGORITHMS, USAGES
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.usage.usages import SIGNING
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import (
     policy_evaluation,
     policy_loading,

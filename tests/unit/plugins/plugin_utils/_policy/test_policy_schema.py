@@ -16,8 +16,8 @@ from harness import soak
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import PolicyError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.usages import SIGNING
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import PolicyError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.usage.usages import SIGNING
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_loading, policy_schema
 
 FILES = sorted((Path(__file__).resolve().parents[4] / "vectors" / "policy").glob("*.json"))

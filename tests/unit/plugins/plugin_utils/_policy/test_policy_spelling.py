@@ -11,7 +11,7 @@ import copy
 import pytest
 import yaml
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import PolicyError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import PolicyError
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import (
     policy_evaluation,
     policy_loading,

@@ -7,8 +7,8 @@
 import pytest
 from plays import story
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import POST_QUANTUM_TYPES
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import PolicyError, PolicyRefused
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.algorithms import POST_QUANTUM_TYPES
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import PolicyError, PolicyRefused
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_evaluation, policy_loading
 
 ALL = [algorithm.name for algorithm in POST_QUANTUM_TYPES.values()]

@@ -18,13 +18,13 @@ from agents.post import Post
 from luks import archived_disks
 from plays import story
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, spoken_code
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import alarms
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, policy_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.sqlite import SqliteVault
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import paths, spoken_code
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.statements.event_statement import Event
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import alarms
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.log import event_log, policy_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault import paging
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.sqlite import SqliteVault
 
 ON_TOKEN = {"all_usages": {"protection": ["token"]}}
 VIOLATION = "the key is stored in a file (rule all_usages.protection: allows token)"

@@ -12,7 +12,7 @@ from hsm import devices
 from hsm.token_site import TokenSite, get_key_id
 from plays import story
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import PolicyError, PolicyRefused
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import PolicyError, PolicyRefused
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_loading
 
 NO_MEMORY = {"all_usages": {"through_memory": "never"}}

@@ -26,14 +26,18 @@ from issuers.scripted_acme import Script, run_module, start_scripted_server
 from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyNotFound, KeyUnreadable, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
+    KeyNotFound,
+    KeyUnreadable,
+    OptionError,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme import (
     acme_account,
     acme_connection,
     renewal_information,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import known_heads
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.log import known_heads
 
 NAME = "www.example.com"
 SAN = f"subjectAltName=DNS:{NAME}"

@@ -15,7 +15,7 @@ from issuers import adcs_pages
 from issuers.adcs_server import ISSUES_AT_ONCE, NEEDS_APPROVAL, Reply, start_adcs
 from issuers.authorities import authority, create_csr, signed_by_openssl, verify_with_openssl
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
     IssuerRefused,
     IssuerUnavailable,
     MissingLibrary,

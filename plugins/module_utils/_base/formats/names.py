@@ -1,0 +1,38 @@
+# Copyright: keyops.lifecycle contributors
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Validate and display the names of key owners and groups, so that people who compare them see every character."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+
+from ..errors import FormatError
+
+# C0, DEL, C1, the Unicode line and paragraph separators, bidirectional marks and overrides (which could disguise a name
+# from the agent who compares it), and lone surrogates.
+_CONTROL = re.compile("[\x00-\x1f\x7f-\x9f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069\ud800-\udfff]")
+
+
+def check_name(text: object, label: str, max_length: int = 200) -> None:
+    """Raise FormatError, naming ``label``, if a name is empty, too long, padded, or has control characters."""
+    if not isinstance(text, str) or not 1 <= len(text) <= max_length or text != text.strip() or _CONTROL.search(text):
+        raise FormatError(
+            f"{label} must have 1 to {max_length} characters, no control characters and no leading or trailing space"
+        )
+
+
+def escape_controls(text: str) -> str:
+    """Return text that is safe to display, with control and bidirectional characters replaced by Unicode escapes."""
+    if text.isprintable():  # a fast path: no such character is printable
+        return text
+    return _CONTROL.sub(lambda match: f"\\u{ord(match[0]):04x}", text)
+
+
+def join_first(names: Sequence[str], limit: int, separator: str = ", ") -> str:
+    """Join at most ``limit`` names for a message, followed by the number of the others."""
+    text = separator.join(names[:limit])
+    if len(names) > limit:
+        text += f" and {len(names) - limit} more"
+    return text

@@ -1,0 +1,208 @@
+# Copyright: keyops.lifecycle contributors
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Read the keys that a task is to archive, gather their usage evidence on this host, and evaluate it."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterable
+from dataclasses import dataclass, field, replace
+
+from ..._base import receipt_files
+from ..._base.errors import (
+    ArchiveRefusal,
+    DeclaredUsageOnlyRefused,
+    KeyopsError,
+    NotWrappable,
+    OptionError,
+    UnknownUsageRefused,
+)
+from ..._base.host_task import HostTask
+from ..._base.model import KeyFacts, Receipt
+from ..._pki.keys import reference
+from ..._pki.usage import evidence_gathering as evidences
+from ..._pki.usage.directory_certificates import Findings
+from ..._pki.usage.eligibility import check_archivable, check_declared_usage
+from ..._pki.usage.key_evidence import Evidence
+from ..._pki.usage.ssh import SshPaths
+from ..._protocol.key_archive import KeyItem, Options, PresealedFacts
+from ..certification import certificate_files
+from . import keys_to_archive
+from .keystore_passphrases import KeystorePassphrases
+from .store import OpenStores
+
+#: Refusals for a lack of evidence, as opposed to evidence against the key.
+_LACK_OF_EVIDENCE = (UnknownUsageRefused, DeclaredUsageOnlyRefused)
+
+
+@dataclass(frozen=True)
+class ExaminedKey:
+    """One item of ``keys``, and whether its key may be archived.
+
+    Attributes:
+        evidence: None if the key is lost, or if an earlier task would have generated it (check mode).
+        usage: Set if the key may be archived.
+        refusal: Set if the key may not be archived.
+        wrap_error: Why the store does not wrap the key again. The key has a receipt, so only the controller knows
+            whether that is needed.
+        lost: Whether the key is missing although an archived key is expected at its location.
+        presealed: The sealed form from before the key's import. With it, a key needs no receipt for ``wrap_error``.
+        needs_import: Whether its store releases no key at all.
+    """
+
+    item: KeyItem = field(repr=False)
+    evidence: Evidence | None = None
+    receipt: Receipt | None = None
+    usage: str | None = None
+    refusal: KeyopsError | None = None
+    wrap_error: KeyopsError | None = None
+    lost: bool = False
+    presealed: PresealedFacts | None = None
+    needs_import: bool = False
+
+
+def examine_keys(
+    task: HostTask[Options],
+    stores: OpenStores,
+    expected: Iterable[str] = (),
+    opened_before: Iterable[str] = (),
+    optional: Iterable[str] = (),
+) -> tuple[list[ExaminedKey], list[str]]:
+    """Evaluate whether each key may be archived, and return the results and warnings.
+
+    An unreadable key file raises an error.
+
+    Args:
+        expected: The paths or URIs of archived keys, which are reported as lost if missing.
+        opened_before: The digests of the PKCS#12 files whose certificates an earlier step has evaluated.
+        optional: The paths or URIs of other keys that may be missing.
+    """
+    items = task.params["keys"]
+    expected_locations = set(expected)
+    optional_locations = expected_locations.union(optional)
+    if task.presumes_keys:
+        optional_locations = {item["key"] for item in items}
+    all_facts = keys_to_archive.read_public_facts(items, optional_locations, stores)
+    existing = [(item, facts) for item, facts in zip(items, all_facts) if facts]
+    keys_to_archive.check_duplicates(existing)
+    examined_existing, warnings = examine_existing_keys(task, stores, existing, opened_before)
+
+    remaining = iter(examined_existing)
+    examined = []
+    for item, facts in zip(items, all_facts):
+        examined.append(next(remaining) if facts else _evaluate_missing_key(item, item["key"] in expected_locations))
+    return examined, warnings
+
+
+def examine_existing_keys(
+    task: HostTask[Options],
+    stores: OpenStores,
+    existing: list[tuple[KeyItem, KeyFacts]],
+    opened_before: Iterable[str] = (),
+) -> tuple[list[ExaminedKey], list[str]]:
+    """Evaluate keys whose public facts were read, as ``examine_keys`` does."""
+    subjects = [_build_evidence_subject(item, facts) for item, facts in existing]
+    in_stores = stores.collect_certificates()
+    # Each call has only some of the keys, and these files may belong to the others.
+    findings = Findings(in_stores.certificates, opened=in_stores.opened.union(opened_before))
+    gathered = _gather_evidence(task.params, subjects, findings)
+
+    examined = []
+    for (item, _facts), evidence, receipt in zip(existing, gathered.evidence, gathered.receipts):
+        examined.append(_check_sealable(evaluate_key(item, evidence, receipt), stores))
+
+    skipped = [*gathered.not_looked_at, *in_stores.not_looked_at]
+    warnings = [f"not examined for usage evidence: {text}" for text in skipped]
+    return apply_refusals_to_copies(examined), warnings
+
+
+def _gather_evidence(
+    params: Options, subjects: list[evidences.KeyToExamine], findings: Findings
+) -> evidences.GatheredEvidence:
+    """Search this host for certificates, CSRs and SSH files that show the keys' usage, adding to ``findings``."""
+    _require_absolute_paths("search", params["search"])
+    _require_absolute_paths("authorized_keys", params["authorized_keys"])
+    ssh_paths = SshPaths(extra=tuple(params["authorized_keys"]))
+    state_dir = receipt_files.choose_state_dir(params["state_dir"])
+    passphrases = KeystorePassphrases([*params["keys"], *params["other_keys"]])
+    others = _list_other_directories(params)
+    return evidences.gather(subjects, state_dir, params["search"], ssh_paths, findings, passphrases.find, others)
+
+
+def _list_other_directories(params: Options) -> set[str]:
+    """Return the real paths of the existing directories with the files of ``other_keys``."""
+    paths = set()
+    for item in params["other_keys"]:
+        paths.add(os.path.dirname(item["key"]))
+        paths.add(os.path.dirname(item["certificate"] or ""))
+        paths.add(item["rotation_dir"] or "")
+    return {os.path.realpath(path) for path in paths if os.path.isabs(path) and os.path.isdir(path)}
+
+
+def apply_refusals_to_copies(examined: list[ExaminedKey]) -> list[ExaminedKey]:
+    """Return the keys, with a refusal to archive one copy of a key applied to all its other copies."""
+    # The last refusal wins, so a mere lack of evidence hides no other refusal.
+    ranked = sorted(examined, key=lambda key: not isinstance(key.refusal, _LACK_OF_EVIDENCE))
+    refusals = {}
+    for key in ranked:
+        if key.evidence and key.refusal:
+            refusals[key.evidence.facts.key_id] = key.refusal
+
+    results = []
+    for key in examined:
+        if key.evidence and key.evidence.facts.key_id in refusals:
+            results.append(replace(key, refusal=refusals[key.evidence.facts.key_id], usage=None))
+        else:
+            results.append(key)
+    return results
+
+
+def _require_absolute_paths(option: str, paths: list[str]) -> None:
+    """Raise OptionError for a relative path, which would depend on the module's working directory."""
+    for path in paths:
+        if not os.path.isabs(path):
+            raise OptionError(f"{option}: {path!r} is not an absolute path; begin it with /")
+
+
+def _build_evidence_subject(item: KeyItem, facts: KeyFacts) -> evidences.KeyToExamine:
+    """Bundle a key's path, ``usage`` option and configured certificates for the search for signs that it signs."""
+    path = reference.find_file(item["key"])
+    named = evidences.read_named_certificates(item["certificates"])
+    own = certificate_files.read_key_certificates(item.get("certificate"), facts.key_id, None)
+    return evidences.KeyToExamine(facts, path, item["usage"], (*named, *own), item["accept_declared_usage"])
+
+
+def evaluate_key(item: KeyItem, evidence: Evidence, receipt: Receipt | None) -> ExaminedKey:
+    """Return an existing key with its usage if ``evidence`` of its use allows archiving, or else with the reason."""
+    try:
+        usage = check_archivable(evidence)
+    except ArchiveRefusal as refusal:
+        return ExaminedKey(item, evidence, receipt, refusal=refusal)
+    return ExaminedKey(item, evidence, receipt, usage=usage)
+
+
+def _check_sealable(key: ExaminedKey, stores: OpenStores) -> ExaminedKey:
+    """Return the key, with the reason if it may be archived but its store does not release it."""
+    if key.refusal:
+        return key
+    try:
+        stores.get(key.item).require_sealable(key.item)
+    except NotWrappable as refusal:
+        key = replace(key, needs_import=not stores.get(key.item).can_release_keys(key.item))
+        presealed = stores.get(key.item).find_presealed(key.item)
+        if key.receipt is None and presealed is None:
+            return replace(key, usage=None, refusal=refusal)
+        return replace(key, wrap_error=refusal, presealed=presealed)
+    return key
+
+
+def _evaluate_missing_key(item: KeyItem, is_lost: bool) -> ExaminedKey:
+    """Report a missing key as lost, or, if not yet generated, check that its ``usage`` option allows archiving."""
+    if is_lost:
+        return ExaminedKey(item, lost=True)
+    try:
+        check_declared_usage(item["key"], item["usage"])
+    except ArchiveRefusal as refusal:
+        return ExaminedKey(item, refusal=refusal)
+    return ExaminedKey(item)

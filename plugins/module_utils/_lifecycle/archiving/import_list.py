@@ -1,0 +1,109 @@
+# Copyright: keyops.lifecycle contributors
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Parse the list of an import: CSV with the columns file, password and optionally owner, as spreadsheets save it.
+
+Any cell may be a password, even in another column. Messages therefore give line numbers and never quote the list.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+
+from ..._base.errors import FileError, OptionError
+from ..._base.formats import csv_tables
+from ..._base.fs import safe_files
+
+_REQUIRED_COLUMNS = frozenset(("file", "password"))
+_COLUMNS = ("file", "owner", "password")
+_MAX_BYTES = 64 * 1024 * 1024
+
+
+@dataclass(frozen=True)
+class Row:
+    """One row of the list. ``line`` is the line on which it begins, and ``owner`` may be empty."""
+
+    line: int
+    file: str = field(repr=False)
+    owner: str = field(repr=False)
+    password: str = field(repr=False)
+
+    @property
+    def passwords(self) -> list[str]:
+        """The PKCS#12 passwords to try: the CSV cell as written, then without outer spaces or Excel's ``="..."``."""
+        cleaned = csv_tables.clean_cell(self.password)
+        if cleaned == self.password:
+            return [self.password]
+        return [self.password, cleaned]
+
+
+def read(path: str) -> tuple[list[Row], list[str]]:
+    """Read the CSV list of files, owners and passwords, and return its rows and warnings.
+
+    Raises:
+        OptionError: The list cannot be read, or its columns are ambiguous.
+    """
+    try:
+        existing = safe_files.read_existing(path, _MAX_BYTES, follow_links=True)
+    except FileError as error:
+        raise OptionError(f"list: {error}") from error
+    if existing is None:
+        raise OptionError(f"list: {path} does not exist on this host; copy it to the host that has the PKCS#12 files")
+
+    try:
+        text, warnings = _decode_text(existing.content)
+        table = _find_table(text)
+        rows = list(_parse_rows(table))
+    except OptionError as error:
+        raise OptionError(f"list: {path}: {error}") from None
+    if not rows:
+        raise OptionError(f"list: {path} has no rows below its header; add one for each PKCS#12 file")
+
+    if "owner" not in table.columns and set(table.columns) - {*_COLUMNS, ""}:
+        warnings.append(
+            "it has no column owner, so the certificates name the owners; if another column has them, rename it owner"
+        )
+    if existing.mode & 0o004:
+        warnings.append("it has passwords, and its mode lets every user read it; run chmod o-r on it")
+    return rows, [f"list: {path}: {warning}" for warning in warnings]
+
+
+def _decode_text(content: bytes) -> tuple[str, list[str]]:
+    """Return the text of the CSV file, and warnings."""
+    if content.startswith(b"$ANSIBLE_VAULT"):
+        raise OptionError("it is encrypted with ansible-vault, which the host cannot read; decrypt it on the host")
+
+    text, is_unicode = csv_tables.decode_text(content)
+    if is_unicode:
+        return text, []
+    warning = "it is not UTF-8 and was read as Windows-1252; if names or passwords are wrong, save it as CSV UTF-8"
+    return text, [warning]
+
+
+def _find_table(text: str) -> csv_tables.Table:
+    table = csv_tables.find_table(text, set(_REQUIRED_COLUMNS).issubset)
+    if table is None:
+        raise OptionError(
+            "it has no header with the columns file and password; add a first line that names its columns, such as "
+            "file,password or file,owner,password"
+        )
+    if any(table.columns.count(column) > 1 for column in _COLUMNS):
+        raise OptionError(f"the header in line {table.header_line} has file, owner or password twice; rename one")
+    return table
+
+
+def _parse_rows(table: csv_tables.Table) -> Iterator[Row]:
+    """Yield the rows that are not empty."""
+    for record in table.records:
+        if record.has_surplus:
+            raise OptionError(
+                f"line {record.line} has more cells than the header; put quotes around its owner and password"
+            )
+
+        file = record.cells.get("file", "")
+        owner = record.cells.get("owner", "")
+        password = record.cells.get("password", "")
+        if (file + owner + password).strip():
+            cleaned_owner = csv_tables.clean_cell(owner).replace("\xa0", " ")
+            yield Row(record.line, csv_tables.clean_cell(file), cleaned_owner, password)

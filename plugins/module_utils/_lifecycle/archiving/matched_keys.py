@@ -1,0 +1,106 @@
+# Copyright: keyops.lifecycle contributors
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Examine the files that the patterns of a task match. Each gets all checks of a declared key.
+
+No file's problem affects another: an unreadable one is reported with its cause, and so is a directory.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Sequence
+from dataclasses import dataclass, field, replace
+
+from ..._base.errors import KeyopsError
+from ..._base.host_task import HostTask
+from ..._base.model import KeyFacts
+from ..._base.receipt_files import normalize_location
+from ..._pki.keys import key_patterns
+from ..._pki.keys.key_patterns import KeyPattern
+from ..._protocol.key_archive import KeyItem, Options
+from .examined_keys import ExaminedKey, examine_existing_keys
+from .store import OpenStores, StoreOpener, open_stores
+
+
+@dataclass
+class Matches:
+    """What one pattern has matched, apart from its readable keys.
+
+    Attributes:
+        paths: All files that may have a private key.
+        others: The links, directories and devices, and the files with only public data.
+        errors: By the path of a file, or by the pattern itself, why it cannot be read.
+    """
+
+    paths: list[str] = field(default_factory=list)
+    others: list[str] = field(default_factory=list)
+    errors: dict[str, KeyopsError] = field(default_factory=dict)
+
+
+@dataclass
+class MatchedKeys:
+    """The outcome for all patterns of a task.
+
+    Attributes:
+        pattern_indexes: By the path of a key, the index of the first pattern that has matched it.
+        opened: The digests of the PKCS#12 files that were decrypted.
+    """
+
+    by_pattern: list[Matches] = field(default_factory=list)
+    keys: list[ExaminedKey] = field(default_factory=list)
+    pattern_indexes: dict[str, int] = field(default_factory=dict)
+    opened: frozenset[str] = frozenset()
+    warnings: list[str] = field(default_factory=list)
+
+
+def examine(
+    task: HostTask[Options], patterns: Sequence[KeyItem], unmatched: Iterable[str], open_store: StoreOpener
+) -> MatchedKeys:
+    """List and examine the matches of these items, without the task's other keys and the locations ``unmatched``."""
+    declared = {normalize_location(item["key"]) for item in (*task.params["keys"], *task.params["other_keys"])}
+    declared.update(map(normalize_location, unmatched))
+    found = MatchedKeys()
+    existing: list[tuple[KeyItem, KeyFacts]] = []
+    subtask = replace(task, params={**task.params, "keys": list(patterns)})
+    with open_stores(subtask, open_store) as stores:
+        for index, item in enumerate(patterns):
+            matches = _list_matches(item, declared)
+            found.by_pattern.append(matches)
+            for path in matches.paths:
+                if found.pattern_indexes.setdefault(path, index) == index:
+                    existing += _read_key({**item, "key": path, "match": None}, stores, matches)
+        found.keys, found.warnings = examine_existing_keys(subtask, stores, existing)
+        found.opened = stores.collect_certificates().opened
+    return found
+
+
+def drop_copies(keys: Iterable[ExaminedKey], declared_ids: Collection[str]) -> list[ExaminedKey]:
+    """Return each key once, at the path that its receipt names if it is still there, and no declared key."""
+    by_id: dict[str, ExaminedKey] = {}
+    for key in keys:
+        if key.evidence is None or key.evidence.facts.key_id in declared_ids:
+            continue
+        is_noted = key.receipt is not None and key.receipt.place == key.item["key"]
+        if is_noted or key.evidence.facts.key_id not in by_id:
+            by_id[key.evidence.facts.key_id] = key
+    return list(by_id.values())
+
+
+def _list_matches(item: KeyItem, declared: Collection[str]) -> Matches:
+    key_patterns.check(item)
+    pattern = KeyPattern(normalize_location(item["key"]), str(item.get("match")))
+    try:
+        listing = pattern.list_matches(declared)
+    except KeyopsError as error:
+        return Matches(errors={pattern.text: error})
+    return Matches(listing.files, listing.others)
+
+
+def _read_key(item: KeyItem, stores: OpenStores, matches: Matches) -> list[tuple[KeyItem, KeyFacts]]:
+    """Return a match with its public facts; nothing if it was just pruned, or if ``matches`` gets its error."""
+    try:
+        facts = stores.get(item).examine_key(item, True)
+    except KeyopsError as error:
+        matches.errors[item["key"]] = error
+        return []
+    return [(item, facts)] if facts else []

@@ -1,0 +1,255 @@
+# Copyright: keyops.lifecycle contributors
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Write the certificates of recovered keys to files.
+
+- ``certificates_path`` gets all certificates in the key's archive records, newest first, and keeps those that it
+  already has. If it contains anything but certificates of its key, it is refused before anything is written.
+- ``certificate`` is the file that services read. Unless it exists, it gets the newest certificate and its chain
+  (recovered_chains.py). If it is the key's own file, its store writes key and certificates at once.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
+
+from ..._base.errors import FileError, FormatError, OptionError
+from ..._base.formats import canonical
+from ..._base.formats.record import Record
+from ..._base.fs import file_owners, safe_files
+from ..._custody.release import archived_certificates
+from ..._pki.keys import pem
+from ..._protocol.common import Diff
+from ..._protocol.key_recovery import IntoOption, KeyItem
+from ..key_access import key_bundles
+from ..key_access.key_files import choose_next_protection
+from .recovered_chains import ChainFinder
+
+#: Certificates are world-readable. An existing file keeps its own mode.
+_CERTIFICATE_FILE_MODE = 0o644
+
+
+@dataclass(frozen=True)
+class CertificatePlan:
+    """The certificates of one key, and the files to write.
+
+    Attributes:
+        archived: The DER certificates in the key's archive records, newest first.
+        files: Each file to write, with the existing file that it replaces, or None.
+        bundled: The newest certificate and its chain, if they go into the key's own file.
+        restored_path: The missing file that gets the newest certificate and its chain, unless it is the key's own.
+    """
+
+    archived: tuple[bytes, ...] = field(default=(), repr=False)
+    files: tuple[tuple[safe_files.NewFile, safe_files.ExistingFile | None], ...] = field(default=(), repr=False)
+    bundled: tuple[bytes, ...] = field(default=(), repr=False)
+    restored_path: str | None = None
+
+    @property
+    def digests(self) -> list[str]:
+        """The SHA-256 digest of each archived certificate, newest first."""
+        return [canonical.hash_bytes(certificate) for certificate in self.archived]
+
+
+def find_missing_directory(into: IntoOption | None) -> str:
+    """Return the directory for recovered keys (option ``into``) if it must be created, or else an empty string.
+
+    Raises:
+        OptionError: The path is not absolute.
+    """
+    if into is None:
+        return ""
+    if not os.path.isabs(into["folder"]):
+        raise OptionError(f"into: {into['folder']!r} is not an absolute path; begin it with /")
+    directory = os.path.normpath(into["folder"])
+    return "" if os.path.isdir(directory) else directory
+
+
+def check_target(path: str, options: KeyItem, new_directory: str) -> None:
+    """Raise FileError unless a file can be created at ``path`` with the owner and group given in ``options``.
+
+    Args:
+        new_directory: A directory that will be created later. For a file in it, only the ownership is checked.
+    """
+    if new_directory and os.path.dirname(path) == new_directory:
+        user_id, group_id = file_owners.find_owner_ids(options["owner"], options["group"])
+        file_owners.check_may_chown(user_id, group_id)
+    else:
+        safe_files.check_target(path, options["owner"], options["group"])
+
+
+def plan_files(
+    items: Sequence[KeyItem], records: Mapping[str, Sequence[Record]], new_directory: str, chains: ChainFinder
+) -> dict[str, CertificatePlan]:
+    """Return each recovered key's archived certificates and the certificate files to write, by key ID.
+
+    Args:
+        items: The items of the option ``keys``.
+        records: The valid revisions of each key's archive record, by key ID.
+        new_directory: A directory that will be created later, or an empty string.
+
+    Raises:
+        OptionError: A file is named twice, or a path is not absolute.
+        FileError: A file cannot be written, or contains something other than its key's certificates.
+    """
+    bundled_ids = {item["key_id"] for item in items if key_bundles.is_requested(item)}
+    items = [_drop_bundled_certificate(item) for item in items]
+    _require_distinct_files(items)
+
+    by_key_id = {}
+    for item in items:
+        key_id = item["key_id"]
+        plan = _plan_files_for_key(item, records.get(key_id, ()), new_directory, chains)
+        if key_id in bundled_ids and plan.archived:
+            plan = replace(plan, bundled=tuple(chains.complete(plan.archived[0])))
+        by_key_id[key_id] = plan
+    return by_key_id
+
+
+def _drop_bundled_certificate(item: KeyItem) -> KeyItem:
+    """Return a key's options without the certificate's path if the certificate goes into the key file itself."""
+    if key_bundles.is_requested(item):
+        return {**item, "certificate": None}
+    return item
+
+
+def _require_distinct_files(items: Sequence[KeyItem]) -> None:
+    """Raise OptionError if a certificate file is named twice, or is also a key file."""
+    certificate_paths: list[str] = []
+    for item in items:
+        certificate_paths.extend(_find_paths(item).values())
+    key_locations = {item["key"] for item in items}
+
+    distinct = key_locations.union(certificate_paths)
+    if len(distinct) < len(certificate_paths) + len(key_locations):
+        raise OptionError(
+            "certificates_path, certificate: a file is named twice; every key needs its own certificate file"
+        )
+
+
+def _find_paths(item: KeyItem) -> dict[str, str]:
+    """Return the paths set in a key's options ``certificates_path`` and ``certificate``, by option name."""
+    paths = {"certificates_path": item.get("certificates_path"), "certificate": item.get("certificate")}
+    return {option: path for option, path in paths.items() if path}
+
+
+def _plan_files_for_key(
+    item: KeyItem, records: Sequence[Record], new_directory: str, chains: ChainFinder
+) -> CertificatePlan:
+    """Return one key's archived certificates, and the certificate files that must be created or extended."""
+    archived = archived_certificates.list_for_key(records, item["key_id"])
+    for option, path in _find_paths(item).items():
+        if not os.path.isabs(path):
+            raise OptionError(f"{option}: {path!r} is not an absolute path; begin it with /")
+
+    files = []
+    if item["certificates_path"]:
+        existing_file = safe_files.read_existing(item["certificates_path"])
+        existing = _parse_existing_certificates(existing_file, item["key_id"])
+        desired = archived_certificates.sort_newest_first({*archived, *existing})
+        if set(desired) != set(existing):
+            files.append(
+                _build_certificate_file(item, item["certificates_path"], desired, existing_file, new_directory)
+            )
+
+    certificate_path = item.get("certificate")
+    if certificate_path and archived and safe_files.read_existing(certificate_path) is None:
+        chain = chains.complete(archived[0])
+        files.append(_build_certificate_file(item, certificate_path, chain, None, new_directory))
+        return CertificatePlan(archived, tuple(files), restored_path=certificate_path)
+    return CertificatePlan(archived, tuple(files))
+
+
+def _build_certificate_file(
+    item: KeyItem,
+    path: str,
+    certificates: Sequence[bytes],
+    existing_file: safe_files.ExistingFile | None,
+    new_directory: str,
+) -> tuple[safe_files.NewFile, safe_files.ExistingFile | None]:
+    """Check that ``path`` can be written, and prepare a PEM file with these DER certificates; nothing is written.
+
+    Return the new file and ``existing_file``, which it replaces (None if there is none). ``item`` has the file's owner
+    and group. ``new_directory`` is a directory that will be created later, or an empty string.
+    """
+    check_target(path, item, new_directory)
+    protection = choose_next_protection(
+        existing_file, None, item["owner"], item["group"], new_mode=_CERTIFICATE_FILE_MODE, widest=0o777
+    )
+    new_file = safe_files.NewFile(
+        path, archived_certificates.encode_pem(certificates), **protection, needs_attributes=True
+    )
+    return new_file, existing_file
+
+
+def _parse_existing_certificates(existing_file: safe_files.ExistingFile | None, key_id: str) -> tuple[bytes, ...]:
+    """Return the DER certificates in an existing file; raise FileError if it contains anything but this key's."""
+    if existing_file is None:
+        return ()
+    try:
+        return archived_certificates.parse_certificate_file(existing_file.content, key_id, existing_file.path)
+    except FormatError as error:
+        raise FileError(f"certificates_path: {error}; it is left as it is, so name another file") from error
+
+
+def read_installed(items: Sequence[KeyItem]) -> dict[str, str]:
+    """Return, by key ID, the certificates in each key's file ``certificate`` as PEM, and nothing else of that file."""
+    installed = {}
+    for item in items:
+        path = item.get("certificate")
+        if not path:
+            continue
+        try:
+            certificates = pem.read_contents(safe_files.read_file(path), ("CERTIFICATE",))
+        except (FileError, FormatError):
+            continue  # the status keeps reporting that no run has seen this certificate
+        installed[item["key_id"]] = archived_certificates.encode_pem(certificates).decode()
+    return installed
+
+
+def list_missing_chains(
+    certificates: Mapping[str, CertificatePlan], written_keys: Mapping[str, str], chains: ChainFinder
+) -> list[str]:
+    """Return a warning for each certificate that is restored without a chain that it may need.
+
+    Args:
+        written_keys: The location of each key that this run writes, by key ID.
+    """
+    warnings = []
+    for key_id, plan in certificates.items():
+        path = written_keys.get(key_id) if plan.bundled else plan.restored_path
+        if path is None:
+            continue
+        warning = chains.explain_missing_chain(plan.archived[0], path)
+        if warning:
+            warnings.append(warning)
+    return warnings
+
+
+def build_diff(certificates: Mapping[str, CertificatePlan]) -> list[Diff]:
+    """Return an Ansible diff for each certificate file to write, which names the key that the file belongs to."""
+    diffs: list[Diff] = []
+    for key_id, key_certificates in certificates.items():
+        for new_file, existing_file in key_certificates.files:
+            diffs.append(
+                {
+                    "before_header": new_file.path,
+                    "after_header": new_file.path,
+                    "before": {"certificates_of": key_id if existing_file else None},
+                    "after": {"certificates_of": key_id},
+                }
+            )
+    return diffs
+
+
+def write(certificates: Mapping[str, CertificatePlan]) -> None:
+    """Write the planned certificate files, each atomically."""
+    new_files = []
+    existing_files = []
+    for key_certificates in certificates.values():
+        for new_file, existing_file in key_certificates.files:
+            new_files.append(new_file)
+            existing_files.append(existing_file)
+    safe_files.replace_all(new_files, existing_files)

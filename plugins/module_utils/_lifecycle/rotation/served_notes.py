@@ -1,0 +1,118 @@
+# Copyright: keyops.lifecycle contributors
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Record what a key's services have loaded, in ``<state directory>/served/<32 hex digits>.json`` (docs/formats.md)."""
+
+from __future__ import annotations
+
+import glob
+import os
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+
+from ..._base.errors import FormatError, StateError
+from ..._base.formats import canonical
+from ..._base.fs import safe_files
+from . import state_files
+
+_FORMAT = "keyops-served/2"
+_FIRST_FORMAT = "keyops-served/1"
+_FIRST_FIELDS = {"key": str, "key_id": str, "version": str}
+_FIELDS = {**_FIRST_FIELDS, "pending": bool, "running": list}
+
+
+@dataclass(frozen=True)
+class ServedNote:
+    """The state of a key's services.
+
+    Attributes:
+        key_id: The key that they last loaded; empty if the key is their first.
+        version: The version that they last loaded; empty if it is unknown.
+        pending: They must be notified, whatever the files contain.
+        running: The services that were running when they were notified, and have not been observed since. It is None
+            for a notification that release 1.0.0 left pending, which recorded none.
+    """
+
+    key_id: str
+    version: str
+    pending: bool = False
+    running: tuple[str, ...] | None = ()
+
+
+def compute_version(key_id: str, certificates: Sequence[bytes]) -> str:
+    """Return the digest of a key ID and the key's DER certificates."""
+    return canonical.hash_bytes(key_id.encode() + b"".join(certificates))
+
+
+def read(state_dir: str, location: str) -> ServedNote | None:
+    """Return the note of the key at this path or URI, or None; raise StateError if it is damaged."""
+    return _read_file(_build_path(state_dir, _find_spelling(state_dir, location)))
+
+
+def list_awaited_services(state_dir: str) -> set[str]:
+    """Return the services that were running when any key was announced to them, and have not been observed since."""
+    services: set[str] = set()
+    for path in glob.glob(os.path.join(glob.escape(state_dir), "served", "*.json")):
+        note = _read_file(path)
+        if note and note.running:
+            services.update(note.running)
+    return services
+
+
+def _read_file(path: str) -> ServedNote | None:
+    existing = safe_files.read_existing(path)
+    if existing is None:
+        return None
+    try:
+        return _parse(existing.content)
+    except FormatError as error:
+        raise StateError(f"{path} is damaged ({error}): remove it, reload the services, and run again") from error
+
+
+def _parse(content: bytes) -> ServedNote:
+    value = canonical.loads(content)
+    if isinstance(value, dict) and value.get("format") == _FIRST_FORMAT:
+        first = canonical.load_object(content, _FIRST_FORMAT, _FIRST_FIELDS)
+        if first["version"]:
+            return ServedNote(first["key_id"], first["version"])
+        return ServedNote(first["key_id"], "", pending=True, running=None)
+
+    stored = canonical.load_object(content, _FORMAT, _FIELDS)
+    if not all(isinstance(name, str) for name in stored["running"]):
+        raise FormatError("running is not a list of names")
+    return ServedNote(stored["key_id"], stored["version"], stored["pending"], tuple(stored["running"]))
+
+
+def write(state_dir: str, location: str, note: ServedNote) -> None:
+    """Store the note of the key at this path or URI durably.
+
+    A note under another spelling stays, since it may be that of another token with the same label. The new note takes
+    over the services that it awaits.
+    """
+    former_location = _find_spelling(state_dir, location)
+    former = read(state_dir, former_location) if former_location != location else None
+    _write_file(state_dir, location, note)
+    if former and former.running:
+        _write_file(state_dir, former_location, replace(former, running=()))
+
+
+def _write_file(state_dir: str, location: str, note: ServedNote) -> None:
+    stored = {
+        "format": _FORMAT,
+        "key": location,
+        "key_id": note.key_id,
+        "version": note.version,
+        "pending": note.pending,
+        "running": list(note.running or ()),
+    }
+    path = _build_path(state_dir, location)
+    safe_files.create_private_directory(os.path.dirname(path))
+    safe_files.replace(safe_files.NewFile(path, canonical.dumps(stored)))
+
+
+def _build_path(state_dir: str, location: str) -> str:
+    return state_files.build_path(os.path.join(state_dir, "served"), location)
+
+
+def _find_spelling(state_dir: str, location: str) -> str:
+    return state_files.find_spelling(os.path.join(state_dir, "served"), location)

@@ -1,0 +1,168 @@
+# Copyright: keyops.lifecycle contributors
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Bring a CA's CRL up to date without undoing a revocation. Every CRL is signed through this file.
+
+1. The records take over the revocations of the CA's other keys, and must have every entry of the current CRL.
+2. The vault's notes are requested only if a CRL is due, or they have changed since the last comparison.
+3. Earlier CRLs are imported before the first CRL, and whenever the records lack a noted revocation.
+4. If they still lack one, the CRL is withheld. New revocations are recorded nevertheless, so that lost ones can be
+   repeated one by one.
+5. A CRL that lists an earlier run's revocation for the first time is reported, because that run may have been killed
+   before it told the vault.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
+from typing import Any
+
+from ..._base.errors import record_missing_library
+from ..._base.formats.names import escape_controls
+from ..._protocol.issuer_types import CaOptions
+from ..._protocol.revocation_notes import LateRevocations, Notes
+from ..keys import identity
+from . import crl_import, noted_revocations, shared_revocations
+from .authority import CertificateAuthority
+from .ca_records import Records, Revocation
+from .crl import Crl
+
+try:
+    from cryptography import x509
+    from cryptography.hazmat.primitives.serialization import Encoding
+except ImportError as error:
+    record_missing_library(error)
+
+
+class NotesNeeded(Exception):
+    """The controller has not sent the vault's notes yet. Nothing was recorded or signed."""
+
+
+def require_notes(notes: Notes | None) -> Sequence[str]:
+    """Return the certificates that the vault notes as revoked, or none without a vault. Raise NotesNeeded."""
+    if notes is None:
+        return []
+    if notes["certificates"] is None:
+        raise NotesNeeded
+    return notes["certificates"]
+
+
+def has_new_notes(records: Records, notes: Notes | None) -> bool:
+    """Return whether the vault has notes that were never compared with these records, as after a restored backup."""
+    return notes is not None and records.has_new_notes(notes["digest"])
+
+
+class CrlUpdate:
+    """A CA's revocations and CRL: call ``add``, ``plan`` and ``apply``, in this order, while the records are locked.
+
+    Attributes:
+        revocations: By serial number, including those that are not recorded yet.
+        is_due: Whether a new CRL is needed.
+        refusal: Why the due CRL is withheld, or None.
+        late_revocations: After ``apply``, the extra result of that name.
+    """
+
+    def __init__(
+        self, ca: CertificateAuthority, records: Records, params: CaOptions, others: Sequence[CertificateAuthority]
+    ) -> None:
+        """Read the CRL and all revocations. Raise StateError if one is damaged. ``others`` has the CA's other keys."""
+        self._ca = ca
+        self._records = records
+        self._others = others
+        self._ca_directory = os.path.realpath(os.path.dirname(params["certificate"]))
+        self.crl = Crl(ca, records, params["crl_days"], params.get("offline", False))
+        self.revocations = records.read_revocations()
+        self.is_due = False
+        self.refusal: str | None = None
+        self.warnings: list[str] = []
+        self.late_revocations: list[LateRevocations] = []
+        self._added_serials: set[str] = set()
+        self._changed_serials: set[str] = set()
+        self._imported_number = 0
+        self._new_notes_digest = ""
+        self._unrecorded: list[x509.Certificate] = []
+        sources = shared_revocations.list_sources(ca, records, others, self.warnings)
+        self.add(shared_revocations.find_missing(records, sources, self.warnings, self.revocations))
+
+    def add(self, revocations: Iterable[Revocation]) -> int:
+        """Merge revocations with the known ones, and return how many of them change something."""
+        count = 0
+        for revocation in revocations:
+            self._added_serials.add(revocation.serial)
+            previous = self.revocations.get(revocation.serial)
+            merged = previous.merge(revocation) if previous else revocation
+            if merged != previous:
+                self.revocations[revocation.serial] = merged
+                self._changed_serials.add(revocation.serial)
+                count += 1
+        return count
+
+    def check_complete(self) -> None:
+        """Raise StateError if the records lack an entry of the current CRL."""
+        self.crl.check_complete(self.revocations)
+
+    def plan(self, notes: Notes | None, check_mode: bool) -> None:
+        """Decide whether a CRL is due and may be signed. Nothing is written. Raise StateError or NotesNeeded."""
+        self.check_complete()  # 1
+        if not self._ca.may_sign_crls:
+            return
+        self.is_due = self.crl.is_due(self.revocations)
+        if notes and has_new_notes(self._records, notes):
+            self._new_notes_digest = notes["digest"]
+        if not self.is_due and not self._new_notes_digest:
+            return
+
+        noted = require_notes(notes)  # 2
+        unrecorded = noted_revocations.find_unrecorded(self._ca, self._records, noted, self.revocations)
+        if unrecorded or self.crl.next_update is None:  # 3
+            self.is_due = True
+            self._import_earlier_crls(unrecorded, check_mode)
+        self._unrecorded = [item for item in unrecorded if f"{item.serial_number:x}" not in self.revocations]
+        if self._unrecorded:  # 4
+            self.refusal = noted_revocations.explain(self._records, self._unrecorded, self._ca_directory)
+
+    def apply(self, key: Any) -> None:
+        """Record what has changed, and sign the CRL unless it is withheld. ``key`` is used only if a CRL is due."""
+        if self._unrecorded:
+            noted_revocations.keep(self._records, self._unrecorded)
+        self._records.add_revocations(self.revocations[serial] for serial in sorted(self._changed_serials))
+        if self.refusal:
+            return
+        if self.is_due:
+            unlisted = self.crl.find_unlisted(self.revocations)
+            self.crl.write(self.revocations, key, self._imported_number)
+            self._report_late([entry for entry in unlisted if entry.serial not in self._added_serials])  # 5
+        self.crl.update_index(self.revocations)
+        if self._new_notes_digest:
+            self._records.mark_notes_compared(self._new_notes_digest)
+
+    def _report_late(self, revocations: Sequence[Revocation]) -> None:
+        if not revocations:
+            return
+        report = LateRevocations(
+            key_ids=sorted({revocation.key_id for revocation in revocations if revocation.key_id}),
+            serials=[revocation.serial for revocation in revocations],
+            certificate=self._ca.chain[0].public_bytes(Encoding.PEM).decode(),
+            crl=self.crl.read_pem(),
+        )
+        self.late_revocations.append(report)
+
+    def _import_earlier_crls(self, noted: Iterable[x509.Certificate], check_mode: bool) -> None:
+        """Add the entries of the CA's earlier CRLs, with the key IDs of the recorded and the noted certificates."""
+        earlier = crl_import.read(self._ca, self._ca_directory, self._others)
+        self._imported_number = earlier.number
+        self.warnings += earlier.warnings
+        if not earlier.revocations:
+            return
+
+        key_ids = {serial: key_id for key_id, serial in self._records.list_issued()}
+        for certificate in noted:
+            key_id = identity.key_id_of_certificate(certificate.public_bytes(Encoding.DER))
+            key_ids[f"{certificate.serial_number:x}"] = key_id
+        for path, entries in earlier.revocations.items():
+            count = self.add(replace(entry, key_id=key_ids.get(entry.serial, "")) for entry in entries)
+            if count:
+                action = "would be imported" if check_mode else "imported"
+                self.warnings.append(escape_controls(f"{count} revocation(s) {action} from the CA's CRL {path}"))

@@ -1,0 +1,124 @@
+# Copyright: keyops.lifecycle contributors
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Find out whether the user who owns a SoftHSM2 token could read an object that this process adds to it.
+
+SoftHSM2 stores each object in a new file of the calling user, by default with the mode 0600, and silently skips the
+files that it cannot read. Logins, PIN changes, session objects and removals create no file, and neither does the
+database backend. A token whose directory cannot be found or examined counts as accessible.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+import stat
+import tempfile
+from pathlib import Path
+
+from ..._base import portability
+
+_USER_CONFIGURATION = "~/.config/softhsm2/softhsm2.conf"
+#: The library's default is chosen when it is built: by Debian, by most other distributions, and for /usr/local.
+_SYSTEM_CONFIGURATIONS = ("/etc/softhsm/softhsm2.conf", "/etc/softhsm2.conf", "/usr/local/etc/softhsm2.conf")
+_DEFAULT_STORE = "/var/lib/softhsm/tokens"
+_UMASK_SETTING = "objectstore.umask"
+_HEADER_FILE = "token.object"
+
+
+def find_excluded_owner(library: str, serial: str) -> str | None:
+    """Return the name of a token's owner if a new object would be hidden from that user, and otherwise None."""
+    if not portability.IS_POSIX:
+        return None
+    for configuration in _list_configurations():
+        try:
+            settings = _read_settings(configuration)
+            directory = _find_directory(settings, serial)
+            if directory is None:
+                continue
+            uid = (directory / _HEADER_FILE).stat().st_uid
+            return _find_user_name(uid) if _is_excluded(uid, directory, library, settings) else None
+        except OSError:  # the library cannot write there either, or uses another configuration or backend
+            continue
+    return None
+
+
+def _list_configurations() -> list[str]:
+    if "SOFTHSM2_CONF" in os.environ:
+        return [os.environ["SOFTHSM2_CONF"]]
+    return [os.path.expanduser(_USER_CONFIGURATION), *_SYSTEM_CONFIGURATIONS]
+
+
+def _read_settings(configuration: str) -> dict[str, str]:
+    settings = {}
+    for line in os.fsdecode(Path(configuration).read_bytes()).splitlines():
+        statement = line.partition("#")[0]
+        name, _separator, value = statement.partition("=")
+        settings[name.strip()] = value.strip()
+    return settings
+
+
+def _find_directory(settings: dict[str, str], serial: str) -> Path | None:
+    """Return the directory whose token file has this serial number, which is stored as plain text."""
+    store = Path(settings.get("directories.tokendir", _DEFAULT_STORE))
+    for directory in store.iterdir():
+        path = directory / _HEADER_FILE
+        if os.access(path, os.R_OK) and path.is_file() and serial.encode() in path.read_bytes():
+            return directory
+    return None
+
+
+def _is_excluded(uid: int, directory: Path, library: str, settings: dict[str, str]) -> bool:
+    if uid in (0, os.geteuid()):
+        return False
+    object_owners = {path.lstat().st_uid for path in directory.glob("*.object") if path.name != _HEADER_FILE}
+    if object_owners == {os.geteuid()}:
+        return False  # the owner has only created the token, and this user is the one who uses it
+    loaded = _find_loaded_library(library)
+    if loaded is None:
+        return False  # a server, such as p11-kit's, writes the files
+
+    with tempfile.TemporaryFile(dir=directory) as file:  # a mount or a setgid directory may choose owner and group
+        created = os.fstat(file.fileno())
+    mode = _predict_mode(loaded, settings)
+    if created.st_uid == uid or mode & stat.S_IROTH:
+        return False
+    return not (mode & stat.S_IRGRP and _has_group_access(uid, created.st_gid, directory))
+
+
+def _find_loaded_library(library: str) -> Path | None:
+    """Return SoftHSM2's library if it runs in this process, directly or through a proxy module."""
+    path = Path(library).resolve()
+    if "softhsm" in path.name:
+        return path
+    match = re.search(rb"/.*/libsofthsm2[^/\s]*$", Path("/proc/self/maps").read_bytes(), re.MULTILINE)
+    return Path(os.fsdecode(match[0])) if match else None
+
+
+def _predict_mode(library: Path, settings: dict[str, str]) -> int:
+    """Return the mode of a new object's file. SoftHSM2 2.6.1 ignores the setting, unless its vendor has added that."""
+    configured = settings.get(_UMASK_SETTING, "")
+    if not re.fullmatch("[0-7]+", configured) or _UMASK_SETTING.encode() not in library.read_bytes():
+        return 0o600
+    process_umask = os.umask(0o077)
+    os.umask(process_umask)
+    return 0o666 & ~int(configured, 8) & ~process_umask
+
+
+def _has_group_access(uid: int, gid: int, directory: Path) -> bool:
+    """Return whether a user is in a group, or a default ACL may give the user the same access."""
+    if hasattr(os, "listxattr") and "system.posix_acl_default" in os.listxattr(directory):
+        return True
+    try:
+        user = portability.pwd.getpwuid(uid)
+    except KeyError:  # as for a container's user
+        return gid == directory.stat().st_gid
+    return gid in os.getgrouplist(user.pw_name, user.pw_gid)
+
+
+def _find_user_name(uid: int) -> str:
+    """Return a user's name, or the number in the form that sudo accepts."""
+    try:
+        return str(portability.pwd.getpwuid(uid).pw_name)
+    except KeyError:
+        return f"#{uid}"

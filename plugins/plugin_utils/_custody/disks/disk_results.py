@@ -1,0 +1,132 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Build the outcome of disk_keys, and add it to the result of provisioned_keys."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from ....module_utils._base.formats.names import escape_controls
+from ....module_utils._base.remedy_rows import offer
+from ....module_utils._pki.disks import headers
+from ....module_utils._protocol.common import Diff, TaskResult
+from ....module_utils._protocol.disk_keys import Row, Slot, Volume
+from ..._ansible import joined_results
+from ..._ansible.failures import Failure
+from ..._ansible.outcomes import Outcome
+from ..._state.ledger import slot_notes
+from ..._state.ledger.slot_notes import STALE, SlotNote
+from .host_disks import Disk, HostDisks
+
+
+def build(host: str, state: HostDisks, disks: Sequence[Disk], warnings: Sequence[str]) -> Outcome[Row]:
+    """Return the outcome for these of a host's disks, and for the retired ones. It is a failure if any has an error."""
+    rows = []
+    diff = []
+    all_warnings = list(dict.fromkeys(warnings))
+    for disk in disks:
+        row = _build_row(disk, state.find_note(disk))
+        rows.append(row)
+        if row["changed"]:
+            diff.append(_build_diff(disk, row))
+        for warning in _list_warnings(state, disk):
+            all_warnings.append(escape_controls(f"{host}: {disk.item['device']}: {warning}"))
+    rows += [_build_retired_row(device, changed) for device, changed in state.retired.items()]
+
+    failures = [Failure.of_row(disk.error) for disk in disks if disk.error]
+    return Outcome(any(row["changed"] for row in rows), rows, diff, all_warnings, Failure.join(failures))
+
+
+def attach(result: TaskResult, disks: Outcome[Row]) -> TaskResult:
+    """Return another module's result with the rows, changes, warnings and failure of its disks."""
+    joined = joined_results.join([disks.build_result()], result)
+    joined["disks"] = list(disks.rows)
+    if disks.failure is None:
+        return joined
+    messages = [str(result.get("msg"))] if result.get("failed") else []
+    return {
+        **disks.failure.build_result(),
+        **joined,
+        "failed": True,
+        "msg": ". ".join([*messages, disks.failure.message]),
+    }
+
+
+def _build_row(disk: Disk, note: SlotNote | None) -> Row:
+    state = _describe_state(note)
+    if disk.action in ("enrolled", "replaced") and disk.new_key is None:  # check mode
+        note = None
+        state = "valid"
+    return Row(
+        key=disk.item["device"],
+        uuid=note.uuid if note else disk.volume["uuid"] or None,
+        key_id=note.key_id if note else None,
+        slot=note.slot if note else None,
+        state=state,
+        action=disk.action,
+        reason=disk.reason,
+        changed=disk.action != "none",
+        error=disk.error,
+    )
+
+
+def _describe_state(note: SlotNote | None) -> str:
+    if note is None:
+        return "unprotected"
+    if note.state == STALE:
+        return "stale"
+    return "valid" if note.is_checked else "not_checked"
+
+
+def _build_retired_row(device: str, changed: bool) -> Row:
+    action = "retired" if changed else "none"
+    return Row(
+        key=device,
+        uuid=None,
+        key_id=None,
+        slot=None,
+        state="retired",
+        action=action,
+        reason="",
+        changed=changed,
+        error=None,
+    )
+
+
+def _build_diff(disk: Disk, row: Row) -> Diff:
+    title = f"{row['key']} (disk key)"
+    before = {"state": _describe_state(disk.previous), "key_id": disk.previous.key_id if disk.previous else None}
+    after = {"state": row["state"], "key_id": row["key_id"], "action": disk.action, "reason": disk.reason}
+    return Diff(before_header=title, after_header=title, before=before, after=after)
+
+
+def _list_warnings(state: HostDisks, disk: Disk) -> Iterator[str]:
+    device = disk.item["device"]
+    if disk.volume["state"] == "absent" and disk.previous and not disk.error:
+        pending = f", although {disk.reason}" if disk.reason else ""
+        yield f"not checked, because the device is absent{pending}. {slot_notes.explain_retirement(disk.previous.uuid)}"
+    for note in state.list_absent_notes(disk):
+        text = f"the volume {note.uuid} is absent, and was not checked"
+        if note.key_id in state.exposed_ids:
+            text += ", although its disk key was RELEASED OR COMPROMISED. Attach it, and run rotate"
+        yield f"{text}. {slot_notes.explain_retirement(note.uuid)}"
+    if disk.volume["needs_repair"]:
+        command = headers.build_command("repair", device, disk.volume["uuid"])
+        yield f"one of the two copies of its header is damaged; run: {command}"
+    for slot in state.list_unrecorded_slots(disk):
+        yield _explain_unrecorded(disk.volume, slot, slot["key_id"] in state.exposed_ids)
+
+
+def _explain_unrecorded(volume: Volume, slot: Slot, is_exposed: bool) -> str:
+    device = volume["device"]
+    text = (
+        f"keyslot {slot['number']} is marked as the disk key {slot['key_id'][:16]}, but is not recorded for this "
+        "host, so it is neither checked nor replaced. It was cloned, moved, changed, or left by an interrupted run."
+    )
+    if is_exposed:
+        text += " That key was RELEASED OR COMPROMISED, and may still open this volume."
+    remedy = offer("remove the keyslot", "remove_slot", device=device, uuid=volume["uuid"], slot=str(slot["number"]))
+    command = headers.build_command("luksKillSlot", device, volume["uuid"], str(slot["number"]))
+    return f"{text} Unless you have put your own passphrase into it, {remedy}: {command}"

@@ -1,0 +1,283 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Explain why a change of recovery agents is incomplete: who must do what next, according to the vault.
+
+The results are only for messages to people. Nothing here is verified, and nothing is stored because of it.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Collection, Iterable, Iterator, Mapping
+
+from ....module_utils._base.errors import FormatError, VaultForbidden
+from ....module_utils._base.formats import paths
+from ....module_utils._custody.membership.successions import GroupRef, StatementKey
+from ....module_utils._pki.statements.handover_statement import Handover
+from ....module_utils._pki.statements.successors import NewGroup, Successor
+from ....module_utils._protocol.handover_completion import Row
+from ..._state.ledger import current_revisions
+from ..._state.vault import paging
+from ..._state.vault.contract import Vault
+from . import handovers
+
+_REPEAT_ADVICE = "Repeat hand_over (replace_agent for a lost agent) and take_over, then run this again"
+_MERGE_ADVICE = (
+    "If that was done in a copy of the vault, run merge now, with the new agents in recovery_groups. Then try again"
+)
+
+
+def explain_group(vault: Vault, names: Mapping[str, str], group: str, group_id: str, missing: Iterable[Row]) -> str:
+    """Return a message about what must happen before a new recovery group can replace the old one.
+
+    Args:
+        names: The agents' names by ID.
+        group, group_id: The new group's name and ID.
+        missing: The module's results for the archive records that still have the old group.
+    """
+    group_refs = {(row["key_id"], row["record"], group) for row in missing}
+    statements = read_statements_about(vault, names, group_id)
+    latest = find_latest_resharing(statements)
+    if latest:
+        dealer_id, new_group = latest
+        awaited = list_pending_agents(vault, new_group, dealer_id, group_refs)
+        if awaited:
+            return f"New shares exist; {describe_pending_agents(new_group, awaited)}. {_MERGE_ADVICE}"
+        return "Repeat reshare, and take_over with the prover last, then run this again"
+
+    released = _describe_released(_parse_handovers(statements), names)
+    if released:
+        return f"{released} must run reshare, as the last of m old agents. {_MERGE_ADVICE}"
+    return f"No old agent has run reshare for the group with the ID {group_id}. {_MERGE_ADVICE}"
+
+
+def explain_agent(
+    vault: Vault,
+    names: Mapping[str, str],
+    name: str,
+    departing_ids: Collection[str],
+    successor_ids: Collection[str],
+    missing: Iterable[Row],
+) -> str:
+    """Return a message about what must happen before a successor can replace the departing recovery agent ``name``.
+
+    Args:
+        names: The agents' names by ID.
+        successor_ids: The IDs of all agents in ``recovery_groups``.
+        missing: The module's results for the archive records that still have the departing agent.
+    """
+    try:
+        statements = _select_by_departing_agent(_walk_statements(vault), departing_ids)
+    except VaultForbidden:  # the server policies of an earlier release do not allow listing these statements
+        return _REPEAT_ADVICE
+
+    key_ids = {row["key_id"] for row in missing}
+    has_known_successor = False
+    waiting_names = set()
+    unknown_names = set()
+    for signer_id, handover in statements:
+        if handover.recipient_id:  # shares that were only released to another agent
+            continue
+        if handover.successor.agent_id not in successor_ids:
+            unknown_names.add(handover.successor.name)
+            continue
+        has_known_successor = True
+        if _has_unaccepted_shares(vault, signer_id, handover, key_ids):
+            waiting_names.add(handover.successor.name)
+
+    if waiting_names:
+        return f"{', '.join(sorted(waiting_names))} must run take_over with keyops_predecessor={name}. {_MERGE_ADVICE}"
+    if has_known_successor:
+        return _REPEAT_ADVICE
+    if unknown_names:
+        successors = ", ".join(sorted(unknown_names))
+        return (
+            f"The successor is {successors}, who is not in recovery_groups with these certificates. "
+            f"Replace {name} there with the successor, run merge again if agents work with a copy "
+            "of the vault, and try again"
+        )
+    released = _describe_released(statements, names)
+    if released:
+        return f"{released} must run replace_agent, as the last of m agents. {_MERGE_ADVICE}"
+    return (
+        f"{name} has not run hand_over; if the keys of {name} are lost, m other agents must run replace_agent. "
+        f"{_MERGE_ADVICE}"
+    )
+
+
+def explain_missing_handover(
+    vault: Vault, names: Mapping[str, str], name: str, departing_ids: Collection[str], successor_id: str
+) -> str:
+    """Return a message about who must act before a successor receives any secret shares of the agent ``name``."""
+    about_successor = _parse_handovers(read_statements_about(vault, names, successor_id))
+    statements = _select_by_departing_agent(about_successor, departing_ids)
+    released = _describe_released(statements, names)
+    if released:
+        return f"{released} must run replace_agent first"
+    return (
+        f"{name} must run hand_over first, with this agent's agent.yml; for a lost agent, m other agents must run "
+        "replace_agent"
+    )
+
+
+def _select_by_departing_agent(
+    statements: Iterable[tuple[str, Handover]], departing_ids: Collection[str]
+) -> list[tuple[str, Handover]]:
+    """Return those (signer ID, statement) pairs that name a successor for one of these departing recovery agents."""
+    return [(signer_id, handover) for signer_id, handover in statements if handover.agent_id in departing_ids]
+
+
+def read_statements_about(vault: Vault, signer_ids: Iterable[str], successor_id: str) -> list[tuple[str, bytes]]:
+    """Return (signer ID, signed bytes) for each statement by these recovery agents about one change of agents.
+
+    ``successor_id`` identifies the change: it is the ID of the incoming agent, or of the new recovery group.
+    """
+    return read_signed_statements(vault, {(successor_id, signer_id) for signer_id in signer_ids})
+
+
+def read_signed_statements(vault: Vault, statement_keys: Iterable[StatementKey]) -> list[tuple[str, bytes]]:
+    """Return (signer ID, signed bytes) for the recovery agents' statements about a change of agents, unverified.
+
+    ``statement_keys`` selects them by pairs of the incoming agent's or new recovery group's ID, and the signer's ID.
+    """
+    statements = []
+    for (_successor_id, signer_id), envelopes in current_revisions.read_succession_statements(
+        vault, statement_keys
+    ).items():
+        for envelope in envelopes:
+            statements.append((signer_id, envelope))
+    return statements
+
+
+def has_successor(vault: Vault, agent_ids: Collection[str]) -> bool:
+    """Return whether any signed statement in the vault names a replacement for one of these recovery agents."""
+    try:
+        return any(handover.agent_id in agent_ids for _signer_id, handover in _walk_statements(vault))
+    except VaultForbidden:  # as in explain_agent
+        return False
+
+
+def _walk_statements(vault: Vault) -> Iterator[tuple[str, Handover]]:
+    """Yield (signer ID, unverified content) for each statement in the vault that names a recovery agent's successor."""
+    objects = paging.walk_objects(vault, paths.SUCCESSIONS)
+    return _parse_handovers((handovers.get_signer_id(path), envelope) for path, envelope in objects)
+
+
+def _parse_handovers(statements: Iterable[tuple[str, bytes]]) -> Iterator[tuple[str, Handover]]:
+    """Parse (signer ID, signed bytes) pairs as statements that transfer secret shares, skipping any other kind.
+
+    Signatures are not verified.
+    """
+    for signer_id, envelope in statements:
+        with contextlib.suppress(FormatError):  # a prover's takeover, or a malformed statement
+            yield signer_id, Handover.read_unverified(envelope)
+
+
+def _describe_released(statements: Iterable[tuple[str, Handover]], names: Mapping[str, str]) -> str:
+    """Return the start of a sentence that says which recovery agents have sent their secret shares to whom to combine.
+
+    An example is "A, B released shares to C, and C"; the caller appends what C must do. The text is empty if nobody
+    has. ``statements`` are pairs of signer ID and signed transfer, and ``names`` has the agents' names by ID.
+    """
+    signers_by_recipient: dict[str, set[str]] = {}
+    for signer_id, handover in statements:
+        recipient = names.get(handover.recipient_id, "")
+        signer = names.get(signer_id, signer_id[:16])
+        if recipient:
+            signers_by_recipient.setdefault(recipient, set()).add(signer)
+
+    clauses = []
+    for recipient, signers in sorted(signers_by_recipient.items()):
+        clauses.append(f"{', '.join(sorted(signers))} released shares to {recipient}, and {recipient}")
+    return "; or ".join(clauses)
+
+
+def _has_unaccepted_shares(vault: Vault, signer_id: str, succession: Handover, key_ids: Collection[str]) -> bool:
+    """Return whether the new agent named in ``succession`` was sent secret shares of these keys, yet to be accepted."""
+    successor_id = succession.successor.agent_id
+    accepted = {
+        share.group_ref for share in handovers.walk_unverified_accepted_shares(vault, succession.agent_id, successor_id)
+    }
+    for _path, _envelope, handover in handovers.walk_handovers(vault, paths.handover, successor_id, signer_id):
+        if handover.agent_id != succession.agent_id:
+            continue
+        for share in handover.shares:
+            if share.key_id in key_ids and share.group_ref not in accepted:
+                return True
+    return False
+
+
+def find_latest_resharing(statements: Iterable[tuple[str, bytes]]) -> tuple[str, NewGroup] | None:
+    """Return the ID of the agent who last created secret shares for a new recovery group, and that group; or None.
+
+    Args:
+        statements: The old agents' signed statements about the new group, each with its signer's ID.
+    """
+    resharings: list[tuple[str, str, NewGroup]] = []
+    for signer_id, envelope in statements:
+        with contextlib.suppress(FormatError):  # a malformed statement creates no shares
+            handover = Handover.read_unverified(envelope)
+            if isinstance(handover.successor, NewGroup) and not handover.recipient_id:
+                resharings.append((handover.created, signer_id, handover.successor))
+    if not resharings:
+        return None
+    _created, dealer_id, new_group = max(resharings, key=lambda resharing: resharing[:2])
+    return dealer_id, new_group
+
+
+def list_pending_agents(
+    vault: Vault, new_group: NewGroup, dealer_id: str, group_refs: Collection[GroupRef]
+) -> list[Successor]:
+    """Return the agents of a new recovery group who have not accepted all their secret shares.
+
+    The agent who verifies the new shares is listed last.
+
+    Args:
+        dealer_id: The ID of the old agent who created the shares.
+        group_refs: The replaced groups whose new shares count, as (key ID, archive record revision, group name).
+    """
+    awaited = []
+    for agent in sorted(new_group.agents, key=lambda agent: agent.agent_id == new_group.prover_id):
+        if _has_unaccepted_new_shares(vault, new_group, dealer_id, group_refs, agent.agent_id):
+            awaited.append(agent)
+    return awaited
+
+
+def _has_unaccepted_new_shares(
+    vault: Vault, new_group: NewGroup, dealer_id: str, group_refs: Collection[GroupRef], agent_id: str
+) -> bool:
+    """Return whether an agent of a new recovery group has yet to accept a secret share for one of ``group_refs``.
+
+    ``dealer_id`` is the ID of the old agent who created the shares.
+    """
+    path_of = paths.succession if agent_id == new_group.prover_id else paths.takeover
+    accepted = {
+        share.share for share in handovers.walk_unverified_accepted_shares(vault, new_group.agent_id, agent_id, path_of)
+    }
+    for _path, _envelope, handover in handovers.walk_handovers(vault, paths.handover, agent_id, dealer_id):
+        if handover.successor != new_group:
+            continue
+        for share in handover.shares:
+            if share.group_ref in group_refs and share.digest not in accepted:
+                return True
+    return False
+
+
+def describe_pending_agents(new_group: NewGroup, awaited: Iterable[Successor]) -> str:
+    """Return a message about which agents of a new recovery group must still accept or verify their secret shares.
+
+    Args:
+        awaited: The agents who have not accepted theirs, from ``list_pending_agents``.
+    """
+    awaited = list(awaited)
+    others = [agent.name for agent in awaited if agent != new_group.prover]
+    steps = []
+    if others:
+        steps.append(f"{', '.join(others)} must run take_over")
+    if new_group.prover in awaited:
+        steps.append(f"{new_group.prover.name} must verify the shares as the prover")
+    if not steps:
+        return "all agents have taken over their shares, but complete_handover has not been run"
+    return ", and then ".join(steps)

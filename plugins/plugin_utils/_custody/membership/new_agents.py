@@ -1,0 +1,109 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Find the agents to whom archiving would give shares of existing keys before their handover is complete."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+
+from ....module_utils._base.formats.names import escape_controls
+from ....module_utils._base.formats.record import RecordedGroup
+from ....module_utils._base.remedy_rows import offer
+from ....module_utils._custody.sealing.sealed_keys import RecoveryGroup
+from ....module_utils._pki.statements.letter_statement import DECLINED
+from ....module_utils._protocol.common import GroupOption
+from ..._state.ledger.entries import handover_notes
+from ..._state.vault.contract import Vault
+from ..archive.archive_decisions import find_new_agents
+from ..archive.keys_in_vault import KeysInVault
+from . import handover_states
+from .roster import Roster, build_roster
+
+
+@dataclass
+class UnconfirmedAgents:
+    """The new agents whose handover is not complete.
+
+    Attributes:
+        declined: By agent ID, the cause and the remedy for each agent whose handover was declined.
+        unrecoverable_key_ids: After a decline, the archived keys for which today's agents are no quorum.
+        warnings: One warning for each agent whose handover is pending or was declined.
+    """
+
+    declined: dict[str, str] = field(default_factory=dict)
+    unrecoverable_key_ids: frozenset[str] = frozenset()
+    warnings: list[str] = field(default_factory=list)
+
+
+def read_unconfirmed(
+    vault: Vault, groups: Sequence[RecoveryGroup], options: Sequence[GroupOption], known: KeysInVault
+) -> UnconfirmedAgents:
+    """Find the new recovery agents to whom the transfer of secret shares is still pending, or was declined.
+
+    An agent of ``groups`` is new if they lack a share of one of the archived keys in ``known``. The result has a
+    warning for each, and also for agents who already have shares although the transfer to them was declined.
+    ``options`` is the option ``recovery_groups``, which also names the lost agents.
+    """
+    names = {}
+    for group in groups:
+        for agent in group.agents:
+            names[agent.agent_id] = agent.name
+    new_ids: set[str] = set()
+    for key_id in known.revisions:
+        new_ids.update(find_new_agents(key_id, known, names))
+
+    found = UnconfirmedAgents()
+    for agent_id, handover in sorted(handover_states.read(vault, new_ids).items()):
+        if handover.state == DECLINED:
+            found.declined[agent_id] = _describe_declined(names[agent_id], handover.detail)
+            found.warnings.append(f"Archived keys keep their recovery groups, because {found.declined[agent_id]}")
+        elif handover.state == handover_notes.PENDING:
+            found.warnings.append(_describe_pending(names[agent_id]))
+    if found.declined:
+        found.unrecoverable_key_ids = _find_unrecoverable(known, build_roster(options))
+
+    # A scheduled run may have given the agent shares while the handover was still pending.
+    holder_ids: set[str] = set()
+    if known.list_latest():
+        holder_ids = names.keys() - new_ids
+    for agent_id, handover in sorted(handover_notes.read(vault, holder_ids).items()):
+        if handover.state == DECLINED:
+            cause = _describe_declined(names[agent_id], handover.detail)
+            found.warnings.append(f"{names[agent_id]!r} already has shares of this host's keys, although {cause}")
+    return found
+
+
+def _find_unrecoverable(known: KeysInVault, roster: Roster) -> frozenset[str]:
+    """Return the IDs of the keys that have no intact archive with a quorum of the inventory's agents."""
+    recoverable = set()
+    for key_id in known.revisions:
+        for archive in known.list_intact(key_id):
+            if any(_has_quorum(group, roster) for group in archive.groups):
+                recoverable.add(key_id)
+    return frozenset(known.revisions.keys() - recoverable)
+
+
+def _has_quorum(group: RecordedGroup, roster: Roster) -> bool:
+    present = [agent for agent in group.agents if roster.find(agent) and not roster.is_lost(group.name, agent)]
+    return len(present) >= group.threshold
+
+
+def _describe_declined(agent: str, detail: str) -> str:
+    """Return the cause and remedy for a new recovery agent to whom the transfer of secret shares was declined."""
+    remedy = offer("and run the playbook agents", "run", playbook="agents")
+    return (
+        f"the handover to the new agent {agent!r} was declined ({escape_controls(detail)}). New keys are still "
+        "archived to this agent. If the inventory has the wrong agent.yml, replace it. Otherwise have the letter "
+        f"answered again, or have the agent enrol with new keys, {remedy}"
+    )
+
+
+def _describe_pending(agent: str) -> str:
+    """Return the warning that archiving gives secret shares to a new recovery agent whose keys nobody has confirmed."""
+    return (
+        f"The handover to the new agent {agent!r} is pending, so no agent may have confirmed their keys yet. Archiving "
+        "gives them shares of existing keys all the same. Complete the handover with the playbook agents"
+    )

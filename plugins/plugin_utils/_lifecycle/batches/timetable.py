@@ -1,0 +1,80 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The batches of the running scheduled rotation: their hosts, their pace, and whether there is time for another."""
+
+from __future__ import annotations
+
+import itertools
+from dataclasses import asdict, dataclass, field
+
+from ..._ansible import run_files
+
+_FILE = "batches of the scheduled rotation"
+#: The rest of a job's time limit is for one silent host's deadline, and for the summary.
+_SHARE_FOR_BATCHES = 0.85
+
+
+@dataclass
+class Timetable:
+    """A plan, and how far the run has come.
+
+    Attributes:
+        compared_hosts: The hosts with decryption keys that are not archived. They are all in one batch.
+        batch_start: The seconds from the start of the job to that of the running batch.
+        paces: For each batch that has ended, its seconds per host.
+        succeeded_hosts: The hosts that have finished their batch without a failure.
+        postponed_hosts: The hosts of the batches for which no time was left.
+    """
+
+    batches: list[list[str]] = field(default_factory=list)
+    compared_hosts: list[str] = field(default_factory=list)
+    batch_start: float = 0
+    paces: list[float] = field(default_factory=list)
+    succeeded_hosts: list[str] = field(default_factory=list)
+    postponed_hosts: list[str] = field(default_factory=list)
+
+    def list_hosts(self, first_batch: int = 0) -> list[str]:
+        """Return the hosts of a batch and of all later ones."""
+        return list(itertools.chain.from_iterable(self.batches[first_batch:]))
+
+    def list_started_hosts(self) -> list[str]:
+        """Return the hosts of all batches that were not postponed."""
+        postponed = set(self.postponed_hosts)
+        return [host for host in self.list_hosts() if host not in postponed]
+
+    def list_closing_hosts(self) -> list[str]:
+        """Return the hosts of the last play: those that it may have to fail, and one with which the run continues."""
+        others = set(self.succeeded_hosts[1:])
+        return [host for host in self.list_started_hosts() if host not in others]
+
+    def find_batch(self, host: str) -> int:
+        """Return the index of a host's batch."""
+        return next(index for index, batch in enumerate(self.batches) if host in batch)
+
+    def end_batch(self, index: int, elapsed: float, time_limit: float) -> None:
+        """Record that a batch has ended. Postpone all later ones if the next is unlikely to end in time."""
+        self.paces.append((elapsed - self.batch_start) / len(self.batches[index]))
+        self.batch_start = elapsed
+        if index + 1 == len(self.batches):
+            return
+        # The best pace counts, because the slower batches had the urgent hosts, or a silent one.
+        expected_end = elapsed + min(self.paces) * len(self.batches[index + 1])
+        if expected_end > time_limit * _SHARE_FOR_BATCHES:
+            self.postponed_hosts = self.list_hosts(index + 1)
+
+    def save(self) -> None:
+        """Keep it for the later tasks of the run."""
+        run_files.write(_FILE, asdict(self))
+
+
+def load() -> Timetable:
+    """Return the run's timetable. Outside a scheduled rotation, it has no batches."""
+    stored = run_files.read(_FILE) or {}
+    return Timetable(**stored)
+
+
+def discard() -> None:
+    """Forget the timetable, which does not apply to later playbooks of the run."""
+    Timetable().save()

@@ -1,0 +1,396 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Validate declarations, and convert them into the option ``keys`` of each module.
+
+_items/key_schema.py declares the options of an item and their consumers. Any other option is refused, because a
+misspelt one would otherwise be dropped silently.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from typing import Any
+
+from ....module_utils._base import option_specs
+from ....module_utils._base.algorithms import NONSIGNING
+from ....module_utils._base.errors import OptionError
+from ....module_utils._base.masking import format_option_name
+from ....module_utils._pki.keys import key_patterns
+from ....module_utils._protocol.common import ArgumentSpec
+from ....module_utils._stores.age import item_options as age_options
+from ..._ansible import validation
+from ..._certificates import issuers
+from ..._certificates.issuer_kinds import registry
+from ..._custody.archive import key_locations
+from ..._items import declarations, key_schema, typed
+from ..._items.declarations import Declaration
+from . import option_hints
+
+Warn = Callable[[str], None]
+#: An item of a module's option ``keys``, before that module validates it.
+ModuleItem = dict[str, Any]
+
+#: The argument spec that contains the option ``keys`` of each module.
+_MODULES: dict[str, ArgumentSpec] = {
+    "private_key": option_specs.NEW_KEYS,
+    "key_archive": option_specs.ARCHIVED_KEYS,
+    "csr": option_specs.CSR_KEYS,
+    "key_recovery": option_specs.RECOVERED_KEYS,
+    "private_key_info": option_specs.INSPECTED_KEYS,
+    "recovery_request": option_specs.RECOVERY_REQUEST_KEYS,
+    "key_rotation": option_specs.ROTATED_KEYS,
+    "key_services": option_specs.SERVED_KEYS,
+    "lost_key_info": option_specs.LOST_KEY_INFO_KEYS,
+}
+MODULES = (*_MODULES, "key_certificate")
+#: An item with one of these options has a service to reload or a file to maintain.
+_SERVICE_OPTIONS = {"leaf", "chain", "fullchain", "ca_file", "crl_file", "reload", "restart", "verify"}
+#: Options of the module csr that describe the key. In ``request``, they override the item's for the CSR alone.
+_KEY_OPTIONS_OF_CSR = ("key", "usage", "passphrase", "pin")
+#: The options of an item with ``match``. The last four also protect a recovered key.
+_PATTERN_OPTIONS = {
+    *("key", "match", "usage", "accept_declared_usage", "certificates", "key_owner", declarations.ROLE),
+    *("passphrase", "owner", "group", "mode"),
+}
+#: The maximum number of items whose mistakes one message names.
+_MAX_REPORTED_ITEMS = 10
+
+
+def read(keys: Sequence[Any]) -> list[Declaration]:
+    """Return the declarations in ``keyops_keys``. Raise OptionError unless that is a list of dictionaries."""
+    with _name_variable_in_errors():
+        return declarations.read(keys)
+
+
+def expand(options: Mapping[str, Any], declared: Sequence[Declaration], warn: Warn) -> dict[str, Any]:
+    """Split the user's list of keys into one list for each step of provisioning, such as generating or archiving.
+
+    ``options`` are those of the Ansible module provisioned_keys, which runs another module for each step.
+    ``declared`` has the items of its option ``keys``.
+
+    Returns:
+        A copy of the options in which these lists replace ``keys`` and the default certificate ``issuer``.
+    """
+    expanded = dict(options)
+    keys = expanded.pop("keys", None)
+    issuer = expanded.pop("issuer", None)
+    if "keys" not in options:
+        if issuer:
+            raise OptionError("issuer: it applies only to keys; set keys, or the issuer of each item of certify")
+        return expanded
+
+    conflicting = [name for name in option_specs.KEYS_OPTION_BY_MODULE.values() if name in expanded]
+    if conflicting:
+        raise OptionError(f"keys: it replaces {', '.join(conflicting)}; use one or the other")
+
+    validated, _warnings = validation.read(option_specs.DECLARED_KEYS, {"notifies": expanded.get("notifies") or False})
+    with _name_variable_in_errors():
+        declarations.require_list(keys)
+    for module, name in option_specs.KEYS_OPTION_BY_MODULE.items():
+        if module == "key_archive" and not expanded.get("recovery_groups"):
+            continue
+        expanded[name] = select(declared, module, issuer, validated["notifies"], warn)
+    if expanded.get("archive"):
+        expanded.setdefault("other_keys", key_locations.list_locations(declared))
+    return expanded
+
+
+def select(keys: Sequence[Declaration], module: str, issuer: object, notifies: bool, warn: Warn) -> list[ModuleItem]:
+    """Convert the user's list of keys (the variable ``keyops_keys``) into the option ``keys`` of one Ansible module.
+
+    Only the keys that apply to the module are returned, each with only the options that the module accepts.
+
+    Args:
+        issuer: The default certificate issuer (issuers.py). A key with an issuer has a certificate.
+        notifies: Whether the module key_services, which reloads services when keys change, gets all keys, and not only
+            those that name services or files.
+
+    Raises:
+        OptionError: An item is invalid.
+    """
+    with _name_variable_in_errors():
+        if module == "key_certificate":
+            require_valid(keys)
+            return issuers.list_certificate_items(keys, issuer)
+        try:
+            return _select_items(keys, module, issuer, notifies, warn)
+        except OptionError as error:
+            raise OptionError(_add_other_mistakes(str(error), keys)) from None
+
+
+def require_valid(keys: Sequence[Declaration]) -> None:
+    """Raise OptionError if an item is invalid. The message names each invalid item, as that of ``select`` does.
+
+    An unknown option alone is accepted, because the role rotate adds options that users cannot declare.
+    """
+    try:
+        for item in keys:
+            _check_values(item)
+    except OptionError as error:
+        raise OptionError(_add_other_mistakes(str(error), keys)) from None
+
+
+@contextmanager
+def _name_variable_in_errors() -> Iterator[None]:
+    try:
+        yield
+    except OptionError as error:
+        if str(error).startswith("keyops_keys"):  # the error names one of the lists
+            raise
+        raise OptionError(f"keyops_keys: {error}") from None
+
+
+def _add_other_mistakes(message: str, keys: Sequence[Declaration]) -> str:
+    """Return the message together with the first mistake of each item, so that one run shows what to correct."""
+    found = []
+    for item in keys:
+        try:
+            check_option_names(item.written)
+            _check_values(item)
+        except OptionError as error:
+            found.append(str(error))
+    if message not in found:
+        found.insert(0, message)
+    mistakes = list(dict.fromkeys(found))
+    omitted = len(mistakes) - _MAX_REPORTED_ITEMS
+    more = f"; and {omitted} more" if omitted > 0 else ""
+    return "; ".join(mistakes[:_MAX_REPORTED_ITEMS]) + more
+
+
+def _select_items(
+    keys: Sequence[Declaration], module: str, issuer: object, notifies: bool, warn: Warn
+) -> list[ModuleItem]:
+    """Check the option names of the user's keys, and return the keys that apply to a module, in its format.
+
+    Args:
+        issuer: The default certificate issuer.
+        notifies: Whether the module key_services, which reloads services when keys change, gets all keys, and not only
+            those that name services or files.
+    """
+    for item in keys:
+        check_option_names(item.written)
+    if module == "key_services" and not notifies:
+        keys = [item for item in keys if _SERVICE_OPTIONS.intersection(item.written)]
+
+    consumed = key_schema.list_consumed_options(module)
+    selected = []
+    for item in keys:
+        _check_values(item)
+        if module == "csr":
+            _warn_of_misplaced_options(item, issuer, warn)
+        if _applies_to_module(item, module, warn):
+            selected.append(_build_module_item(item, module, consumed, issuer))
+    return selected
+
+
+def check_option_names(item: Mapping[str, Any]) -> None:
+    """Raise OptionError if an item lacks ``key``, or if it or its ``request`` or ``verify`` has an unknown option."""
+    request = item.get("request", {})
+    if not isinstance(request, Mapping):
+        raise OptionError(f"{item.get('key')}: request: must be a dictionary of options")
+    _refuse_unknown_options(item, set(item) - {declarations.ROLE}, set(key_schema.OPTIONS), "")
+    if _has_path_for_key(item):
+        raise OptionError(f"{item['path']}: key is missing; {option_hints.PATH_HINT}")
+    if "key" not in item and "key" not in request:
+        raise OptionError("an item has no option key; set it to the path of the key file, or to a PKCS#11 URI")
+    _refuse_unknown_options(item, set(request), set(get_suboptions("csr")), "request: ")
+    verify = item.get("verify")
+    if isinstance(verify, Mapping):
+        _refuse_unknown_options(item, set(verify), set(get_suboptions("key_services")["verify"]["options"]), "verify: ")
+
+
+def _refuse_unknown_options(item: Mapping[str, Any], names: set[str], known: set[str], prefix: str) -> None:
+    """Raise OptionError if any of a key's option names is not in ``known``; ``prefix`` names the parent option."""
+    unknown = sorted(format_option_name(name) for name in names - known)
+    if unknown:
+        if unknown[0] in key_schema.OPTIONS:
+            raise OptionError(
+                f"{item.get('key')}: {prefix}unsupported option {', '.join(unknown)}; {unknown[0]} is an option of the "
+                f"key itself, so move it out of {prefix.removesuffix(': ')}"
+            )
+        hint = option_hints.explain(unknown, known, has_key="key" in item)
+        if _has_path_for_key(item):
+            hint += f"; {option_hints.PATH_HINT}"
+        label = item.get("key") or item.get("path") or "an item without key"
+        raise OptionError(f"{label}: {prefix}unsupported option {', '.join(unknown)}{hint}")
+
+
+def _has_path_for_key(item: Mapping[str, Any]) -> bool:
+    """Return whether an item names its key file as community.crypto does. Here, ``path`` is that of a CSR."""
+    return "path" in item and "key" not in item and "key" not in item.get("request", {})
+
+
+def _warn_of_misplaced_options(item: Declaration, default_issuer: object, warn: Warn) -> None:
+    """Warn of options that released plays may put on the wrong side of ``request``, where they lose their effect."""
+    if item.is_absent:
+        return
+    options: Mapping[str, object] = item.options
+    request = item.request
+    prefix = f"keyops_keys: {item.key}:"
+
+    for name in _KEY_OPTIONS_OF_CSR:
+        if name in request and request[name] != options.get(name):
+            warn(f"{prefix} request.{name} applies only to the CSR, and not to the key; move it out of request")
+
+    for name in options:
+        if name == declarations.ROLE or key_schema.OPTIONS[name].consumers != ["csr"]:
+            continue
+        if not item.has_request:
+            warn(f"{prefix} {name} is ignored, because there is no request; move it into request, and set request.path")
+        elif name in option_specs.SIGNING_CSR_CONTENT and name not in request and item.choose_issuer(default_issuer):
+            warn(f"{prefix} the issuer does not see {name}, and will refuse the CSR; move it into request")
+
+
+def list_without_request(keys: Sequence[Declaration], default_issuer: object) -> list[str]:
+    """Return the keys that have names and an issuer, but get no certificate because they have no ``request``."""
+    locations = []
+    for item in keys:
+        has_names = bool(item.options.get("subject") or item.options.get("subject_alt_name"))
+        if has_names and item.is_present and not item.has_request and item.choose_issuer(default_issuer):
+            locations.append(item.key)
+    return locations
+
+
+def get_suboptions(module: str) -> ArgumentSpec:
+    """Return the argument spec for one item of a module's option ``keys``."""
+    return _MODULES[module]["keys"]["options"]
+
+
+def _check_values(item: Declaration) -> None:
+    """Raise an OptionError that names the key if an item cannot be parsed, or does not suit an age identity."""
+    try:
+        item.require_parsed()
+        age_options.check(item.options)
+        _check_pattern(item)
+    except OptionError as error:
+        raise OptionError(f"{item.key}: {error}") from error
+
+
+def _check_pattern(item: Declaration) -> None:
+    """Raise OptionError if an item with ``match`` is invalid, or has an option that would change its keys."""
+    if item.pattern is None:
+        return
+    inapplicable = sorted(item.written.keys() - _PATTERN_OPTIONS)
+    if inapplicable:
+        raise OptionError(
+            f"{', '.join(inapplicable)}: the keys that match selects are only archived and audited; remove that, or "
+            "give such a key an item of its own"
+        )
+    is_vouched_for = typed.is_true(item.options.get("accept_declared_usage"))
+    key_patterns.check({**item.options, "accept_declared_usage": is_vouched_for})
+
+
+def _applies_to_module(item: Declaration, module: str, warn: Warn) -> bool:
+    """Return whether a key from the user's list is passed to this Ansible module.
+
+    For example, the module csr gets only keys with CSR settings, and only private_key gets keys that are to be absent.
+    """
+    if item.pattern:
+        return module in key_schema.OPTIONS["match"].consumers
+    if item.is_absent:
+        return module == "private_key"
+    if module == "key_archive":
+        _require_usage(item, warn)
+        return item.is_archived
+    if module == "csr":
+        return item.has_request
+    return True
+
+
+def _require_usage(item: Declaration, warn: Warn) -> None:
+    """Raise OptionError if a key's option ``usage`` (its purpose, such as signing) is empty; warn if it is missing.
+
+    Without this check, such a key would silently be left out of the archive. It is skipped if archiving is turned off.
+    """
+    if item.usage or item.declines_archive:
+        return
+    if "usage" in item.options:
+        raise OptionError(f"{item.key}: usage is empty; give one of {', '.join(option_specs.USAGES)}")
+    warn(f"keyops_keys: {item.key}: usage is missing, so the key is not archived; set its usage, or archive: false")
+
+
+def _build_module_item(item: Declaration, module: str, consumed: set[str], default_issuer: object) -> ModuleItem:
+    """Convert a key from the user's list into an item of one module's option ``keys``.
+
+    Args:
+        consumed: The names of the options that the module takes.
+        default_issuer: The certificate issuer for a key that names none.
+    """
+    issuer = issuers.get_issuer(item, default_issuer)
+    declared = item.options.copy()
+    if issuer is not None:
+        declared["certificate"] = item.choose_certificate_path()
+
+    options = {name: value for name, value in declared.items() if name in consumed}
+    # These three have another form in each module, or only select the item.
+    for name in ("archive", "issuer", "request"):
+        options.pop(name, None)
+
+    if module == "csr":
+        options.update(_derive_csr_options(item, issuer))
+    elif module == "private_key":
+        options.update(_derive_generation_options(item))
+        if is_ca(item, issuer) and "place" not in item.options:  # a successor has certified nothing yet
+            options["certificate_authority"] = True
+    elif module == "key_services" and "path" in item.request:
+        options["request"] = item.request["path"]
+    elif module == "key_rotation":
+        options.update(_derive_rotation_options(item))
+        if issuer is not None:
+            options.update(registry.load(issuer).describe_for_rotation())
+    return options
+
+
+def is_ca(item: Declaration, issuer: Mapping[str, Any] | None) -> bool:
+    """Return whether an item is a CA whose missing key is lost: it has that purpose, or signs its own certificate.
+
+    Released plays rely on a new key for any other missing key file.
+    """
+    is_self_signed = issuer is not None and option_specs.SELF_SIGNED in issuer
+    return item.usage == "certificate_signing" and (item.has_purpose or is_self_signed)
+
+
+def _derive_csr_options(item: Declaration, issuer: Mapping[str, Any] | None) -> ModuleItem:
+    """Return a key's CSR settings (its option ``request``); raise OptionError if they lack names or a path."""
+    if item.has_purpose and not item.request.get("subject") and not item.request.get("subject_alt_name"):
+        raise OptionError(
+            f"{item.key}: names: it is missing or empty; list the names for the certificate, or set request.subject"
+        )
+    if not item.request.get("path"):
+        raise OptionError(f"{item.key}: request: path is missing; set it, or the key's option certificate")
+    return issuers.adapt_request(item, issuer)
+
+
+def _derive_generation_options(item: Declaration) -> ModuleItem:
+    """Return the key generation options (module private_key) that follow from a key's CSR and archiving settings."""
+    options: ModuleItem = {}
+    request = item.request
+
+    # The CSR of a key that may be destroyed is evidence of its usage.
+    may_destroy = item.is_absent or item.options.get("regenerate", "fail") not in ("never", "fail")
+    if may_destroy and request.get("path"):
+        given: object = item.options.get("certificates") or []
+        certificates = given if isinstance(given, (list, tuple)) else [given]
+        options["certificates"] = [*certificates, request["path"]]
+
+    # Such a store decides at generation whether a nonsigning key can be archived, and signs the key's CSR only then.
+    if item.location.capabilities.enforces_key_attributes and item.usage in NONSIGNING:
+        if "archive" in item.options:
+            options["archive"] = item.options["archive"]
+        if item.has_request:
+            options["request"] = {name: value for name, value in request.items() if name in option_specs.CSR_CONTENT}
+    return options
+
+
+def _derive_rotation_options(item: Declaration) -> ModuleItem:
+    """Return the options for the module key_rotation whose form or default differs in ``keyops_keys``."""
+    options: ModuleItem = {"archive": not item.declines_archive}
+    if item.options.get("destroy_unarchived") and not item.options.get("old_keys"):
+        # It may have been set for state: absent or regenerate, which is no consent to the loss of old keys.
+        options["old_keys"] = "auto"
+    if "path" in item.request:
+        options["request"] = item.request["path"]
+    return options

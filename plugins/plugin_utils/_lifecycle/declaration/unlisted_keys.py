@@ -1,0 +1,51 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Warn of a recovery to a file that no item declares. Only an item supplies a passphrase, an owner and a mode."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+
+from ....module_utils._base.formats import age_locations
+from ....module_utils._base.formats.names import escape_controls, join_first
+from ....module_utils._base.locations.location import KeyLocation
+from ....module_utils._base.receipt_files import normalize_location
+from ....module_utils._pki.keys.key_patterns import KeyPattern
+from ..._items.list_advice import DECLARE_ROLE
+from . import derived_items
+
+_MAX_NAMED_FILES = 10
+
+BEFORE_RECOVERY = "To protect it, declare it before you run recover"
+AFTER_RECOVERY = "To protect it, declare it, and add its passphrase as docs/how-to/change-a-key.md describes"
+
+
+def drop_matches(destinations: Iterable[str], pattern_texts: Iterable[str]) -> list[str]:
+    """Return the destinations that no pattern covers."""
+    patterns = [KeyPattern.parse(text) for text in pattern_texts]
+    return [location for location in destinations if not any(pattern.covers(location) for pattern in patterns)]
+
+
+def list_warnings(host: str, user: str, destinations: Iterable[str], listed: Sequence[str], remedy: str) -> list[str]:
+    """Return a warning if a destination is a file without an item.
+
+    Args:
+        user: The account that writes the files, as the host has reported it.
+        listed: The locations of the host's items.
+    """
+    items = {normalize_location(location): {"key": location} for location in listed}
+    files = [location for location in destinations if KeyLocation.parse(location).file]
+    unlisted = [location for location in files if not derived_items.find_item(normalize_location(location), items)]
+    if not unlisted:
+        return []
+
+    paths = list(dict.fromkeys(map(age_locations.get_file, unlisted)))
+    protection = f"unencrypted, with owner {escape_controls(user)} and mode 0600"
+    if any(KeyLocation.parse(location).capabilities.holds_key_history for location in unlisted):
+        protection += " (an existing age identity file keeps its own)"
+    return [
+        f"{host} has no item for {join_first(paths, _MAX_NAMED_FILES)}. A key without an item is written {protection}. "
+        f"{remedy}. {DECLARE_ROLE}"
+    ]

@@ -1,0 +1,68 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Decide whether the option ``extractable`` reaches the host for a signing key on a token.
+
+It does only for a CA's key, and only if the policy allows it explicitly. Otherwise the option is ignored with a
+warning, and not refused, because released plays may set it in any item.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from ....module_utils._base.locations.location import KeyLocation
+from ....module_utils._pki.usage.usages import SIGNING
+from ....module_utils._protocol.private_key import KeyItem
+
+_CA_USAGE = "certificate_signing"
+
+
+def restrict(policy_option: object, items: Iterable[KeyItem]) -> tuple[list[KeyItem], list[str]]:
+    """Return the items to send to the host, and a warning for each whose option ``extractable`` is ignored."""
+    restricted = []
+    warnings = []
+    for item in items:
+        obstacle = _find_obstacle(policy_option, item) if _asks_for_extractable_signing_key(item) else None
+        if obstacle:
+            warnings.append(f"{item['key']}: extractable has no effect, because {obstacle}")
+        restricted.append(_remove_option(item) if obstacle else item)
+    return restricted, warnings
+
+
+def _asks_for_extractable_signing_key(item: KeyItem) -> bool:
+    if not item.get("extractable") or item["state"] != "present" or item["usage"] not in SIGNING:
+        return False
+    return KeyLocation.of_item(item).capabilities.enforces_key_attributes
+
+
+def _find_obstacle(policy_option: object, item: KeyItem) -> str | None:
+    """Return why a signing key must not be extractable, with the remedy, or None."""
+    if item["usage"] != _CA_USAGE:
+        return f"a key of the usage {item['usage']} is never extractable; remove the option"
+    if _is_allowed(policy_option):
+        return None
+    return (
+        f"the policy does not allow it. For the vendor's backup, set usages.{_CA_USAGE}.extractable: allowed in the "
+        "policy before the key is generated or rotated; otherwise remove the option"
+    )
+
+
+def _is_allowed(policy_option: object) -> bool:
+    if policy_option is None:
+        return False
+    # Not at the top: loading the policy code costs about 50 ms per run.
+    from ..._policy import policy_loading
+
+    rule = policy_loading.load_policy(policy_option).get_rules(_CA_USAGE).get("extractable")
+    return rule is not None and rule.value == "allowed"
+
+
+def _remove_option(item: KeyItem) -> KeyItem:
+    restricted = item.copy()
+    restricted["extractable"] = False
+    if item["usage"] == _CA_USAGE and item["regenerate"] == "full_idempotence":
+        # An extractable key still matches its item. A missing policy is no reason to destroy a CA's key.
+        restricted["regenerate"] = "partial_idempotence"
+    return restricted

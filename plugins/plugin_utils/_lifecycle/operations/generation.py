@@ -1,0 +1,659 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The operation of private_key: generate, keep, replace or remove keys.
+
+1. Refuse a vault that is not writable, before the host generates a key. Send the host the locations at which archived
+   keys are expected: a key that is missing there is lost, and no other key is generated for it (lost_keys.py).
+   The same applies to a CA's key (unarchived_keys.py), and to a key that other hosts share (hsm_sharers.py).
+   A key is also lost if a former key is back in its place (displaced_keys.py), and a root if its item has moved
+   without it (undeclared_roots.py).
+2. Refuse what the policy forbids, before anything changes. The host then does its work in one pass.
+3. The host leaves unchanged, and reports, the keys to remove or replace that may have encrypted data. They are
+   destroyed, in one more call, only if the current agents can recover them (removal_check.py). So are keys on tokens,
+   only if no other host uses them (token_removal.py). A host gives up its keys with ``state: absent`` before that
+   check, so that of several hosts that do so at once, the last finds no other user.
+4. Add the signing keys to the signing register, on every run, since an earlier run may have been killed. Each key
+   proves that it signs, so that no host can register another host's key. Then search the vault for an archive of the
+   same key, and raise an alarm if there is one. Registering and archiving both write first and check second.
+5. Write one event for the generated, replaced and removed keys, and note that no archived key is expected there now.
+6. Store the keys' certificates in the vault. Warn of a key that a rotation has replaced, and fail for a banned key.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Any, cast
+
+from ....module_utils._base.errors import BannedRefused, FormatError, KeyLost, PolicyRefused, SigningRegisterRefused
+from ....module_utils._base.formats import canonical, times
+from ....module_utils._base.formats.canonical import check_digest
+from ....module_utils._base.locations.location import KeyLocation
+from ....module_utils._lifecycle.key_access import removal_evidence
+from ....module_utils._lifecycle.key_access.key_removal import Removal
+from ....module_utils._pki.keys import post_quantum
+from ....module_utils._protocol import private_key as protocol
+from ....module_utils._protocol.common import Presealing
+from ....module_utils._protocol.removal import CheckedKey
+from ....module_utils._stores.age import item_options as age_options
+from ..._ansible import hsm_keys
+from ..._ansible.failures import Failure
+from ..._ansible.host_reply import HostReply, add_warnings, explain_malformed_reply
+from ..._ansible.managed_host import KeyJob, ManagedHost, Placement
+from ..._ansible.outcomes import Outcome
+from ..._custody.archive import displaced_keys, layered_archives, lost_keys
+from ..._custody.membership import absence_recording
+from ..._state.ledger import replaced_keys, signing_register, standing
+from ..._state.ledger.entries import key_notes, observed_keys, token_users
+from ..._state.ledger.known_roots import KnownRoot
+from ..._state.ledger.signing_conflicts import require_not_archived
+from ..._state.ledger.signing_register import SIGNING_USAGES, SigningKey
+from ..removal import derived_removals, token_removal
+from ..removal.derived_removals import DerivedRemoval
+from . import extractable_keys, former_names, hsm_sharers, unarchived_keys, undeclared_roots
+
+_Reply = HostReply[protocol.ProvisionReply | None, protocol.Row]
+#: Their failure includes the outcome of the host's work, because no later run repeats its warnings.
+_LATE_REFUSALS = (BannedRefused, SigningRegisterRefused)
+
+
+@dataclass(frozen=True)
+class Generation(KeyJob[protocol.KeyItem]):
+    """The keys to generate, keep, replace or remove.
+
+    Attributes:
+        recovery_groups: Today's agents, who must be able to recover a decryption key before it is removed.
+        unarchivable: By location, why a new ML-KEM key could not be archived. No key is generated there.
+        retiring: The hosts that this run retires. They keep no key on a token, even before that is recorded.
+        derived: By location, the checked keys of items that a run has derived; None if the operator has written them.
+        knows_namesakes: ``placement`` has the keys' locations on the other attached tokens with the same label.
+        presealing: How the host seals the keys that it generates in memory.
+        to_archive: The locations on tokens whose keys the task archives next.
+        to_split: The locations whose keys the task archives next with secret sharing.
+        roots: The roots among the keys; None if the task does not know their names.
+    """
+
+    recovery_groups: Sequence[Any]
+    placement: Placement
+    unarchivable: Mapping[str, str] = field(default_factory=dict)
+    retiring: Collection[str] = ()
+    derived: Mapping[str, DerivedRemoval] | None = None
+    knows_namesakes: bool = False
+    presealing: Presealing | None = field(default=None, repr=False)
+    to_archive: Collection[str] = ()
+    to_split: Collection[str] = ()
+    roots: undeclared_roots.DeclaredRoots | None = None
+
+
+class _NamesakesFound(Exception):
+    """The host has changed nothing, because the keys that are expected may be those of these other locations."""
+
+    def __init__(self, locations: Sequence[str]) -> None:
+        super().__init__()
+        self.locations = locations
+
+
+def generate(job: Generation) -> Outcome[protocol.Row]:
+    """Have the host generate, keep, replace or remove its keys, and record the changes in the vault."""
+    items, warnings = extractable_keys.restrict(job.host.policy, job.items)
+    job = replace(job, items=items)
+    try:
+        return _generate(job).add_warnings(warnings)
+    except _NamesakesFound as found:
+        placement = replace(job.placement, other_locations=[*job.placement.other_locations, *found.locations])
+    return _generate(replace(job, placement=placement, knows_namesakes=True)).add_warnings(warnings)
+
+
+def _generate(job: Generation) -> Outcome[protocol.Row]:
+    host = job.host
+    hsm_sharers.require_vault(host.vault, job.items)
+    for item in job.items:
+        age_options.check(item)
+        if host.vault is not None and item["state"] == "present":  # the controller verifies the proof of possession
+            post_quantum.require_library(item["algorithm"] or "", item["key"])
+    writes_vault = host.vault is not None and not host.check_mode
+    if writes_vault:
+        host.vault.require_writable()  # 1
+        absence_recording.record_absent(host.vault, job.recovery_groups)
+    if any(item["state"] == "present" for item in job.items):
+        standing.require_in_service(host.vault, host.name)
+
+    locations = [item["key"] for item in job.items]
+    declared = [*locations, *job.placement.other_locations]
+    known = {} if host.vault is None else job.placement.expected
+    expected = lost_keys.find_expected_keys(host.vault, host.name, locations, known, job.placement.other_locations)
+    former = unarchived_keys.find_former(host.vault, host.name, job.items, job.placement.other_locations)
+    former = {location: key_id for location, key_id in former.items() if location not in expected.in_task}
+    recorded = {**former, **expected.in_task}
+    ca_keys = unarchived_keys.select_ca_keys(job.items, former)
+    ca_keys.update(unarchived_keys.find_former_ca_files(host.vault, host.name, job.items))
+    shared_items = [item for item in job.items if item["shared_hsm"] and item["state"] == "present"]
+    bound_items = [item for item in shared_items if item["lost"] != "replace"]
+    if_missing = _find_conflicts(host, bound_items, {item["key"]: None for item in bound_items})
+    if_missing = {location: conflict for location, conflict in if_missing.items() if location not in expected.in_task}
+    sharers_keys = {location: conflict.key_id for location, conflict in if_missing.items()}
+    expected = replace(expected, in_task={**expected.in_task, **ca_keys, **sharers_keys})
+    waived = [item["key"] for item in job.items if item["state"] == "absent" and item["destroy_unarchived"]]
+    expected = _release_identities(host, waived, expected)
+    with host.log.refusals_recorded("provision", []):
+        _refuse_unarchivable(job, expected)
+        moved_roots = _find_moved_roots(job, expected)
+        root_ids = {location: root.key_id for location, root in moved_roots.items()}
+        expected = replace(expected, in_task={**expected.in_task, **root_ids})
+        reply, expected = _change_keys(job, expected)  # 2, 3
+
+    outcome: Outcome[protocol.Row] = Outcome.of_reply(reply)
+    outcome = outcome.add_warnings(unarchived_keys.warn_of_new_keys(reply.results, former))
+    held = _list_held_keys(job, reply.results) if host.vault is not None else {}
+    kept = _list_kept_keys(job, reply, held)
+    kept_ids = {key.location.text: key.key_id for key in kept}
+    outcome = outcome.add_warnings(former_names.list_warnings(host, kept_ids, recorded.values()))
+    displaced = displaced_keys.find(host, kept, recorded)
+    refused = {location: found for location, found in displaced.items() if found.is_refused}
+    rolled_back = [found for found in displaced.values() if not found.is_refused]
+    outcome = outcome.add_warnings([found.explain_loss(host) for found in rolled_back])
+    held = {location: key_id for location, key_id in held.items() if location not in refused}
+    conflicts = _find_conflicts(host, bound_items, {location: key_id for location, key_id in held.items() if key_id})
+    conflicts.update({key: if_missing[key] for key in expected.find_lost(reply.results) if key in if_missing})
+    if writes_vault:
+        accepted = {location: key_id for location, key_id in held.items() if location not in conflicts}
+        token_users.record(host.vault, host.name, accepted, declared)
+        for item in shared_items:
+            if accepted.get(item["key"]):
+                hsm_sharers.join(host, item)
+    if host.vault is not None:
+        try:
+            _check_signing_keys(job, reply)  # 4
+        except _LATE_REFUSALS as error:
+            return replace(outcome, failure=Failure.of_error(error))
+    if writes_vault:
+        _write_event(host, reply.results, expected)  # 5
+        freed = {row["key"]: "" for row in reply.results if _frees_location(row)}
+        for found in rolled_back:
+            if found.location.text not in conflicts:
+                is_archived = found.former_id in expected.on_host.values()
+                freed[found.location.text] = found.former_id if is_archived else ""
+        given_up = [item["key"] for item in job.items if item["shared_hsm"] and held.get(item["key"]) == ""]
+        freed.update(dict.fromkeys(_select_successors(given_up, expected.on_host), ""))
+        warnings = lost_keys.record_locations(host.vault, host.name, freed, expected)
+        removed = [row["key"] for row in reply.results if row["state"] == "absent"]
+        warnings += observed_keys.forget(host.vault, host.name, removed, declared)
+        outcome = outcome.add_warnings(warnings)
+    if host.vault is not None:
+        try:
+            outcome = outcome.add_warnings(_check_bans_and_replacements(host, reply))  # 6
+        except _LATE_REFUSALS as error:
+            return replace(outcome, failure=Failure.of_error(error))
+
+    if conflicts:
+        message = " ".join(str(conflict.explain(held.get(location))) for location, conflict in conflicts.items())
+        foreign_key = KeyLost(message)
+        host.log.record_refusal("provision", sorted({conflict.key_id for conflict in conflicts.values()}), foreign_key)
+        return replace(outcome, failure=Failure.of_error(foreign_key))
+
+    lost = expected.find_lost(reply.results)
+    ca_locations = {*ca_keys, *(item["key"] for item in job.items if item["certificate_authority"])}
+    ca_messages = {}
+    for location, key_id in lost.items():
+        if location in moved_roots:
+            ca_messages[location] = undeclared_roots.explain(location, moved_roots[location])
+        elif location in ca_locations:
+            ca_messages[location] = lost_keys.describe_lost_ca_key(location, key_id)
+    outcome = lost_keys.fail_if_any(host, "provision", lost, outcome, ca_messages)
+    return _fail_for_displaced(host, refused.values(), outcome)
+
+
+def _find_moved_roots(job: Generation, expected: lost_keys.ExpectedKeys) -> dict[str, KnownRoot]:
+    """Return, by location, the known roots in whose place the host would generate a key.
+
+    The host is asked only about locations at which the vault expects no key, and the vault is searched only for those
+    that are empty.
+    """
+    vault = job.host.vault
+    if vault is None or job.roots is None:
+        return {}
+    unknown = {item["key"] for item in job.items}.intersection(job.roots.subjects).difference(expected.in_task)
+    if not unknown:
+        return {}
+    reply, _expected = _call_host(job, expected, {"announce": True})
+    missing = [row["key"] for row in reply.results if row["key"] in unknown and row["action"] == "created"]
+    return undeclared_roots.find(vault, job.roots, missing)
+
+
+def _list_kept_keys(job: Generation, reply: _Reply, held: Mapping[str, str]) -> list[displaced_keys.FoundKey]:
+    """Return those of the ``held`` keys that the host already had before this task."""
+    certificates = key_notes.decode_certificates(
+        job.host.name, _get_relay(reply).get("certificates"), set(held.values())
+    )
+    certified_ids = {certificate.key_id for certificate in certificates}
+    keys = []
+    for item, row in zip(job.items, reply.results):
+        key_id = held.get(item["key"])
+        if key_id and row["action"] in ("kept", "adjusted"):
+            has_certificate = key_id in certified_ids if item["certificate"] else None
+            is_accepted = item["lost"] == "replace"
+            keys.append(displaced_keys.FoundKey(KeyLocation.of_item(item), key_id, has_certificate, is_accepted))
+    return keys
+
+
+def _fail_for_displaced(
+    host: ManagedHost, refused: Collection[displaced_keys.Displacement], outcome: Outcome[protocol.Row]
+) -> Outcome[protocol.Row]:
+    """Add the keys whose place a former key has taken to an outcome's lost keys and to its failure."""
+    if not refused:
+        return outcome
+    error = KeyLost(" ".join(str(found.explain_refusal(host)) for found in refused))
+    lost = {found.location.text: found.lost_id for found in refused}
+    host.log.record_refusal("provision", sorted(lost.values()), error)
+    failures = [Failure.of_error(error)]
+    if outcome.failure:
+        failures.append(outcome.failure)
+    return replace(outcome, failure=Failure.join(failures), lost_keys={**outcome.lost_keys, **lost})
+
+
+def _find_conflicts(
+    host: ManagedHost, items: Iterable[protocol.KeyItem], found: Mapping[str, str | None]
+) -> dict[str, hsm_sharers.Conflict]:
+    """Return, by location, the conflicts with the items' sharers.
+
+    Args:
+        found: By location, the ID of the key that the host finds there; None if it finds none.
+    """
+    conflicts = [hsm_sharers.find_conflict(host, item, found[item["key"]]) for item in items if item["key"] in found]
+    return {conflict.location: conflict for conflict in conflicts if conflict}
+
+
+def _list_held_keys(job: Generation, rows: Iterable[protocol.Row]) -> dict[str, str]:
+    """Return the ID of the key that the host now has at each of the task's locations; "" if it has given one up."""
+    locations = {item["key"] for item in job.items}
+    keys = {}
+    with explain_malformed_reply("its keys"):
+        for row in rows:
+            if row["key"] not in locations:
+                continue
+            if row["state"] == "absent":
+                keys[row["key"]] = ""
+            elif row["key_id"]:
+                keys[row["key"]] = check_digest(row["key_id"])
+    return keys
+
+
+def _get_relay(reply: _Reply) -> protocol.ProvisionReply:
+    """Return the data that the host sent only for the controller, apart from the module's results; or an empty dict."""
+    return reply.relay or {}
+
+
+def _check_bans_and_replacements(host: ManagedHost, reply: _Reply) -> list[str]:
+    """Check the keys that a host reports against the central key archive, and store their certificates there.
+
+    Return a warning for each key that is in use again although a rotation has replaced it.
+
+    Raises:
+        BannedRefused: A key is listed as compromised.
+    """
+    key_ids = {}
+    for row in reply.results:
+        if row["key_id"] and row["state"] == "present":
+            key_ids[row["key"]] = row["key_id"]
+
+    if not host.check_mode:
+        encoded = _get_relay(reply).get("certificates")
+        certificates = key_notes.decode_certificates(host.name, encoded, set(key_ids.values()))
+        key_notes.add_certificates(host.vault, certificates)
+
+    try:
+        standing.require_not_banned(host.vault, key_ids)
+    except BannedRefused:
+        banned = standing.find_banned(host.vault, key_ids.values())
+        with host.log.refusals_recorded("provision", sorted(banned)):
+            raise
+    created = {row["key"] for row in reply.results if row["action"] == "created"}
+    found = {key: key_id for key, key_id in key_ids.items() if key not in created}
+    return [
+        f"{location}: this key was replaced by a rotation and has reappeared, probably from a backup. Replace it "
+        f"again with the playbook rotate and -e keyops_rotate_key_ids={key_id}"
+        for key_id, location in replaced_keys.find_reappeared(host.vault, host.name, found).items()
+    ]
+
+
+def _refuse_unarchivable(job: Generation, expected: lost_keys.ExpectedKeys) -> None:
+    """Raise PostQuantumLayerRefused if the host would generate a key that could not be archived."""
+    reasons = job.unarchivable
+    if not any(item["key"] in reasons for item in job.items):
+        return
+    reply, _expected = _call_host(job, expected, {"announce": True})
+    for row in reply.results:
+        if row["key"] in reasons and row["action"] in ("created", "replaced"):
+            raise layered_archives.explain_not_generated(row["key"], reasons[row["key"]])
+
+
+def _change_keys(job: Generation, expected: lost_keys.ExpectedKeys) -> tuple[_Reply, lost_keys.ExpectedKeys]:
+    """Enforce the policy, and have the host generate, keep, replace or remove its keys.
+
+    Returns:
+        The host's last reply, and the archived keys that should be on the host.
+    """
+    host = job.host
+    if host.policy is None:
+        reply, expected = _call_host(job, expected, {})
+        return _confirm_removals(job, reply, expected)
+    # Not at the top: loading the policy code costs about 50 ms per run.
+    from ..._policy import policy_enforcement
+
+    items = job.items
+    needs_prediction = policy_enforcement.needs_prediction(host.policy, items)
+    try:
+        warnings = policy_enforcement.check_private_key(host.policy, items)
+    except PolicyRefused:
+        if not expected.in_task:
+            raise
+        needs_prediction = True  # the refused key may be lost; otherwise the next check refuses it again
+    if needs_prediction:
+        reply, expected = _call_host(job, expected, {"announce": True})
+        warnings = policy_enforcement.check_private_key(host.policy, items, reply)
+        if "announced" in _get_relay(reply):
+            reply, expected = _call_host(job, expected, {})
+    else:
+        reply, expected = _call_host(job, expected, {})
+
+    reply, expected = _confirm_removals(job, reply, expected)
+    warnings = [*warnings, *policy_enforcement.warn_about_existing_modes(host.policy, items, reply)]
+    return replace(reply, raw=add_warnings(reply.raw, warnings)), expected
+
+
+def _call_host(
+    job: Generation, expected: lost_keys.ExpectedKeys, relay: protocol.ProvisionRequest
+) -> tuple[_Reply, lost_keys.ExpectedKeys]:
+    """Have the host generate, keep, replace or remove its keys, with ``relay`` as additional input.
+
+    The call is repeated if the host first asks for the paths of keys that it has archived.
+
+    Returns:
+        The host's last reply, and ``expected`` (the archived keys that should be on the host) with those keys added.
+    """
+    host = job.host
+    if job.placement.other_locations:
+        relay = {**relay, "others": list(job.placement.other_locations)}
+    if job.presealing:
+        relay = {**relay, "presealing": job.presealing}
+    if job.to_archive:
+        relay = {**relay, "to_archive": list(job.to_archive)}
+    if job.to_split:
+        relay = {**relay, "to_split": list(job.to_split)}
+    if job.derived is not None:
+        relay = {**relay, "checked": _encode_derived(job, job.derived)}
+    if host.vault is None:
+        return job.call(protocol.PROVISION, relay or None), expected
+
+    if any(KeyLocation.of_item(item).capabilities.can_be_shared_by_hosts for item in job.items):
+        relay = {**relay, "unshared": []}
+    request: protocol.ProvisionRequest = {**relay, "belongs": sorted(expected.in_task), "locate": True}
+    if "unshared" in request and not job.knows_namesakes:
+        request["find_namesakes"] = True
+    reply = job.call(protocol.PROVISION, request)
+    if "find_namesakes" in request and "namesakes" in _get_relay(reply):
+        raise _NamesakesFound(_read_namesakes(reply))
+    if "unlocated" in _get_relay(reply):
+        located = lost_keys.locate_v1_receipts(host.vault, host.name, job.items, reply)
+        expected = expected.merge_receipts(located)
+        request = {**relay, "belongs": sorted(expected.in_task)}
+        reply = job.call(protocol.PROVISION, request)
+    return reply, expected
+
+
+def _encode_derived(job: Generation, derived: Mapping[str, DerivedRemoval]) -> dict[str, CheckedKey]:
+    """Return the checked keys at the locations of the job's items."""
+    locations = {item["key"] for item in job.items}
+    return derived_removals.encode({key: removal for key, removal in derived.items() if key in locations})
+
+
+def _read_namesakes(reply: _Reply) -> list[str]:
+    """Return the locations that the task's keys would have on the host's other tokens with the same label."""
+    locations = _get_relay(reply)["namesakes"]
+    with explain_malformed_reply("its tokens"):
+        if not isinstance(locations, list) or not all(isinstance(location, str) for location in locations):
+            raise FormatError("namesakes is not a list of strings")
+    return locations
+
+
+def _confirm_removals(
+    job: Generation, reply: _Reply, expected: lost_keys.ExpectedKeys
+) -> tuple[_Reply, lost_keys.ExpectedKeys]:
+    """If the host asks before destroying keys, check that they are unshared and recoverable, and let it continue.
+
+    Returns:
+        The host's last reply, and ``expected`` (the archived keys that should be on the host), extended by the missing
+        keys that the host itself has recorded as archived.
+    """
+    host = job.host
+    unconfirmed = _read_unconfirmed(reply)
+    on_tokens = _read_token_removals(job, reply)
+    if unconfirmed or on_tokens:
+        # Imported here: few runs remove a key, and it would add about 100 ms to every run of provision.
+        from ..removal import removal_check
+
+        left = _find_keys_to_leave(job, on_tokens, _select_irreplaceable(job, reply, on_tokens))
+        unconfirmed = [removal for removal in unconfirmed if removal.key not in left]
+        archives = removal_check.confirm(host.vault, job.recovery_groups, host.read_inventory_groups, unconfirmed)
+        expected = _release_identities(host, [removal.key for removal in unconfirmed], expected)
+        request = protocol.ProvisionRequest(
+            belongs=sorted(expected.in_task), confirmed=removal_evidence.encode(archives)
+        )
+        if job.derived is not None:
+            request["checked"] = _encode_derived(job, job.derived)
+        if job.presealing:
+            request["presealing"] = job.presealing
+        if job.placement.other_locations:
+            request["others"] = list(job.placement.other_locations)
+        if host.vault is not None:
+            request["unshared"] = [key_id for location, key_id in on_tokens.items() if location not in left]
+        reply = job.call(protocol.CONFIRMED, request)
+        warnings = [obstacle.explain_leaving() for obstacle in left.values()]
+        reply = replace(reply, raw=add_warnings(reply.raw, warnings))
+    return reply, expected.merge_receipts(lost_keys.read_expected_by_receipts(reply))
+
+
+def _read_token_removals(job: Generation, reply: _Reply) -> dict[str, str]:
+    """Return, by location, the IDs of the keys on tokens that the host will destroy only if they are unshared."""
+    key_ids = _get_relay(reply).get("on_tokens", {})
+    locations = {item["key"] for item in job.items}
+    with explain_malformed_reply("the keys to remove"):
+        if not isinstance(key_ids, dict) or not locations.issuperset(key_ids):
+            raise FormatError("a key is not one of the task")
+        return {location: check_digest(key_id) for location, key_id in key_ids.items()}
+
+
+def _select_irreplaceable(job: Generation, reply: _Reply, locations: Iterable[str]) -> set[str]:
+    """Return the locations of the irreplaceable keys, unless this run retires their host or names them as stolen."""
+    if job.retiring:
+        return set()
+    reported = _get_relay(reply).get("irreplaceable", [])
+    with explain_malformed_reply("the keys to remove"):
+        if not isinstance(reported, list):
+            raise FormatError("the irreplaceable keys are not a list")
+    irreplaceable = {location for location in locations if location in reported or job.host.is_issuer(location)}
+    stolen = {location for location, removal in (job.derived or {}).items() if removal.is_reported_stolen}
+    return irreplaceable - stolen
+
+
+def _find_keys_to_leave(
+    job: Generation, on_tokens: Mapping[str, str], irreplaceable: Collection[str]
+) -> dict[str, token_removal.Obstacle]:
+    """Give up the keys on tokens that are to be removed, and return those that other hosts use, by location.
+
+    Raises:
+        RotationRefused: Such a key is to be replaced.
+        VaultRolledBack, VaultMoved: The vault cannot name the users.
+    """
+    host = job.host
+    absent = {item["key"] for item in job.items if item["state"] == "absent"}
+    if host.check_mode:
+        token_removal.predict_leaving(host.name, [on_tokens[location] for location in absent.intersection(on_tokens)])
+    else:
+        declared = [*(item["key"] for item in job.items), *job.placement.other_locations]
+        token_users.record(host.vault, host.name, dict.fromkeys(absent.intersection(on_tokens), ""), declared)
+
+    own = hsm_keys.read_items(job.items).union(host.read_shared_keys(host.name))
+    declarations = token_removal.Declarations(own, host.read_shared_keys)
+    obstacles = token_removal.find_obstacles(
+        host.vault, [host.name, *job.retiring], host.all_names, on_tokens, declarations, host.check_mode, irreplaceable
+    )
+    for location, obstacle in obstacles.items():
+        if obstacle.stale:
+            raise obstacle.stale
+        if location not in absent:
+            raise obstacle.explain_refusal()
+    return obstacles
+
+
+def _release_identities(
+    host: ManagedHost, keys: Iterable[str], expected: lost_keys.ExpectedKeys
+) -> lost_keys.ExpectedKeys:
+    """Stop expecting the age identities among the keys that are about to be removed; return what is still expected.
+
+    Their file stays declared, so after a kill they would count as lost. Archiving notes one again that has remained.
+    """
+    identities = [key for key in keys if KeyLocation.parse(key).capabilities.holds_key_history]
+    released = {key: "" for key in identities if key in expected.on_host}
+    if not released or host.check_mode:
+        return expected
+    for warning in lost_keys.record_locations(host.vault, host.name, released, expected):
+        host.warn(warning)
+    remaining = {key: key_id for key, key_id in expected.on_host.items() if key not in released}
+    return replace(expected, on_host=remaining)
+
+
+def _read_unconfirmed(reply: _Reply) -> list[Removal]:
+    """Return the keys that the host will remove only if the controller confirms that they are archived."""
+    with explain_malformed_reply("the keys to remove"):
+        try:
+            removals = [Removal(**item) for item in _get_relay(reply).get("unconfirmed", [])]
+        except TypeError as error:
+            raise FormatError("a key has other members") from error
+        for removal in removals:
+            check_digest(removal.key_id)
+            if not removal.needs_archive:
+                raise FormatError("a key needs no confirmation")
+    return removals
+
+
+def _write_event(host: ManagedHost, rows: Iterable[protocol.Row], expected: lost_keys.ExpectedKeys) -> None:
+    """Write one lifecycle event that lists the changed keys, if there are any."""
+    changes = []
+    for row in rows:
+        if row["changed"]:
+            changes.append((row["key_id"] or "", _describe_change(row, expected)))
+    if changes:
+        host.log.write("provision", "success", changes)
+
+
+def _describe_change(row: protocol.Row, expected: lost_keys.ExpectedKeys) -> str:
+    """Return the event log text for a key that the task changed: the action, the path or URI, and any key it replaces.
+
+    It replaces a lost key if it was generated where ``expected`` says that an archived key should have been.
+    """
+    description = f"{row['action']}: {row['key']}"
+    lost_key_id = expected.in_task.get(row["key"])
+    if row["action"] == "created" and lost_key_id:
+        description += f" in place of the lost key {lost_key_id}"
+    return description
+
+
+def _frees_location(row: protocol.Row) -> bool:
+    """Return whether a key's result entry shows that its path or URI is now empty or has a newly generated key.
+
+    An archived key that was there before must then no longer be reported as lost.
+    """
+    return row["action"] in ("created", "replaced") or row["state"] == "absent"
+
+
+def _select_successors(keys: Iterable[str], locations: Iterable[str]) -> list[str]:
+    """Return the locations of these keys' successors. A host that gives up a shared key gives up its successor too."""
+    identities = {KeyLocation.parse(key).identity for key in keys}
+    if not identities:
+        return []
+    successors = [location for location in map(KeyLocation.parse, locations) if location.is_successor]
+    return [
+        successor.text
+        for successor in successors
+        if KeyLocation.parse(successor.without_rotation_suffix).identity in identities
+    ]
+
+
+def _check_signing_keys(job: Generation, reply: _Reply) -> None:
+    """Register the host's signing keys, except in check mode, and raise an alarm for any of them that is archived."""
+    host = job.host
+    signing_keys = _find_signing_keys(job.items, reply.results)
+    if not signing_keys:
+        return
+    if not host.check_mode:
+        _register_signing_keys(job, reply, signing_keys)
+
+    public_keys = {key_id: _decode_pem(cast(str, row["public_key"])) for key_id, (row, _usage) in signing_keys.items()}
+    require_not_archived(host.vault, host.log, public_keys)
+
+
+def _register_signing_keys(
+    job: Generation, reply: _Reply, signing_keys: Mapping[str, tuple[protocol.Row, str]]
+) -> None:
+    """Add those of the host's signing keys to the signing register that it lacks."""
+    host = job.host
+    # Reading the entries leaves them in the cache for the search for clones.
+    unregistered = signing_keys.keys() - signing_register.read_claimed_hosts(host.vault, signing_keys).keys()
+    proofs = _gather_proofs(job, reply, sorted(unregistered))
+    now = times.format_time(times.now())
+    entries = []
+    for key_id, proof in proofs.items():
+        row, usage = signing_keys[key_id]
+        entries.append(_build_register_entry(host.name, row, usage, now, proof))
+    signing_register.register_and_log(host.vault, host.log, entries)
+
+
+def _find_signing_keys(
+    items: Iterable[protocol.KeyItem], rows: Sequence[protocol.Row]
+) -> dict[str, tuple[protocol.Row, str]]:
+    """Return, by key ID, the result entry and usage of each signing key.
+
+    The usage stored in a key counts, or else the one in its options.
+    """
+    signing_keys = {}
+    for item, row in zip(items, rows):
+        usage = row["usage"] or item["usage"]
+        if row["key_id"] and row["state"] == "present" and usage is not None and usage in SIGNING_USAGES:
+            signing_keys[row["key_id"]] = (row, usage)
+    return signing_keys
+
+
+def _build_register_entry(host: str, row: protocol.Row, usage: str, created: str, proof: bytes) -> SigningKey:
+    """Build the entry that registers an existing key as a signing key, with its proof of possession."""
+    return SigningKey(
+        key_id=cast(str, row["key_id"]),
+        usage=usage,
+        algorithm=cast(str, row["algorithm"]),
+        host=host,
+        place=row["key"],
+        created=created,
+        public_key=_decode_pem(cast(str, row["public_key"])),
+        proof=proof,
+    )
+
+
+def _gather_proofs(job: Generation, reply: _Reply, key_ids: list[str]) -> dict[str, bytes]:
+    """Return, by key ID, each key's signed statement that it is a signing key.
+
+    The reply has the statements of new keys; one more call to the host fetches the others.
+    """
+    proofs = dict(_get_relay(reply).get("proofs", {}))
+    missing = [key_id for key_id in key_ids if key_id not in proofs]
+    if missing:
+        proof_reply = job.call(protocol.PROVE, protocol.ProveRequest(prove=missing))
+        proofs.update(proof_reply.relay["proofs"])
+    return {key_id: canonical.decode_base64(proofs[key_id]) for key_id in key_ids if key_id in proofs}
+
+
+def _decode_pem(pem: str) -> bytes:
+    """Return the DER content of a PEM block."""
+    lines = [line for line in pem.splitlines() if not line.startswith("-----")]
+    return canonical.decode_base64("".join(lines))

@@ -1,0 +1,113 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Warn of a host's undeclared keys that are lost, that today's agents cannot recover, or whose CRL is due.
+
+Nothing here fails a task or changes anything: deleting an item is a valid way to stop managing its key. A host without
+such keys is not contacted.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+from typing import Any
+
+from ....module_utils._base.errors import FormatError, KeyopsError, VaultForbidden
+from ....module_utils._base.formats.names import escape_controls, join_first
+from ....module_utils._protocol.presence import CHECK_PRESENCE
+from ..._ansible.host_reply import explain_malformed_reply
+from ..._ansible.managed_host import ManagedHost
+from ..._items.list_advice import DECLARE_ROLE
+from ..._state.ledger import undeclared_keys
+from ..._state.ledger.undeclared_keys import Coverage, UndeclaredKey
+from ..._state.vault.open import EmptyVault
+
+_MAX_NAMED_FILES = 3
+_MAX_ERROR_LENGTH = 300
+
+
+def list_warnings(
+    host: ManagedHost,
+    declared: Collection[Coverage],
+    found_ids: Collection[str | None],
+    recovery_groups: Sequence[Mapping[str, Any]],
+    expected: Mapping[str, str] | None,
+) -> list[str]:
+    """Return a warning for each undeclared key that has a problem.
+
+    Args:
+        declared: The locations of the task's items, including the absent ones.
+        found_ids: The IDs of the keys at those locations. Such a key has moved, and is not lost.
+        expected: The archived keys that the vault expects on the host, if the caller has read them.
+    """
+    if host.vault is None or isinstance(host.vault, EmptyVault):
+        return []
+    try:
+        keys = undeclared_keys.read(host.vault, host.name, declared, expected)
+        keys = [key for key in keys if not any(key_id in found_ids for key_id in key.archived_ids)]
+        warnings = _examine(host, keys, recovery_groups) if keys else []
+    except VaultForbidden:  # provisioning warns that the credential lacks this right
+        return []
+    except KeyopsError as error:
+        warnings = [f"the keys that are not in keyops_keys were not checked: {error}"]
+    return [escape_controls(f"{host.name}: {warning}") for warning in warnings]
+
+
+def _examine(
+    host: ManagedHost, keys: Sequence[UndeclaredKey], recovery_groups: Sequence[Mapping[str, Any]]
+) -> list[str]:
+    # Not at the top: few hosts have such keys, and it would add about 100 ms to each run.
+    from ..._custody.recoverability import single_keys
+
+    archived_ids = {key_id for key in keys for key_id in key.archived_ids}
+    obstacles = single_keys.explain_obstacles(host.vault, recovery_groups, host.read_inventory_groups, archived_ids)
+    due_crls = undeclared_keys.describe_due_crls(host.vault, keys)
+    files = [key.file for key in keys if key.file and (key.archived_ids or key.location in due_crls)]
+    exists, warnings = _check_presence(host, files)
+
+    for key in keys:
+        is_gone = exists.get(key.location) is False
+        problems = []
+        if is_gone and key.archived_ids:
+            problems.append("it is lost: it was archived, and its file is gone")
+        causes = [obstacles[key_id] for key_id in key.archived_ids if key_id in obstacles]
+        if causes:
+            problems.append(f"today's agents cannot recover it: {causes[0]}")
+        if not is_gone and key.location in due_crls:
+            problems.append(due_crls[key.location])
+        if problems:
+            warnings.append(_format_warning(key, problems, is_gone))
+    return warnings
+
+
+def _check_presence(host: ManagedHost, files: list[str]) -> tuple[Mapping[str, bool], list[str]]:
+    """Return whether each file exists, and a warning for those that the host could not check."""
+    if not files:
+        return {}, []
+    # Not at the top: it imports Ansible, which the agents' CLI lacks.
+    from ..._ansible.lifecycle_action import HostUnreachable
+
+    exists: dict[str, bool] = {}
+    cause = "the run's user cannot reach the file"
+    try:
+        reply = host.connection.call(CHECK_PRESENCE, files, keys=[])
+        with explain_malformed_reply("its files"):
+            if not isinstance(reply.relay, dict):
+                raise FormatError("they are not a dictionary")
+        exists = reply.relay
+    except (HostUnreachable, KeyopsError) as error:  # the task may have had no other reason to contact the host
+        cause = str(error)[:_MAX_ERROR_LENGTH].rstrip(". \n")
+
+    unchecked = [file for file in files if file not in exists]
+    if not unchecked:
+        return exists, []
+    names = join_first(unchecked, _MAX_NAMED_FILES)
+    return exists, [f"a key that is not in keyops_keys was not checked ({names}): {cause}. {DECLARE_ROLE}"]
+
+
+def _format_warning(key: UndeclaredKey, problems: Sequence[str], is_gone: bool) -> str:
+    remedy = "Add it to keyops_keys, and run this again"
+    if is_gone:
+        remedy += ", which prints how to recover it. To give it up, provision an item for it with state: absent"
+    return f"{key.location} is not in this run's keyops_keys, and {', and '.join(problems)}. {remedy}. {DECLARE_ROLE}"

@@ -1,0 +1,97 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Certify the items with ``purpose: ca`` before the keys that they certify.
+
+A root signs itself in each host's first task. A CSR for a CA that may not exist by then waits for later tasks, which
+the role provision runs in rounds: first for the roots' CSRs, then for those of each level of intermediates.
+
+A CSR for a CA on a host or a token always waits. One for a CA in the controller's files waits only while that CA has no
+certificate, so an existing CA costs no further task.
+
+Check mode submits no CSR. If the run would not create a CA on a host in time, the role looks for its certificate there.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from typing import TypedDict
+
+from ....module_utils._protocol.key_certificate import KeyItem, Row, WaitingRow
+from ..._ansible import controller_paths, declared_cas
+from ..._ansible.declared_cas import DeclaredCas
+
+
+@dataclass(frozen=True)
+class NewCas:
+    """How a host's first task treats the CAs that are declared on the controller, but have no certificate yet.
+
+    Attributes:
+        items: All items of key_certificate. If this run creates their CA, its issuer names the host that does, so that
+            the CA's files are not read and the CSR waits.
+        obstacles: By the issuer's ``certificate``, why this run does not create the CA in time.
+    """
+
+    items: list[KeyItem] = field(default_factory=list, repr=False)
+    obstacles: dict[str, str] = field(default_factory=dict)
+
+
+class UncheckedCa(TypedDict):
+    """An item of the return value ``unchecked_cas``."""
+
+    host: str
+    certificate: str
+    needed_by: list[str]
+    obstacle: str
+
+
+def plan_new_cas(items: Sequence[KeyItem], cas: DeclaredCas, playbook_dir: str) -> NewCas:
+    """Decide for each item of key_certificate whether it waits for a CA that the controller does not have yet."""
+    plan = NewCas()
+    for item in items:
+        plan.items.append(item)
+        address = declared_cas.read_address(item["issuer"])
+        if item["issuer"] is None or address is None or "host" in item["issuer"]["authority"]:
+            continue
+        settings = item["issuer"]["authority"]
+        certificate = str(settings.get("certificate"))
+        if os.path.lexists(controller_paths.resolve_near_playbook(certificate, playbook_dir)):
+            continue
+        ca = cas.find(address)
+        if ca is None:
+            continue
+        obstacle = cas.find_obstacle(address)
+        if obstacle:
+            plan.obstacles[certificate] = obstacle
+        else:
+            plan.items[-1] = {**item, "issuer": {"authority": {**settings, "host": ca.host}}}
+    return plan
+
+
+def assign_rounds(waiting: Sequence[WaitingRow], items: Sequence[KeyItem], cas: DeclaredCas) -> None:
+    """Give each waiting CSR its ``round``: the number of CAs to certify before it."""
+    issuers = {item["key"]: item["issuer"] for item in items}
+    for row in waiting:
+        address = declared_cas.read_address(issuers.get(row.get("declared_key", row["key"])))
+        row["round"] = sum(not ca.is_root for ca in cas.list_chain(address))
+
+
+def list_unchecked_cas(rows: Sequence[Row], items: Sequence[KeyItem], cas: DeclaredCas) -> list[UncheckedCa]:
+    """Return the CAs on hosts that must exist already, for the certificates that provisioned_keys has predicted."""
+    predicted = {row["key"] for row in rows if row["changed"] and row["problem"]}
+    unchecked: dict[tuple[str, str], UncheckedCa] = {}
+    for item in items:
+        address = declared_cas.read_address(item["issuer"])
+        if item["key"] not in predicted or item["issuer"] is None or address is None:
+            continue
+        settings = item["issuer"]["authority"]
+        obstacle = cas.find_obstacle(address) if "host" in settings else None
+        if obstacle is None:
+            continue
+        host, certificate = str(settings["host"]), str(settings["certificate"])
+        ca = UncheckedCa(host=host, certificate=certificate, needed_by=[], obstacle=obstacle)
+        unchecked.setdefault((host, certificate), ca)["needed_by"].append(str(item["key"]))
+    return list(unchecked.values())

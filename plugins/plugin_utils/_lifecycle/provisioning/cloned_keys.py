@@ -1,0 +1,183 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Warn if hosts have one signing key, or certify one decryption key for different names, as a cloned machine does.
+
+A host is compared with one other: the key's original host, which the vault names, or else a host of this run. So the
+requests do not grow with the fleet, and clones are found even if their original is gone, or there is no vault.
+"""
+
+from __future__ import annotations
+
+import json
+import shlex
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+
+from ....module_utils._base.errors import CertificateRefused, FormatError, VaultError
+from ....module_utils._base.formats.names import escape_controls
+from ....module_utils._base.locations.location import KeyLocation
+from ....module_utils._pki.usage import usages
+from ....module_utils._protocol import private_key
+from ..._ansible import run_notes
+from ..._ansible.hsm_keys import ReadSharedKeys
+from ..._ansible.managed_host import ListLocations
+from ..._certificates import issued
+from ..._state.ledger import certified_names, key_origins
+from ..._state.ledger.commands import format_command
+from ..._state.vault.contract import Vault
+from .pass_results import PassOutcome
+
+_PAGE = "docs/reference/rotation.md, Cloned hosts"
+
+
+@dataclass(frozen=True)
+class Context:
+    """The parts of ``ControllerTask`` that the comparison needs."""
+
+    vault: Vault | None
+    host: str
+    hosts: Sequence[str]
+    inventory: Sequence[str]
+    list_key_locations: ListLocations
+    read_shared_keys: ReadSharedKeys
+
+
+@dataclass(frozen=True)
+class _Use:
+    """A host's use of a key. Only a decryption key has ``names``, which are those of its certificate."""
+
+    host: str
+    location: str
+    key_id: str
+    signs: bool
+    names: frozenset[str] = frozenset()
+
+    def conflicts_with(self, names: frozenset[str]) -> bool:
+        """Return whether another host must not use the key for these names."""
+        return self.signs or certified_names.are_different(self.names, names)
+
+
+def warn(
+    context: Context, items: Sequence[private_key.KeyItem], outcome: PassOutcome, certificates: Mapping[str, str]
+) -> list[str]:
+    """Return a warning for each key of a pass that is cloned. ``certificates`` has the installed ones, by location."""
+    if len(context.hosts) < 2:
+        return []
+    uses = _list_signing_keys(context.host, items, outcome) + _list_decryption_keys(context.host, outcome, certificates)
+    skipped = {item["key"] for item in items if item["shared_hsm"] or item["state"] != "present"}
+    skipped.update(row["key"] for row in outcome.generated.rows if row["action"] in ("created", "replaced"))
+    uses = [use for use in uses if use.location not in skipped and _should_be_unique(context, use)]
+    try:
+        originals = _find_originals(context.vault, uses)
+        warnings = [_compare(context, use, originals.get(use.key_id)) for use in uses]
+    except VaultError as error:
+        return [f"the keys of {context.host} were not compared with those of other hosts: {error}"]
+    return [escape_controls(warning) for warning in warnings if warning]
+
+
+def _list_signing_keys(host: str, items: Sequence[private_key.KeyItem], outcome: PassOutcome) -> list[_Use]:
+    declared_usages = {item["key"]: item["usage"] for item in items}
+    uses = []
+    for row in outcome.generated.rows:
+        usage = row["usage"] or declared_usages.get(row["key"])
+        if row["key_id"] and usage in usages.SIGNING:
+            uses.append(_Use(host, row["key"], row["key_id"], signs=True))
+    return uses
+
+
+def _list_decryption_keys(host: str, outcome: PassOutcome, certificates: Mapping[str, str]) -> list[_Use]:
+    """Return the keys that are certified only for decryption, unless the certificate is about to be replaced."""
+    outdated = {row["key"] for row in outcome.certificate_rows if row["problem"]}
+    if outcome.certified:
+        outdated.difference_update(outcome.certified.installed)
+    key_ids = {row["key"]: row["key_id"] for row in outcome.generated.rows}
+    uses = []
+    for location, text in certificates.items():
+        if not text or location in outdated:
+            continue
+        try:
+            facts = issued.read(text, key_ids.get(location)).facts
+        except (CertificateRefused, FormatError):  # it certifies no name
+            continue
+        is_own = key_ids.get(location, facts.key_id) == facts.key_id
+        if is_own and facts.key_usage and usages.NONSIGNING_BITS.issuperset(facts.key_usage):
+            uses.append(_Use(host, location, facts.key_id, signs=False, names=certified_names.read(facts.der)))
+    return uses
+
+
+def _should_be_unique(context: Context, use: _Use) -> bool:
+    """Return whether a key is in use, and not on a shared HSM."""
+    location = KeyLocation.parse(use.location)
+    if location.is_successor or location.is_predecessor(use.key_id):
+        return False
+    if not location.may_have_other_users:
+        return True
+    return all(key.identity != location.identity for key in context.read_shared_keys(use.host))
+
+
+def _find_originals(vault: Vault | None, uses: Sequence[_Use]) -> dict[str, str]:
+    if vault is None:
+        return {}
+    signing_ids = [use.key_id for use in uses if use.signs]
+    decryption_ids = [use.key_id for use in uses if not use.signs]
+    return key_origins.find_originals(vault, signing_ids, decryption_ids)
+
+
+def _compare(context: Context, use: _Use, original: str | None) -> str | None:
+    if original == use.host:
+        return None
+    if context.vault is not None and original is not None and original in context.hosts:
+        declared = _list_declared(context, original)
+        names = key_origins.find_names_in_use(context.vault, original, use.key_id, use.location, declared)
+        if names is not None:
+            return _explain(context, use, original) if use.conflicts_with(names) else None
+    return _compare_within_run(context, use)
+
+
+def _list_declared(context: Context, host: str) -> list[str] | None:
+    """Return the locations of a host's items, without patterns; None if they are unknown."""
+    declared = context.list_key_locations(host)
+    if declared is None:
+        return None
+    return [location for location in declared if isinstance(location, str)]
+
+
+def _compare_within_run(context: Context, use: _Use) -> str | None:
+    """Compare with the hosts that this run has provisioned. The one that is first in the inventory keeps the key."""
+    topic = f"provisioned key {use.key_id}"
+    # Each host writes before it reads, so of two that run at once, at least one sees the other.
+    run_notes.add(topic, json.dumps([use.host, use.location, sorted(use.names)]))
+    others = []
+    for note in run_notes.read(topic):
+        host, location, names = json.loads(note)
+        if host != use.host and use.conflicts_with(frozenset(names)):
+            others.append(_Use(host, location, use.key_id, use.signs))
+    if not others:
+        return None
+
+    positions = {host: position for position, host in enumerate(context.hosts)}
+    first, second, *_rest = sorted([use, *others], key=lambda other: (positions.get(other.host, -1), other.host))
+    clone = second if first is use else use
+    return _explain(context, clone, first.host)
+
+
+def _explain(context: Context, clone: _Use, original: str) -> str:
+    if clone.signs:
+        problem = f"has the same signing key as {original}, so each can sign as the other"
+    else:
+        problem = f"has the same decryption key as {original} under other names, so each can read the other's data"
+
+    if KeyLocation.parse(clone.location).may_have_other_users:  # no rotation relabels a key that others may be using
+        remedy = (
+            f"If both use one HSM, give their items the same shared_hsm. If {clone.host} is a clone, give it an item "
+            "with a new label (object=) and its own paths for certificate and CSR, set state: absent for this one, "
+            "and run"
+        )
+        command = format_command(context.inventory, "provision")
+    else:
+        remedy = f"If {clone.host} is a clone, give it its own key"
+        command = format_command(context.inventory, "rotate", f"keyops_rotate_key_ids={clone.key_id}")
+    limit = shlex.join(["--limit", clone.host])
+    return f"{clone.location} on {clone.host} {problem} ({_PAGE}). {remedy}: {command} {limit}"

@@ -1,0 +1,99 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Record for the status what provisioning has seen. It takes no further call to a host."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+
+from ....module_utils._base.locations.location import KeyLocation
+from ....module_utils._protocol import key_services
+from ....module_utils._protocol.provisioned_keys import Options
+from ..._certificates import observed_certificates
+from ..._custody.owners import former_owners
+from ..._custody.owners.declared_owners import OwnedItem
+from ..._state.ledger.entries import observed_keys
+from ..._state.ledger.entries.observed_keys import ObservedKey, ObservedKeys
+from ..._state.ledger.held_request import HeldRequest
+from ..._state.vault.contract import Vault
+from . import issuer_upkeep
+from .pass_results import PassOutcome
+
+
+@dataclass(frozen=True)
+class PassObservations:
+    """What one task of provisioned_keys knows at its end.
+
+    Attributes:
+        certificates: By key reference, the installed certificate and its chain as PEM.
+        service_rows: By key reference, the state of its services before any certificate was installed.
+    """
+
+    params: Options
+    outcome: PassOutcome
+    certificates: Mapping[str, str]
+    service_rows: Mapping[str, key_services.Row]
+
+    def record(self, vault: Vault | None, host: str, playbook_dir: str, owned: Sequence[OwnedItem]) -> list[str]:
+        """Record the keys, and the CAs that have just certified one. Return warnings."""
+
+        def change(keys: ObservedKeys) -> None:
+            self._apply(keys)
+            if vault is not None:
+                former_owners.mark_reassigned(vault, owned, keys)
+
+        certified = self._list_certified()
+        if any(item["certificate"] for item in self.params["generate"]):
+            warnings = observed_keys.update(vault, host, change)
+        else:  # the role certify only installs certificates
+            new = {key: text for key, text in self.certificates.items() if key in certified}
+            in_use = {key: text for key, text in new.items() if not KeyLocation.parse(key).is_successor}
+            warnings = observed_certificates.record_new_certificates(vault, host, in_use, self.outcome.certificate_rows)
+        issuers = {str(item["key"]): item["issuer"] for item in self.params["certify"] if item["key"] in certified}
+        return warnings + issuer_upkeep.record_dates(issuers, vault, playbook_dir)
+
+    def _list_certified(self) -> set[str | None]:
+        return {row["key"] for row in self.outcome.certificate_rows if row["changed"]}
+
+    def _apply(self, keys: ObservedKeys) -> None:
+        key_ids = {row["key"]: row["key_id"] for row in self.outcome.generated.rows}
+        served = {item["key"] for item in self.params["serve"]}
+        with_crls = {item["key"] for item in self.params["serve"] if item["crl_file"]}
+        certified = self._list_certified()
+        requests = {row["key"]: row for row in self.outcome.certificate_rows if row["problem"]}
+        observed_keys.respell(keys, [item["key"] for item in self.params["generate"]])
+        for item in self.params["generate"]:
+            key = item["key"]
+            if item["state"] != "present" or KeyLocation.parse(key).is_successor:
+                continue
+            if not item["certificate"]:
+                observed_keys.drop_certificate(keys, key)
+                continue
+
+            observed = keys.setdefault(key, ObservedKey())
+            observed.ahead = self.params["ahead"]
+            if observed.has_services and key not in served:
+                observed.is_pending = False  # its item no longer names a service that could be notified
+            observed.has_services = key in served
+            if key not in with_crls:
+                observed.crls = {}
+            if key not in key_ids:
+                continue
+
+            observed.set_found(key_ids[key])
+            previous = observed.certificate
+            text = self.certificates.get(key, "") if key_ids[key] else ""
+            observed.set_certificate(observed_certificates.read_certificate(text, key_ids[key]))
+            held = requests[key]["held"] if key in requests else None
+            if held:
+                observed.held = HeldRequest.of(held)
+            elif key in requests or observed.certificate != previous:  # otherwise a rotation's request stands
+                observed.held = None
+            row = self.service_rows.get(key)
+            if row and key not in certified:
+                observed.is_pending = bool(row["pending"] or row["error"])
+            elif observed.certificate != previous:
+                observed.is_pending = observed.has_services

@@ -1,0 +1,424 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Generate, archive and certify a host's keys in one pass, for provisioned_keys and for the successors of rotated_keys.
+
+1. Generate the missing keys. The same call inspects archives, CSRs, certificates and services (pass_inspections.py).
+2. Archive the nonsigning keys.
+3. Write the CSRs. A nonsigning key gets its CSR only after it is archived.
+4. Have the certificates issued, validate them, and install them.
+5. Add the new certificates to the archive records.
+
+Each step is the operation of a single module, with all its checks. It plans from the latest inspection, and calls the
+host only if there is something to apply: a host that has everything is called once, and a new host four times, or three
+if step 3 can write its files in the call of step 4 (csr_drafts.py). A key that fails in one step takes no part in the
+later ones, and the others continue (isolation.py).
+
+In check mode the host still has the old files, so steps 2 and 4 are told which keys and CSRs would be new.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Any
+
+from ....module_utils._base.algorithms import is_kem
+from ....module_utils._base.errors import MissingLibrary
+from ....module_utils._base.locations.location import KeyLocation, can_be_shared
+from ....module_utils._base.option_specs import KEYS_OPTION_BY_MODULE
+from ....module_utils._protocol import csr, key_archive, key_certificate, key_services, private_key
+from ....module_utils._protocol.common import Presealing, RecoveryGroupOptions
+from ....module_utils._protocol.provisioned_keys import ItemsByModule
+from ..._ansible.failures import Failure
+from ..._ansible.host_reply import HostReply
+from ..._ansible.managed_host import ManagedHost, Placement
+from ..._ansible.outcomes import ErrorClasses, Outcome
+from ..._certificates.current_certificates import PredictedKey
+from ..._custody.archive import layered_archives, lost_keys
+from ..._custody.archive.archive_results import Archived
+from ..._custody.archive.sealer import Sealer
+from ..._state.ledger import destroyed_archives, location_notes
+from ..operations import archiving, certification, generation, isolation, requesting
+from ..operations.batch_connection import BatchConnection, QueuedWriteFailed, WriteAbandoned
+from ..operations.certification import Certified
+from ..operations.isolation import HOST_WIDE, Isolated
+from ..operations.undeclared_roots import DeclaredRoots, MayDeclare
+from . import csr_drafts, pass_results
+from .pass_inspections import PassInspections
+from .pass_results import PassOutcome
+
+#: The values of ``action`` with which private_key reports a new key.
+NEW_KEY_ACTIONS = ("created", "replaced")
+
+_Requested = Outcome[csr.Row]
+_ALL_MODULES = tuple(KEYS_OPTION_BY_MODULE)
+
+
+class _ReceiptsNotWritten(Exception):
+    """Ends the isolation of the CSRs, which would blame their keys for this failure of the archiving."""
+
+    def __init__(self, failure: Failure) -> None:
+        super().__init__()
+        self.failure = failure
+
+
+@dataclass(frozen=True)
+class PassSettings:
+    """What applies to all keys of a pass.
+
+    Attributes:
+        ca_obstacles: See ``Certification``.
+        fatal_at_first: The errors that are fatal in step 1.
+        may_declare: A test of what the inventory may declare, if the pass may generate a root.
+    """
+
+    archiving: key_archive.ArchiveSettings = field(repr=False)
+    placement: Placement
+    ca_obstacles: Mapping[str, str] = field(default_factory=dict)
+    fatal_at_first: ErrorClasses = HOST_WIDE
+    may_declare: MayDeclare | None = field(default=None, repr=False)
+
+
+class ProvisioningPass:
+    """One pass over some keys of a host.
+
+    Attributes:
+        services: After ``run``, the state of the services before any certificate was installed, if it is known.
+    """
+
+    def __init__(
+        self, host: ManagedHost, connection: BatchConnection, items: ItemsByModule, settings: PassSettings
+    ) -> None:
+        """Prepare a pass. ``connection`` is that of ``host``."""
+        self.services: HostReply[key_services.UpdateReply, key_services.Row] | None = None
+        self._host = host
+        self._connection = connection
+        self._items = dict(items)
+        self._settings = settings
+        self._placement = settings.placement
+        self._locations = [item["key"] for item in items["private_key"]]
+        self._sealer = Sealer(connection)
+        self._outcome = PassOutcome()
+        self._facts_request = self._build_facts_request()
+        self._inspections = self._attach_inspections()
+
+    def exclude_keys(self, keys: Collection[str], modules: Iterable[str] = _ALL_MODULES) -> None:
+        """Make the operations of these modules skip some keys from now on."""
+        if not keys:
+            return
+        for module in modules:
+            self._items[module] = [item for item in self._items[module] if item["key"] not in keys]
+        self._inspections.detach()
+        self._inspections = self._attach_inspections()
+
+    def run(self) -> PassOutcome:
+        """Run the steps until all keys are done or a failure is fatal."""
+        try:
+            self._run_until_fatal()
+            self._send_receipts()
+            self.services = self._inspections.services.reply
+        finally:
+            self._inspections.detach()
+        return self._outcome
+
+    def run_generation(self) -> Isolated[Outcome[private_key.Row]]:
+        """Run only step 1."""
+        self._inspections.detach()
+        return self._generate({}, HOST_WIDE)
+
+    def _build_facts_request(self) -> key_archive.FactsRequest:
+        host = self._host
+        keys = [item["key"] for item in self._items["key_archive"]]
+        known = {} if host.vault is None else self._placement.expected
+        belonging = lost_keys.find_expected_keys(host.vault, host.name, keys, known)
+        declared = [*keys, *self._placement.reserved_locations]
+        reserved = lost_keys.find_reserved(host.vault, host.name, declared, belonging.on_host)
+        return key_archive.FactsRequest(belongs=sorted(belonging.in_task), reserved=reserved)
+
+    def _attach_inspections(self) -> PassInspections:
+        wants_drafts = not self._host.check_mode and csr_drafts.suit_issuers(self._items["key_certificate"])
+        return PassInspections(self._connection, self._items, self._facts_request, wants_drafts)
+
+    def _run_until_fatal(self) -> None:
+        outcome = self._outcome
+        unarchivable = find_unarchivable(self._items, self._settings.archiving)
+        generated = self._generate(unarchivable, self._settings.fatal_at_first)  # 1
+        outcome.generated = outcome.accept(generated)
+        if outcome.fatal:
+            return
+        self._update_expected(outcome.generated)
+        self._reserve_locations()
+        # Archiving still reports a missing key, and logs that.
+        missing = {row["key"] for row in outcome.generated.rows if row["action"] == "lost"}
+        self.exclude_keys(generated.errors.keys() - missing.intersection(outcome.generated.lost_keys))
+        self.exclude_keys(generated.errors, ("csr", "key_certificate"))
+
+        self._inspections.draft_while_sealing()
+        archived = self._archive()  # 2
+        outcome.archived = outcome.accept(archived)
+        if outcome.fatal:
+            return
+        self._update_expected(outcome.archived)
+        self.exclude_keys(archived.errors)
+
+        if not self._certify_drafts():  # 3, 4
+            self._request_and_certify()
+        self._inspections.csrs.detach()
+        self._inspections.certificates.detach()
+        self._record_certificates()  # 5
+
+    def _send_receipts(self) -> None:
+        """Send the queued receipts that no earlier call to the host has included."""
+        sent: Archived = Archived.attempt(self._connection.send_queued)
+        if sent.failure:
+            archived = self._outcome.archived or sent
+            failed = replace(archived, changed=True, failure=sent.failure, further_values=sent.further_values)
+            self._outcome.archived = self._outcome.accept(Isolated(failed, is_fatal=True))
+
+    def _generate(self, unarchivable: Mapping[str, str], fatal: ErrorClasses) -> Isolated[Outcome[private_key.Row]]:
+        groups = self._settings.archiving["recovery_groups"] or []
+        to_split = []
+        if any(group["threshold"] > 1 for group in groups):
+            to_split = [item["key"] for item in self._items["key_archive"]]
+        if 0 < len(to_split) < len(self._items["private_key"]):  # the other keys need one library less
+            fatal = tuple(error_class for error_class in fatal if error_class is not MissingLibrary)
+        may_declare = self._settings.may_declare
+        roots = DeclaredRoots.select(self._items, may_declare) if may_declare else None
+
+        def generate(items: Sequence[private_key.KeyItem]) -> Outcome[private_key.Row]:
+            job = generation.Generation(
+                self._host,
+                items,
+                groups,
+                self._place(items),
+                unarchivable,
+                presealing=self._plan_presealing(items),
+                to_archive=self._list_token_keys_to_archive(),
+                to_split=to_split,
+                roots=roots,
+            )
+            return generation.generate(job)
+
+        return isolation.run_isolated(Outcome, self._items["private_key"], generate, fatal)
+
+    def _list_token_keys_to_archive(self) -> list[str]:
+        """Return the locations on tokens at which a key that cannot be archived would fail step 2."""
+        if self._settings.archiving["on_refusal"] != "fail":
+            return []
+        return [item["key"] for item in self._items["key_archive"] if KeyLocation.of_item(item).capabilities.wraps_keys]
+
+    def _plan_presealing(self, items: Iterable[private_key.KeyItem]) -> Presealing | None:
+        """Return the groups and owners with which step 2 archives the keys that may be generated in memory."""
+        settings = self._settings.archiving
+        locations = {item["key"] for item in items if item["through_memory"]}
+        archived = [item for item in self._items["key_archive"] if item["key"] in locations]
+        if not archived:
+            return None
+        owners = {item["key"]: item["key_owner"] or settings["key_owner"] for item in archived}
+        return Presealing(recovery_groups=settings["recovery_groups"] or [], owners=owners)
+
+    def _archive(self, certified_ids: Collection[str] = ()) -> Isolated[Archived]:
+        """Archive the keys, with the host's latest report on them; ``certified_ids`` is as in ``Archiving``."""
+        all_items = self._items["key_archive"]
+        facts = self._inspections.facts.take()
+        absent = {row["key"] for row in self._outcome.generated.rows if row["state"] == "absent"}
+
+        def archive(items: Sequence[key_archive.KeyItem]) -> Archived:
+            job = archiving.Archiving(
+                self._host,
+                items,
+                self._settings.archiving,
+                self._place(items),
+                self._sealer,
+                new_keys=self._list_predicted_keys(),
+                certified_ids=certified_ids,
+                absent=absent,
+            )
+            return archiving.archive(job, facts if len(items) == len(all_items) else None)
+
+        return isolation.run_isolated(Archived, all_items, archive)
+
+    def _request_and_certify(self) -> None:
+        """Write the CSRs, and then obtain and install the certificates."""
+        outcome = self._outcome
+        try:
+            requested = self._request()
+        except _ReceiptsNotWritten as interruption:
+            self._stop_sealed_keys(interruption.failure)
+            requested = self._request()
+        outcome.requested = outcome.accept(requested)
+        if outcome.fatal:
+            return
+        self.exclude_keys(requested.errors)
+        outcome.certified = outcome.accept(self._certify(self._inspections.certificates.take()))
+
+    def _request(self) -> Isolated[Outcome[csr.Row]]:
+        """Write the CSRs. The first call also writes the queued receipts, and may raise _ReceiptsNotWritten."""
+        all_items = self._items["csr"]
+        prediction = self._inspections.csrs.take()
+
+        def request(items: Sequence[csr.KeyItem]) -> Outcome[csr.Row]:
+            job = requesting.Requesting(self._host, items, self._list_sealed_keys())
+            try:
+                return requesting.request(job, prediction if len(items) == len(all_items) else None)
+            except QueuedWriteFailed as error:
+                raise _ReceiptsNotWritten(Failure.of_error(error)) from error
+
+        return isolation.run_isolated(_Requested, all_items, request)
+
+    def _stop_sealed_keys(self, failure: Failure) -> None:
+        """Fail the archiving of the keys that this pass has sealed, because the host has no receipts for them."""
+        archived = self._outcome.archived or Archived()
+        sealed_ids = self._list_sealed_keys()
+        errors = {row["key"]: failure.build_row() for row in archived.rows if row["key_id"] in sealed_ids}
+        failures = [failure, archived.failure] if archived.failure else [failure]
+        failed = replace(archived, failure=Failure.join(failures))
+        self._outcome.archived = self._outcome.accept(Isolated(failed, errors))
+        self.exclude_keys(errors)
+
+    def _certify_drafts(self) -> bool:
+        """Obtain certificates for the host's drafts, and write them with the CSRs in one call.
+
+        Return False if there are no usable drafts, or if they could not be written. ``_request_and_certify`` then meets
+        the same problem, and reports it for the key that has it.
+        """
+        outcome = self._outcome
+        inspections = self._inspections
+        usages = {receipt["key_id"]: receipt["usage"] for receipt in self._sealer.receipts}
+        orders = self._items["key_certificate"]
+        drafts = csr_drafts.select(inspections.csrs.reply, inspections.certificates.reply, orders, usages)
+        if drafts is None:
+            return False
+        job = requesting.Requesting(self._host, self._items["csr"])
+        requested = _Requested.attempt(lambda: requesting.check_drafts(job, drafts.written))
+        if requested.failure:
+            return False
+
+        inspections.certificates.take()
+        request = csr.WriteDraftsRequest(confirmed=self._list_sealed_keys(), csrs=drafts.csrs)
+        write = self._connection.queue_tentative(csr.WRITE_DRAFTS, request, keys=self._items["csr"])
+        try:
+            certified = self._certify(drafts.inspection)
+            sent = _Requested.attempt(self._connection.send_queued)  # without a certificate, there was no call
+        except WriteAbandoned:
+            return False
+        if write.is_answered:
+            outcome.requested = requested
+            outcome.certified = outcome.accept(certified)
+            return True
+
+        # The call itself has failed.
+        call: Outcome[Any] = sent if sent.failure else certified.outcome
+        failed: Outcome[csr.Row] = Outcome(failure=call.failure, further_values=call.further_values)
+        outcome.requested = outcome.accept(Isolated(failed, is_fatal=True))
+        return True
+
+    def _certify(self, inspection: HostReply[None, key_certificate.InspectionRow] | None) -> Isolated[Certified]:
+        """Run the certification. It isolates the keys itself, and a repetition would order certificates twice."""
+        items = self._items["key_certificate"]
+        if not items:
+            return Isolated(Certified(is_skipped=True))
+
+        job = certification.Certification(
+            self._host,
+            items,
+            presumes_requests=self._host.check_mode,
+            predicted_keys=self._predict_keys_of_csrs(),
+            ca_obstacles=self._settings.ca_obstacles,
+            is_observed_later=True,
+        )
+        certified = Certified.attempt(lambda: certification.certify(job, inspection))
+        errors = {}
+        for row in certified.rows:
+            if row["error"]:
+                errors[row["key"] or row["path"]] = row["error"]
+        return Isolated(certified, errors, is_fatal=bool(certified.failure) and not errors)
+
+    def _record_certificates(self) -> None:
+        """Add the new certificates to the archive records."""
+        archived = self._outcome.archived or Archived()
+        newly_certified = {row["key"] for row in self._outcome.certificate_rows if row["changed"]}
+        has_record = any(item["key"] in newly_certified for item in self._items["key_archive"])
+        if not has_record:
+            return
+
+        marked_ids: Collection[str] = ()
+        if self._host.check_mode:  # it predicts only that a key whose destruction has begun gets no new certificate
+            key_ids = [row["key_id"] for row in archived.rows if row["key"] in newly_certified and row["key_id"]]
+            marked_ids = destroyed_archives.find_marked(self._host.vault, key_ids)
+            if not marked_ids:
+                return
+        again = self._archive(marked_ids)
+        merged = pass_results.merge_archives(archived, again.outcome)
+        self._outcome.archived = self._outcome.accept(replace(again, outcome=merged))
+
+    def _place(self, items: Iterable[Mapping[str, Any]]) -> Placement:
+        """Return the placement for an operation on these items, which names the pass's other keys on tokens."""
+        selected = {item["key"] for item in items}
+        shareable = [key for key in self._locations if can_be_shared(key)]
+        return replace(self._placement, other_locations=[key for key in shareable if key not in selected])
+
+    def _list_sealed_keys(self) -> dict[str, str]:
+        """Return, by key ID, the digests of the sealed keys that this pass has stored in the vault."""
+        return {receipt["key_id"]: receipt["sealed_key"] for receipt in self._sealer.receipts}
+
+    def _list_predicted_keys(self) -> set[str]:
+        """Return the locations at which a real run would have generated a key; none outside check mode."""
+        return list_new_keys(self._outcome.generated) if self._host.check_mode else set()
+
+    def _predict_keys_of_csrs(self) -> dict[str, PredictedKey]:
+        """Return, by the path of each CSR that a real run would write, its key; nothing outside check mode."""
+        if not self._host.check_mode:
+            return {}
+        new_keys = self._list_predicted_keys()
+        # A CSR that only gets another mode or owner is returned in its row.
+        rewritten = {row["key"]: row for row in self._outcome.request_rows if row["changed"] and not row["request"]}
+        algorithms = {item["key"]: item["algorithm"] for item in self._items["private_key"]}
+        keys = {}
+        for item in self._items["csr"]:
+            has_statement = bool(item.get("possession"))
+            if item["key"] in new_keys:
+                keys[item["path"]] = PredictedKey(algorithm=algorithms.get(item["key"]), has_statement=has_statement)
+            elif item["key"] in rewritten:
+                row = rewritten[item["key"]]
+                keys[item["path"]] = PredictedKey(row["key_id"], row["algorithm"], row["usage"], has_statement)
+        return keys
+
+    def _reserve_locations(self) -> None:
+        """Let no archived key move to a copy, even if the keys are later archived in parts."""
+        found = {row["key"]: row["key_id"] for row in self._outcome.generated.rows}
+        key_ids = {item["key"]: found.get(item["key"]) for item in self._items["key_archive"]}
+        reserved = [*self._placement.reserved_locations, *lost_keys.list_reserved(key_ids)]
+        self._placement = replace(self._placement, reserved_locations=reserved)
+
+    def _update_expected(self, outcome: Outcome[Any]) -> None:
+        """Update the keys that are expected on the host, after an operation has changed some or found them lost."""
+        host = self._host
+        if host.vault is None:
+            return
+        expected = self._placement.expected
+        if outcome.changed and not host.check_mode:
+            expected = None  # read it from the vault again
+        if outcome.lost_keys:
+            from_receipts = {location_notes.normalize(key): key_id for key, key_id in outcome.lost_keys.items()}
+            from_vault = lost_keys.find_expected_keys(host.vault, host.name, [], expected).on_host
+            expected = {**from_receipts, **from_vault}
+        self._placement = replace(self._placement, expected=expected)
+
+
+def list_new_keys(generated: Outcome[private_key.Row]) -> set[str]:
+    """Return the locations at which an outcome of the generation has a new key."""
+    return {row["key"] for row in generated.rows if row["action"] in NEW_KEY_ACTIONS}
+
+
+def find_unarchivable(items: ItemsByModule, settings: RecoveryGroupOptions) -> dict[str, str]:
+    """Return, by location, why a new ML-KEM key could not be archived to these recovery groups."""
+    kem_keys = {item["key"] for item in items["private_key"] if is_kem(item["algorithm"] or "")}
+    locations = [item["key"] for item in items["key_archive"] if item["key"] in kem_keys]
+    if not locations:
+        return {}
+    groups, recipients, _warnings = archiving.read_groups(settings)
+    refusal = layered_archives.find_refusal(groups, recipients.keys())
+    return dict.fromkeys(locations, refusal["message"]) if refusal else {}

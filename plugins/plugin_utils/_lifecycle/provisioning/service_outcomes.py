@@ -1,0 +1,321 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Decide how services are notified of new keys, and what follows from their state afterwards.
+
+A notification has one or two rounds. In the second, the services are notified of the keys that were restored.
+
+- A service that is running is reloaded or restarted, and must be running afterwards. So must one that an earlier
+  notification has left down. Any other stopped service stays stopped.
+- The same holds for the parts of a notified unit that has no process (service_states.py). A part to which systemd
+  does not pass the action on is reported as not notified, unless ``verify`` decides.
+- If a reload or restart fails, a service does not come back, or ``verify`` fails, the previous key and certificate are
+  restored, but never a banned key or a revoked or expired certificate.
+- An unknown service, a unit that does not finish reloading, and a failure in the user's own tasks say nothing about
+  the key. It stays, and remains pending.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping
+from dataclasses import dataclass
+from typing import Any, TypedDict
+
+from ....module_utils._base.errors import CertificateRefused, ServiceError
+from ....module_utils._base.formats import times
+from ....module_utils._base.remedy_rows import offer
+from ....module_utils._protocol.common import ErrorRow
+from ....module_utils._protocol.key_services import Previous, Row
+from ..._certificates import issued
+from ..._state.ledger import certificate_standing, standing
+from ..._state.ledger.certificate_chains import Leaf
+from ..._state.ledger.certificate_standing import RevocationCause
+from ..._state.vault.contract import Vault
+from . import service_states
+from .service_states import Observation, ServiceResult, State
+
+#: In seconds, the pauses between the queries of a unit that is reloading.
+RELOAD_PAUSES = (1, 2, 4, 8, 15, 30)
+_STILL_RELOADING = f"is still reloading after {sum(RELOAD_PAUSES)} seconds"
+
+
+class Action(TypedDict):
+    """The options of ``ansible.builtin.service`` for one service."""
+
+    name: str
+    state: str
+
+
+class Notification(TypedDict):
+    """The state of a notification, which each call of key_services passes to the next."""
+
+    #: The keys of the present round.
+    pending: list[Row]
+    #: By key reference, the services and their parts that must be running after this round.
+    expected: dict[str, list[str]]
+    #: By service name, its parts that must be running after this round.
+    parts: dict[str, list[str]]
+    #: By service name, why the service manager cannot report its state.
+    unknown: dict[str, str]
+    #: The keys of the present round that have no ``verify``.
+    unverified: list[str]
+    #: By key reference and service name, why a service was not notified.
+    not_notified: dict[str, dict[str, str]]
+    #: The keys with which the services were observed, without a restore.
+    confirmed: list[str]
+    #: The keys whose previous version was restored.
+    restored: list[str]
+    #: The restored keys with which the services work again.
+    recovered: list[str]
+    errors: dict[str, ErrorRow]
+    #: Whether a service has not come back.
+    down: bool
+
+
+@dataclass(frozen=True)
+class Round:
+    """What has happened in one round.
+
+    Attributes:
+        failures: By service name, the message of each failed reload or restart.
+        after: The final state of the services that must be running.
+        skipped: The units that were not notified, because they did not finish an earlier reload.
+        exited: The units that have exited since they were notified, and that systemd has restarted.
+        task_failure: Why the user's tasks or handlers have failed, if they have.
+    """
+
+    failures: Mapping[str, str]
+    after: Mapping[str, Observation]
+    skipped: Collection[str] = ()
+    exited: Collection[str] = ()
+    task_failure: str | None = None
+
+
+@dataclass(frozen=True)
+class Verdict:
+    """The outcome of one key's notification, before ``verify``.
+
+    Attributes:
+        failures: What has failed; empty after a success.
+        blames_key: A service may have rejected the key.
+        is_down: A service is not running.
+        is_stopped: All of the key's services were stopped beforehand.
+        verifies: Whether ``verify`` applies.
+    """
+
+    failures: tuple[str, ...]
+    blames_key: bool
+    is_down: bool
+    is_stopped: bool
+    verifies: bool
+
+
+def start(rows: list[Row]) -> Notification:
+    """Return the state before the first round."""
+    return Notification(
+        pending=[row for row in rows if row["pending"]],
+        expected={},
+        parts={},
+        unknown={},
+        unverified=[],
+        not_notified={},
+        confirmed=[],
+        restored=[],
+        recovered=[],
+        errors={row["key"]: row["error"] for row in rows if row["error"]},
+        down=False,
+    )
+
+
+def list_services(rows: list[Row]) -> list[str]:
+    """Return the distinct services of these keys."""
+    names = []
+    for row in rows:
+        names += [*row["reload"], *row["restart"]]
+    return list(dict.fromkeys(names))
+
+
+def list_unverified_services(notification: Notification) -> list[str]:
+    """Return the services and parts that must be running for a key that has no ``verify``."""
+    names = []
+    for key in notification["unverified"]:
+        names += notification["expected"][key]
+    return list(dict.fromkeys(names))
+
+
+def note_parts(notification: Notification, parts: Mapping[str, list[str]]) -> None:
+    """Record which of each service's parts must be running afterwards."""
+    expected: set[str] = set()
+    for names in notification["expected"].values():
+        expected.update(names)
+    expected.difference_update(notification["unknown"])
+    notification["parts"] = {name: sorted(expected.intersection(units)) for name, units in parts.items()}
+
+
+def list_expected_parts(notification: Notification, services: Iterable[str]) -> list[str]:
+    """Return the distinct parts of these services that must be running afterwards."""
+    parts: list[str] = []
+    for name in services:
+        parts += notification["parts"].get(name, ())
+    return list(dict.fromkeys(parts))
+
+
+def list_reached_units(actions: Iterable[Action], results: Mapping[str, ServiceResult]) -> list[str]:
+    """Return the units that these actions reload or restart, directly or because systemd passes them on."""
+    units = []
+    for action in actions:
+        units += service_states.list_reached_units(action["name"], action["state"], results)
+    return units
+
+
+def note_unreached_parts(notification: Notification, reached: Collection[str]) -> list[str]:
+    """Record the parts of notified services that no action reaches, for keys without ``verify``; return warnings."""
+    warnings = []
+    for row in notification["pending"]:
+        if row["key"] not in notification["unverified"]:
+            continue
+        for name in list_services([row]):
+            unreached = [part for part in list_expected_parts(notification, [name]) if part not in reached]
+            if name in reached and unreached:
+                _note_not_notified(notification, row, unreached, f"systemd does not pass it on from {name}")
+                parts = ", ".join(unreached)
+                warnings.append(
+                    f"{row['key']}: systemd does not pass the reload or restart of {name} on to {parts}, "
+                    "which may still use the previous key or certificate. Reload or restart that now, and name it in "
+                    "the key's reload or restart; or set verify"
+                )
+    return warnings
+
+
+def note_unready_keys(notification: Notification, rows: list[Row]) -> None:
+    """Record the services that are not notified because they could not load their key."""
+    for row in rows:
+        if row["error"]:
+            _note_not_notified(notification, row, list_services([row]), "the key's files have a problem")
+        elif row["key_id"] and not row["version"]:
+            _note_not_notified(notification, row, list_services([row]), "the key has no matching certificate")
+
+
+def note_idle_services(notification: Notification, before: Mapping[str, Observation]) -> None:
+    """Record the services of the pending keys for which no action is planned."""
+    reasons = {State.UNKNOWN: "it is unknown", State.FAILED: "it had failed before"}
+    notified = {action["name"] for action in plan_actions(notification, before)}
+    for row in notification["pending"]:
+        for name in list_services([row]):
+            if name not in notified:
+                _note_not_notified(notification, row, [name], reasons.get(before[name].state, "it is stopped"))
+
+
+def note_skipped_services(notification: Notification, row: Row, outcome: Round) -> None:
+    """Record the services of a key whose action could not be taken."""
+    skipped = [name for name in list_services([row]) if name in outcome.skipped]
+    _note_not_notified(notification, row, skipped, f"it {_STILL_RELOADING}")
+
+
+def _note_not_notified(notification: Notification, row: Row, names: list[str], reason: str) -> None:
+    for name in names:
+        notification["not_notified"].setdefault(row["key"], {})[name] = reason
+
+
+def plan_actions(notification: Notification, before: Mapping[str, Observation]) -> list[Action]:
+    """Return one action for each service that must be running afterwards, and for each such part that is down."""
+    expected = set()
+    restarted = set()
+    for row in notification["pending"]:
+        expected.update(notification["expected"][row["key"]])
+        restarted.update(row["restart"])
+
+    actions = []
+    for name in list_services(notification["pending"]):
+        if name in expected and name not in notification["unknown"]:
+            can_reload = before[name].state in (State.RUNNING, State.RELOADING) and name not in restarted
+            actions.append(Action(name=name, state="reloaded" if can_reload else "restarted"))
+
+    requested = [action["name"] for action in actions]
+    for part in list_expected_parts(notification, requested):
+        # systemd passes an action on only to the parts that are running.
+        if part not in requested and before[part].state in (State.STOPPED, State.FAILED):
+            actions.append(Action(name=part, state="restarted"))
+    return actions
+
+
+def read_round(observed: Mapping[str, Any]) -> Round:
+    """Return the round that the option ``observed`` describes."""
+    return Round(
+        failures=service_states.read_failures(observed["actions"]),
+        after=service_states.read_states(observed["after"]),
+        skipped=[name for name, reply in observed["actions"].items() if service_states.is_reloading(reply)],
+        exited=observed.get("exited", ()),
+        task_failure=observed["failure"],
+    )
+
+
+def evaluate(row: Row, notification: Notification, outcome: Round) -> Verdict:
+    """Return the outcome of one key's notification."""
+    services = list_services([row])
+    unknown = [name for name in services if name in notification["unknown"]]
+    expected = [name for name in notification["expected"].get(row["key"], ()) if name not in unknown]
+    skipped = [name for name in expected if name in outcome.skipped]
+    failed = [name for name in expected if name in outcome.failures]
+    states = {name: outcome.after.get(name, Observation(State.UNKNOWN)).state for name in expected}
+    stopped = [name for name in expected if states[name] not in (State.RUNNING, State.RELOADING)]
+    crashing = [name for name in expected if name in outcome.exited and name not in stopped]
+    unfinished = []
+    if row["key"] in notification["unverified"]:  # otherwise, verify shows whether the reload has taken effect
+        unfinished = [name for name in expected if states[name] is State.RELOADING and name not in skipped]
+
+    messages = []
+    for name in unknown:
+        remedy = offer("install it, or correct its name", "correct")
+        messages.append(f"the service {name} cannot be notified ({notification['unknown'][name]}); {remedy}")
+    for name in skipped:
+        messages.append(f"the service {name} cannot be notified (it {_STILL_RELOADING}); restart it if it is stuck")
+    for name in unfinished:
+        messages.append(f"{name} {_STILL_RELOADING}; restart it if it is stuck")
+    for name in failed:
+        messages.append(f"the reload or restart of {name} failed ({outcome.failures[name]})")
+    for name in stopped:
+        messages.append(f"{name} is not running")
+    for name in crashing:
+        messages.append(f"{name} is not running steadily (it has exited, and systemd has restarted it)")
+    if outcome.task_failure:
+        messages.append(outcome.task_failure)
+
+    is_down = bool(stopped or crashing)
+    return Verdict(
+        tuple(messages),
+        blames_key=bool(failed) or is_down,
+        is_down=is_down,
+        is_stopped=bool(services) and not expected,
+        verifies=not (unknown or skipped or failed or is_down),
+    )
+
+
+def find_restore_obstacle(previous: Previous, vault: Vault | None) -> str | None:
+    """Return why a previous key or certificate must not be used again, or None."""
+    if standing.find_banned(vault, [previous["key_id"]]):
+        return "the previous key is banned as compromised"
+    if not previous["certificate"]:
+        return None
+
+    try:
+        certificate = issued.read(previous["certificate"])
+    except CertificateRefused:
+        return "the previous certificate is unreadable"
+    if certificate.validity[1] <= times.now():
+        return "the previous certificate has expired"
+    leaf = Leaf.of(certificate.parts)
+    cause = certificate_standing.find_revoked(vault, [leaf]).get(leaf)
+    if cause is RevocationCause.OWN:
+        return "the previous certificate is revoked"
+    if cause is RevocationCause.OF_CA:
+        return "the previous certificate is from a banned or revoked CA"
+    return None
+
+
+def add_error(notification: Notification, key: str, text: str) -> None:
+    """Add a sentence to the key's error message."""
+    earlier = notification["errors"].get(key)
+    message = f"{earlier['message']}. {text}" if earlier else f"{key}: {text}"
+    notification["errors"][key] = {"class": ServiceError.__name__, "message": message}

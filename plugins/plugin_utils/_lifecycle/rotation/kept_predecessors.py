@@ -1,0 +1,57 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Keep the old keys that are due for removal, but could not be recovered afterwards."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from typing import Any
+
+from ....module_utils._base.algorithms import SIGNING
+from ....module_utils._lifecycle.key_access.key_removal import Removal
+from ..._ansible.managed_host import ReadGroups
+from ..._state.vault.contract import Vault
+from .planned_keys import PlannedKey
+from .predecessor_plans import is_expendable
+
+
+def keep_unrecoverable(
+    vault: Vault | None,
+    recovery_groups: Sequence[Any],
+    read_inventory_groups: ReadGroups,
+    planned: Iterable[PlannedKey],
+) -> list[str]:
+    """Cancel the planned removal of old keys that could not be recovered afterwards, and return a warning for each.
+
+    This clears ``retire`` for the predecessors that the module private_key would refuse to remove.
+    """
+    due = {}
+    removals = []
+    for key in planned:
+        for old, old_plan in zip(key.row["old"], key.old):
+            if not old_plan["retire"] or old_plan["signs"]:  # a key that has only signed needs no archive
+                continue
+            due[old["key"]] = old_plan
+            removals.append(
+                Removal(
+                    key=old["key"],
+                    key_id=old["key_id"],
+                    reason="it is an old key whose retention period has passed",
+                    sealed_key=old["archived"],
+                    is_signing_key=key.row["usage"] in SIGNING,
+                    is_waived=is_expendable(key.inspected.item, old_plan["signs"]),
+                    is_due_predecessor=True,
+                )
+            )
+    if not removals:
+        return []
+
+    # Not at the top: few runs remove a key, and it would add about 100 ms to each.
+    from ..removal import removal_check
+
+    refusals = removal_check.find_refusals(vault, recovery_groups, read_inventory_groups, removals)
+    for location in refusals:
+        due[location]["retire"] = False
+    return [str(refusal) for refusal in refusals.values()]

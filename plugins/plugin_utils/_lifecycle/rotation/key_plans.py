@@ -1,0 +1,444 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Plan one key: its state and next step, or the reason why it cannot proceed.
+
+``plan_key`` is pure. rotate and compromise execute its plan, provision warns from it, and the audit reports from it.
+
+- Facts alone determine the plan, so a killed run or a repeated command rotates no key twice: a command names the ID of
+  the key to replace, or a time before which keys were generated.
+- A rotation that has started is finished, even if its reason no longer applies.
+- A CA's key is replaced only if it is named, banned or revoked; its age and algorithm cause a warning.
+- A defect of a key's archive causes a warning: the host still has the key, so the operator chooses the remedy.
+- What happens to a CA exposes no key below it, so only their certificates become due.
+- A key's age comes from its records. Its file's time counts only if it has none.
+- A successor that existed when its key was stolen may have been stolen with it, and is never activated.
+- A key on a token that undeclared hosts use is not replaced, but its certificate is still renewed.
+- So is that of a key whose location could not select a successor. If the key is due, the plan names what to change.
+- A key whose token can neither copy nor relabel gets no successor. It fails unless only its certificate is due.
+"""
+
+from __future__ import annotations
+
+import datetime
+import enum
+from dataclasses import dataclass, replace
+
+from ....module_utils._base.algorithms import SIGNING
+from ....module_utils._base.errors import (
+    CertificateRefused,
+    KeyExists,
+    KeyNotFound,
+    KeyopsError,
+    OptionError,
+    RotationRefused,
+)
+from ....module_utils._base.formats import clocks
+from ....module_utils._base.locations.location import KeyLocation
+from ....module_utils._base.remedy_rows import offer
+from ..._certificates import absent_cas, due_reasons, placeholders
+from ..._certificates.due_reasons import Check, Reason
+from ..._certificates.key_facts import (
+    Criteria,
+    HostFacts,
+    InstalledCertificate,
+    KeyFacts,
+    KeyOptions,
+    Successor,
+    SuppliedCertificate,
+    VaultFacts,
+)
+from ..._state.ledger.archive_defects import ArchiveDefect
+from ..._state.ledger.certificate_standing import RevocationCause
+
+_SHARING_PAGE = "docs/reference/rotation.md, Keys that hosts share"
+
+
+class NextStep(enum.Enum):
+    """What a rotation does next with a key. The values complete "The key is to be ..."."""
+
+    NONE = "left as it is"
+    CERTIFY = "given a new certificate"
+    DISCARD = "rotated, after its successor is discarded"
+    PREPARE = "rotated"
+    SWITCH = "replaced by its successor"
+    FINISH = "announced to its services"
+
+
+REPLACING_STEPS = (NextStep.DISCARD, NextStep.PREPARE, NextStep.SWITCH)
+
+
+@dataclass(frozen=True)
+class KeyPlan:
+    """The plan of one key.
+
+    Attributes:
+        state: As key_rotation_info documents it.
+        reasons: Why the key or its certificate is due.
+        generated: When the key was generated, if that is known.
+        problem: Why the key cannot proceed, with the remedy. The step is then ``NONE``.
+        is_urgent: The key in use is banned, or clients or services reject its certificate, so waiting is a failure.
+        renews_successor: The successor's certificate is from another issuer than the desired one.
+        renewable_reasons: Those of the reasons that the run could end with a new certificate for the key in use.
+    """
+
+    state: str
+    step: NextStep = NextStep.NONE
+    reasons: tuple[Reason, ...] = ()
+    generated: datetime.datetime | None = None
+    problem: KeyopsError | None = None
+    warnings: tuple[str, ...] = ()
+    is_urgent: bool = False
+    renews_successor: bool = False
+    is_banned: bool = False
+    renewable_reasons: tuple[Reason, ...] = ()
+
+    @property
+    def needs_order(self) -> bool:
+        """Whether a certificate must be ordered even if the key or its successor has a valid one."""
+        return self.step is NextStep.CERTIFY or self.renews_successor
+
+    def postpone_switch(self) -> KeyPlan:
+        """Return the plan for a key that must stay in use for now: at most its certificate is renewed."""
+        if self.step not in REPLACING_STEPS:
+            return self
+        return replace(self, step=NextStep.CERTIFY if self.renewable_reasons else NextStep.NONE)
+
+    def describe_reasons(self) -> str:
+        """Return the reasons as one clause."""
+        return "; ".join(reason.text for reason in self.reasons)
+
+
+def plan_key(options: KeyOptions, host: HostFacts, vault: VaultFacts, criteria: Criteria) -> KeyPlan:
+    """Return the state and the next step of one key."""
+    if host.key_id is None:
+        return _plan_missing_key(options, host)
+
+    key = KeyFacts(
+        options,
+        host.key_id,
+        host.algorithm,
+        host.usage,
+        generated=vault.generated or host.file_time,
+        is_banned=_find_ban_time(host, vault, criteria) is not None,
+        archive_defect=vault.archive_defect,
+        certificate=host.certificate,
+    )
+    reasons = due_reasons.find(key, criteria)
+    plan = _choose_step(key, reasons, host, vault, criteria)
+    if plan.step in REPLACING_STEPS:
+        return plan
+    warnings = [_warn_of_archive(key, reason) for reason in due_reasons.select(reasons, due_reasons.UNRECOVERABLE)]
+    return replace(plan, warnings=(*plan.warnings, *warnings))
+
+
+def _warn_of_archive(key: KeyFacts, reason: Reason) -> str:
+    remedy = f"To replace it, run rotate with -e keyops_rotate_key_ids={key.key_id}"
+    if key.archive_defect is ArchiveDefect.WRITTEN_OFF:
+        remedy = "Run the playbook archive, which archives it for today's agents"
+    return f"{key.options.key} is in use, but cannot be recovered: {reason.text}. {remedy}"
+
+
+def _choose_step(
+    key: KeyFacts, reasons: list[Reason], host: HostFacts, vault: VaultFacts, criteria: Criteria
+) -> KeyPlan:
+    """Plan an existing key from the checks that it has failed."""
+    options = key.options
+    revocation = host.certificate.revocation if host.certificate else None
+    is_revoked = revocation is RevocationCause.OWN
+    key_reasons = due_reasons.select(reasons, due_reasons.OUTDATED)
+    if options.is_ca and not due_reasons.select(reasons, [Check.NAMED]):
+        key_reasons = [replace(reason, futility=_explain_kept_ca_key(key.key_id)) for reason in key_reasons]
+    key_reasons += due_reasons.select(reasons, due_reasons.EXPOSED)
+    certificate_reasons = due_reasons.select(reasons, due_reasons.OF_CERTIFICATE)
+    if host.has_other_certificate and not options.can_certify:
+        futility = f"No service can load the two. {_offer_manual_certificate(options)}"
+        certificate_reasons.append(
+            Reason(Check.UNCERTIFIED, f"{options.certificate} is the certificate of another key", futility=futility)
+        )
+    is_invalid = _is_outside_validity(host.certificate, criteria.now)
+    plan = KeyPlan(
+        state="current",
+        reasons=(*key_reasons, *certificate_reasons),
+        generated=key.generated,
+        is_urgent=is_invalid or revocation is not None or host.has_other_certificate or key.is_banned,
+        is_banned=key.is_banned,
+    )
+    if options.can_certify and not (key.is_banned or is_revoked):
+        plan = replace(plan, renewable_reasons=tuple(reason for reason in certificate_reasons if not reason.futility))
+
+    if host.is_switched:
+        return replace(plan, state="switched", step=NextStep.FINISH)
+    if host.is_predecessor and host.key_id in criteria.compromised and not host.successor:
+        return KeyPlan("current", generated=key.generated)  # predecessor_plans.py has it removed
+    if host.supplied and not options.can_certify and all(reason.futility for reason in key_reasons):
+        without_supplied = _choose_step(key, reasons, replace(host, supplied=None), vault, criteria)
+        return _plan_supplied(without_supplied, options, host.supplied, host.certificate, criteria.now)
+    location = KeyLocation.parse(options.key)
+    if not location.kind.can_rename(location.text):
+        is_unusable = is_revoked or key.is_banned
+        return _plan_key_selected_by_id(plan, options, host, key_reasons, is_unusable, criteria)
+    if host.has_fixed_name:
+        return _plan_key_with_fixed_name(plan, options, host, key_reasons)
+    if vault.token_refusal:
+        can_renew = options.can_certify and not (is_revoked or key.is_banned)
+        if can_renew and any(not reason.futility for reason in certificate_reasons):
+            warning = f"{vault.token_refusal}. Its certificate is renewed instead, as with reuse_key: true"
+            return replace(plan, state="renew", step=NextStep.CERTIFY, warnings=(warning,))
+        return replace(plan, state="shared", problem=vault.token_refusal)
+    if host.successor:
+        return _plan_successor(plan, options, host, host.successor, vault, criteria)
+    if all(reason.futility for reason in plan.reasons):
+        return _plan_without_renewal(plan, options, host)
+    is_only_retry = all(reason.futility or reason.check is Check.ROLLED_BACK for reason in certificate_reasons)
+    keeps_key = options.reuse_key or host.certificate is None or is_only_retry
+    if keeps_key and all(reason.futility for reason in key_reasons):
+        return _plan_renewal(plan, options)
+    if not key.is_banned and may_split_shared_key(options, host.usage) and (vault.using_hosts or vault.former_hosts):
+        return replace(plan, state="shared", problem=_explain_sharing(options, vault))
+    return _unless_obstructed(replace(plan, state="due", step=NextStep.PREPARE), host)
+
+
+def may_split_shared_key(options: KeyOptions, usage: str | None) -> bool:
+    """Return whether the plan depends on the other hosts that decrypt with this key.
+
+    After a rotation, they could not decrypt the data that is encrypted to this host's new key.
+    """
+    return usage not in SIGNING and not options.split_shared
+
+
+def _is_outside_validity(certificate: InstalledCertificate | None, now: datetime.datetime) -> bool:
+    return certificate is not None and (certificate.end <= now or certificate.is_postdated(now))
+
+
+def _find_ban_time(host: HostFacts, vault: VaultFacts, criteria: Criteria) -> datetime.datetime | None:
+    """Return when the key was banned, or None. Check mode stores no ban, so a stolen key then counts as banned now."""
+    if vault.banned is None and host.key_id in criteria.compromised:
+        return criteria.now
+    return vault.banned
+
+
+def _plan_missing_key(options: KeyOptions, host: HostFacts) -> KeyPlan:
+    """Plan a location without a key. Only provisioning generates one, and only if no key is lost there."""
+    if host.is_delivered:
+        return KeyPlan("missing")
+    # These remedies name the key, because they are not shown for an archived key, which is reported as lost.
+    if host.successor is None and host.has_public_files:
+        restore = offer(f"Restore {options.key}", "restore_file", path=options.key)
+        generate = offer("generate a new one with the playbook provision", "run", playbook="provision")
+        if options.is_ca:
+            text = "start a new CA with 'lost: replace' in keyops_keys and the playbook provision"
+            generate = offer(text, "set_option", key=options.key, option="lost", value="replace")
+        remove = offer(f"remove {options.key} from keyops_keys", "remove_item", key=options.key)
+        message = f"{options.key} is missing, but its certificate or CSR exists. {restore}, {generate}, or {remove}"
+        if options.is_ca:
+            message += f". {absent_cas.OPTION_HINT}"
+        return KeyPlan("missing", problem=KeyNotFound(message))
+    if host.successor is None:
+        return KeyPlan("missing")
+    restore = offer(f"restore {options.key}", "restore_file", path=options.key)
+    generate = offer("generate one with the playbook provision", "run", playbook="provision")
+    problem = KeyExists(f"{options.key}: a successor exists, but there is no key to replace; {restore}, or {generate}")
+    return KeyPlan(_get_successor_state(host.successor), problem=problem)
+
+
+def _explain_kept_ca_key(key_id: str) -> str:
+    return (
+        "A CA's key is replaced only if it is named, because its certificates depend on it. To replace it, run rotate "
+        f"with -e keyops_rotate_key_ids={key_id}"
+    )
+
+
+def _get_successor_state(successor: Successor) -> str:
+    return "waiting" if successor.problem else "ready"
+
+
+def _plan_without_renewal(plan: KeyPlan, options: KeyOptions, host: HostFacts) -> KeyPlan:
+    """Plan a key that is not due, or that would gain nothing from a renewal."""
+    messages = [f"{options.key}: {reason.text}. {reason.futility}" for reason in plan.reasons]
+    if plan.is_urgent:
+        return replace(plan, problem=CertificateRefused(". ".join(messages)))
+    if options.certificate and host.certificate is None:
+        remedy = _offer_manual_certificate(options)
+        messages.append(f"{options.key}: {options.certificate} has no certificate of this key. {remedy}")
+    if options.certificate and host.certificate and host.certificate.is_placeholder:
+        messages.append(placeholders.explain_kept(options.certificate, str(host.key_id)))
+    return replace(plan, warnings=tuple(messages))
+
+
+def _plan_key_selected_by_id(
+    plan: KeyPlan,
+    options: KeyOptions,
+    host: HostFacts,
+    key_reasons: list[Reason],
+    is_unusable: bool,
+    criteria: Criteria,
+) -> KeyPlan:
+    """Plan a key that cannot have a successor. If it is due, that fails only if it is banned, revoked or named."""
+    warnings: tuple[str, ...] = ()
+    if key_reasons:
+        reasons = "; ".join(reason.text for reason in key_reasons)
+        message = f"{options.key} is due ({reasons}), but is not replaced. {_offer_selection_by_name(options.key)}"
+        if is_unusable or str(host.key_id).startswith(tuple(criteria.key_ids)):
+            return replace(plan, problem=RotationRefused(message))
+        warnings = (message,)
+
+    certificate_reasons = plan.reasons[len(key_reasons) :]
+    if options.can_certify and any(not reason.futility for reason in certificate_reasons):
+        return replace(plan, state="renew", step=NextStep.CERTIFY, warnings=warnings)
+    manual = _offer_manual_certificate(options)
+    futile = [replace(reason, futility=reason.futility or manual) for reason in certificate_reasons]
+    kept = _plan_without_renewal(replace(plan, reasons=tuple(futile)), options, host)
+    return replace(kept, reasons=plan.reasons, warnings=(*warnings, *kept.warnings))
+
+
+def _plan_key_with_fixed_name(
+    plan: KeyPlan, options: KeyOptions, host: HostFacts, key_reasons: list[Reason]
+) -> KeyPlan:
+    """Plan a key that cannot be rotated, because its store cannot give a successor its location."""
+    warnings = []
+    if host.successor:
+        warnings.append(
+            f"{options.key}: its successor {host.successor.key_id} can never take its label. To remove that key, give "
+            "it an item of its own with state: absent, and run provision"
+        )
+
+    if any(not reason.futility for reason in key_reasons):
+        problem = RotationRefused(f"{host.obstacle}. The key is due: {plan.describe_reasons()}")
+        plan = replace(plan, state="due", problem=problem)
+    elif all(reason.futility for reason in plan.reasons):
+        plan = _plan_without_renewal(plan, options, host)
+    else:
+        plan = _plan_renewal(plan, options)
+        if options.can_certify and host.certificate and not options.reuse_key:
+            warnings.append(f"{host.obstacle}. Only its certificate is renewed; reuse_key: true ends this warning")
+    return replace(plan, warnings=(*plan.warnings, *warnings))
+
+
+def _offer_selection_by_name(key: str) -> str:
+    """Return the remedy for a due key whose URI has ``id=``."""
+    by_name = KeyLocation.parse(key).kind.locate_by_name(key)
+    if by_name:
+        change = offer("Remove id= from its URI", "set_option", key=key, option="key", value=by_name)
+    else:
+        change = offer("Replace id= in its URI with object= and its label", "correct")
+    return (
+        f"A successor has another ID. {change}, in keyops_keys and for its services, and run again. On a card with "
+        "fixed labels, generate a new key with the card's own tool instead"
+    )
+
+
+def _offer_manual_certificate(options: KeyOptions) -> str:
+    """Return the remedy for a key without a certificate, for which the run cannot obtain one."""
+    remedy = offer("Install a certificate of this key", "certify", key=options.key)
+    return f"{remedy}, or set request and issuer in keyops_keys"
+
+
+def _plan_renewal(plan: KeyPlan, options: KeyOptions) -> KeyPlan:
+    """Plan a key that stays, and needs only a certificate."""
+    if options.can_certify:
+        return replace(plan, state="renew", step=NextStep.CERTIFY)
+    text = "replace its certificate yourself"
+    if options.next_certificate:
+        text = f"save a new certificate of this key as {options.next_certificate} and run again"
+    remedy = offer(text, "certify", key=options.key)
+    problem = OptionError(
+        f"{options.key} must be renewed, but lacks request or issuer in keyops_keys. Set both, or {remedy}"
+    )
+    return replace(plan, state="renew", problem=problem)
+
+
+def _plan_supplied(
+    plan: KeyPlan,
+    options: KeyOptions,
+    supplied: SuppliedCertificate,
+    installed: InstalledCertificate | None,
+    now: datetime.datetime,
+) -> KeyPlan:
+    """Plan a key for which the operator has supplied a certificate; ``plan`` is its plan without that.
+
+    An unusable one is a failure only if the key needs a certificate.
+    """
+    path = options.next_certificate
+    problem = supplied.problem
+    if installed and installed.is_postdated(now):
+        installed = None  # every valid certificate is older
+    if not problem and installed and supplied.not_before and supplied.not_before < installed.not_before:
+        problem = f"{path}: it is older than the installed certificate"
+    if not problem:
+        reasons = (*plan.reasons, Reason(Check.RENEWAL_REQUESTED, f"{path} has a new certificate"))
+        return replace(plan, state="renew", step=NextStep.CERTIFY, reasons=reasons, problem=None, warnings=())
+
+    message = f"{options.key} keeps its certificate, because the next one is unusable: {problem}"
+    if plan.problem is None:
+        return replace(plan, warnings=(*plan.warnings, f"{message}. Replace or remove that file"))
+    remedy = offer("Save a valid certificate of this key there, and run again", "certify", key=options.key)
+    return replace(plan, problem=CertificateRefused(f"{message}. {remedy}"))
+
+
+def _plan_successor(
+    plan: KeyPlan, options: KeyOptions, host: HostFacts, successor: Successor, vault: VaultFacts, criteria: Criteria
+) -> KeyPlan:
+    """Plan a key whose rotation has started."""
+    plan = replace(plan, state=_get_successor_state(successor))
+    objection = _find_objection(options, host, successor, vault, criteria)
+    if objection:
+        warning = f"{options.key}: its successor {successor.key_id} is not used, because {objection}"
+        return replace(plan, step=NextStep.DISCARD, warnings=(warning,))
+    if successor.needs_revocation:
+        return replace(plan, problem=CertificateRefused(f"{successor.problem}. The old key stays in use"))
+    if successor.has_clock_conflict:
+        return replace(plan, problem=CertificateRefused(str(successor.problem)))
+
+    has_other_issuer = bool(successor.issuer_id and options.issuer_id and successor.issuer_id != options.issuer_id)
+    step = NextStep.PREPARE if successor.problem or has_other_issuer else NextStep.SWITCH
+    return _unless_obstructed(replace(plan, step=step, renews_successor=has_other_issuer), host)
+
+
+def _find_objection(
+    options: KeyOptions, host: HostFacts, successor: Successor, vault: VaultFacts, criteria: Criteria
+) -> str | None:
+    """Return why a successor must never be activated, or None."""
+    if successor.key_id in criteria.fresh_key_ids or successor.key_id == host.key_id:
+        return None
+    if vault.is_successor_banned or successor.key_id in criteria.compromised:
+        return "it is banned as compromised"
+    if vault.is_successor_departed:
+        return "it was generated for a person who has left"
+
+    banned = _find_ban_time(host, vault, criteria)
+    generated = vault.successor_generated or successor.file_time
+    if generated and clocks.is_future(generated, criteria.now):
+        generated = None  # a wrong clock has dated it
+    if banned and not vault.is_successor_fresh and (generated is None or generated <= banned):
+        return (
+            "it is older than the ban and may have been stolen too. If it has a certificate, add its ID to "
+            "keyops_compromised_keys and run the playbook compromise, which revokes that"
+        )
+    # Without the option, an unfinished successor can be completed only with the algorithm of the key in use.
+    wanted = options.algorithm or (host.algorithm if successor.problem else None)
+    if wanted and successor.algorithm not in (None, wanted):
+        return f"its algorithm is {successor.algorithm}, and {wanted} is wanted"
+    return None
+
+
+def _unless_obstructed(plan: KeyPlan, host: HostFacts) -> KeyPlan:
+    """Return the plan, without its step if the host would refuse the switch: nothing is spent on such a key."""
+    if host.obstacle is None:
+        return plan
+    return replace(plan, step=NextStep.NONE, problem=RotationRefused(host.obstacle))
+
+
+def _explain_sharing(options: KeyOptions, vault: VaultFacts) -> RotationRefused:
+    """Return the refusal to give this host a decryption key of its own."""
+    remedy = offer("set split_shared: true", "set_option", key=options.key, option="split_shared", value="true")
+    if vault.former_hosts:
+        return RotationRefused(
+            f"{options.key} was shared with {', '.join(vault.former_hosts)}, which now has a new key. To share again, "
+            f"recover that key to this host ({_SHARING_PAGE}). To give this host its own key, {remedy}"
+        )
+    return RotationRefused(
+        f"{options.key} is also in use on {', '.join(vault.using_hosts)}, and rotating it would give each host its own "
+        f"key. To allow that, {remedy}; otherwise see {_SHARING_PAGE}"
+    )

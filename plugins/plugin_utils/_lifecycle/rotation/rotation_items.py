@@ -1,0 +1,226 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Convert the declared keys of rotated_keys into the validated options of the modules that it runs."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from functools import cached_property
+from typing import Any, cast
+
+from ....module_utils._base import option_specs
+from ....module_utils._base.errors import FormatError, OptionError
+from ....module_utils._base.locations import spellings
+from ....module_utils._base.remedy_rows import offer
+from ....module_utils._pki.usage import ca_limits
+from ....module_utils._protocol import csr, key_rotation, key_services, private_key
+from ....module_utils._protocol.common import ArgumentSpec, GroupOption
+from ....module_utils._protocol.csr_content import LimitOptions
+from ....module_utils._protocol.key_archive import ArchiveSettings
+from ....module_utils._protocol.rotated_keys import Options
+from ..._ansible import validation
+from ..._certificates import issuers
+from ..._certificates.issuer_kinds import registry
+from ..._custody.archive import key_locations
+from ..._custody.owners import declared_owners
+from ..._items import unknown_names
+from ..._items.declarations import Declaration
+from ..declaration import declared_keys, derived_items
+from ..declaration.declared_keys import Warn
+from .key_plans import NextStep
+from .planned_keys import PlannedKey
+
+#: By module, the argument spec with its option ``keys``.
+_SPECS: dict[str, ArgumentSpec] = {
+    "private_key": option_specs.NEW_KEYS,
+    "key_archive": {"keys": option_specs.ARCHIVED_KEYS["keys"]},
+    "csr": option_specs.CSR_KEYS,
+    "key_certificate": option_specs.CERTIFIED_KEYS,
+    "key_rotation": option_specs.ROTATED_KEYS,
+    "key_services": option_specs.SERVED_KEYS,
+}
+#: By module name, items of that module's option ``keys``.
+ModuleLists = dict[str, list[Any]]
+
+
+class RotationItems:
+    """The keys of one task.
+
+    Attributes:
+        declared: All items, including those that are absent or that the option ``only`` excludes.
+        locations: Their key references.
+        rotated: By key reference, the items of key_rotation for the keys that the task considers.
+        served: By key reference, the items of key_services for those with services, copies or notify tasks.
+        owned: The owners of the keys in ``rotated``.
+    """
+
+    def __init__(self, params: Options, declared: Sequence[Declaration], host: str, warn: Warn) -> None:
+        """Validate the declared keys, and select those that the option ``only`` leaves.
+
+        Raises:
+            OptionError: An item is invalid.
+        """
+        self._params = params
+        self._host = host
+        self._warn = warn
+        self.declared = declared
+        self.locations = [item.key for item in declared]
+        keys = declared
+        if params["only"]:
+            selected = {spellings.choose(text, self.locations) for text in params["only"]}
+            # An item without a key is kept to be refused, because later steps read the key of every item.
+            keys = [item for item in keys if not item.has_key or item.key in selected]
+
+        rotated: list[key_rotation.KeyItem] = self._convert(keys, "key_rotation")
+        served: list[key_services.KeyItem] = self._convert(keys, "key_services")
+        self.rotated = {item["key"]: item for item in rotated}
+        self.served = {item["key"]: item for item in served}
+        if len(self.rotated) != len(rotated):
+            raise OptionError(f"keyops_keys: two items name the same key; {offer('name it once', 'correct')}")
+        self._considered = {item.key: item for item in keys if item.key in self.rotated}
+        self.owned = declared_owners.read(host, self._considered.values(), params["key_owner"])
+
+    def _convert(self, keys: Sequence[Declaration], module: str, issuer: object = None) -> list[Any]:
+        """Return the validated option ``keys`` of a module for those of these declared keys that it applies to."""
+        notifies = self._params["notify_tasks"] is not None
+        selected = declared_keys.select(keys, module, issuer or self._params["issuer"], notifies, self._warn)
+        return self._validate(module, selected)
+
+    def _validate(self, module: str, items: list[dict[str, Any]]) -> list[Any]:
+        if not items:
+            return []
+        params, warnings = validation.read(_SPECS[module], {"keys": items})
+        for warning in warnings:
+            self._warn(warning)
+        return list(params["keys"])
+
+    @property
+    def given_archive_settings(self) -> ArchiveSettings:
+        """The task's settings for archiving, whose recovery groups are not validated."""
+        params = self._params
+        return ArchiveSettings(
+            key_owner=params["key_owner"] or self._host,
+            recovery_groups=cast(list[GroupOption], params["recovery_groups"]),
+            minimum_threshold=params["minimum_threshold"],
+            on_refusal=params["on_refusal"],
+        )
+
+    @cached_property
+    def archive_settings(self) -> ArchiveSettings:
+        """The validated options of key_archive other than ``keys``; reading them raises OptionError."""
+        spec = {**option_specs.RECOVERY_GROUPS, **option_specs.ARCHIVED_KEYS}
+        other_keys = key_locations.list_locations(self.declared)
+        given = {**self.given_archive_settings, "keys": [], "other_keys": other_keys}
+        settings, warnings = validation.read(spec, given)
+        for warning in warnings:
+            self._warn(warning)
+        del settings["keys"]
+        return cast(ArchiveSettings, settings)
+
+    @property
+    def _renewal_issuer(self) -> object:
+        """The default issuer of renewals. Without one, the user's tasks that certify successors act as one."""
+        tasks = self._params["certify_tasks"]
+        return self._params["issuer"] or ({"tasks": tasks} if tasks else None)
+
+    def get_issuer(self, key: str) -> dict[str, Any] | None:
+        """Return the issuer of a key's successor, if it has one."""
+        return issuers.get_issuer(self._considered[key], self._params["issuer"])
+
+    def get_declaration(self, key: str) -> Declaration:
+        """Return the item of a key that the task considers."""
+        return self._considered[key]
+
+    def get_renewal_issuer(self, key: str) -> dict[str, Any] | None:
+        """Return the issuer of a key's next certificate, which may be the user's tasks."""
+        return issuers.get_issuer(self._considered[key], self._renewal_issuer)
+
+    def has_unknown_names(self, key: str) -> bool:
+        """Return whether a key's names depend on facts that were not gathered."""
+        return self._considered[key].has_unknown_names
+
+    def fill_names(self, key: str, names: unknown_names.Names) -> None:
+        """Use these names for a key's CSRs, in place of those that depend on facts or that a role's list has."""
+        self._considered[key] = self._considered[key].fill_names(names)
+
+    def can_renew(self, key: str) -> bool:
+        """Return whether a certificate can be obtained for the key itself."""
+        item = self._considered[key]
+        has_path = bool(self.rotated[key]["certificate"])
+        return has_path and item.has_request and bool(item.choose_issuer(self._renewal_issuer))
+
+    def has_purpose(self, key: str) -> bool:
+        """Return whether a key's item has the option ``purpose``."""
+        return self._considered[key].has_purpose
+
+    def is_ca(self, key: str) -> bool:
+        """Return whether a key is a CA's that is never generated again unasked."""
+        return declared_keys.is_ca(self._considered[key], self.get_issuer(key))
+
+    def list_changed_limits(self, key: str, leaf: str | None) -> tuple[str, ...]:
+        """Return the limits of a CA that a renewal would change. ``leaf`` is its certificate as hexadecimal DER."""
+        request = self._considered[key].request
+        declared = {name: request[name] for name in option_specs.CA_LIMITS if name in request}
+        issuer = self.get_issuer(key) if declared else None
+        if not (leaf and issuer and registry.load(issuer).copies_ca_limits):
+            return ()
+        try:
+            limits, _warnings = validation.read(option_specs.CA_LIMITS, declared)
+            return tuple(ca_limits.list_unmet(cast(LimitOptions, limits), bytes.fromhex(leaf)))
+        except (OptionError, FormatError, ValueError):  # the renewal reports the cause, and stops only this key
+            return tuple(declared)
+
+    def build_csr_item(self, key: str) -> csr.KeyItem | None:
+        """Return a key's item of the module csr, if it has a request; raise OptionError if that is invalid."""
+        items: list[csr.KeyItem] = self._convert([self._considered[key]], "csr")
+        return items[0] if items else None
+
+    def is_archived(self, key: str) -> bool:
+        """Return whether a key and its successors are archived."""
+        return bool(self._params["recovery_groups"]) and self._considered[key].is_archived
+
+    def list_archive_items(self, algorithms: Mapping[str, str | None]) -> list[Any]:
+        """Return the items of key_archive for the archived keys among these, each with the usage of its algorithm.
+
+        ``algorithms`` has, by key reference, the algorithm of the existing key, which may not be the declared one.
+        """
+        items = self._convert([self._considered[key] for key in algorithms if self.is_archived(key)], "key_archive")
+        return [derived_items.build_outgoing_item(item, algorithms[item["key"]]) for item in items]
+
+    def list_outgoing_items(self, keys: Iterable[PlannedKey]) -> list[Any]:
+        """Return the items of key_archive for those of these keys that are archived and get a successor."""
+        algorithms = {key.key: key.row["algorithm"] for key in keys if key.plan.step is not NextStep.CERTIFY}
+        return self.list_archive_items(algorithms)
+
+    def build_lists(self, key: PlannedKey) -> ModuleLists:
+        """Return, by module, the items that certify a key again, or that generate, archive and certify its successor.
+
+        Raises:
+            OptionError: The key's item is invalid for one of these modules.
+        """
+        declared = self._considered[key.key]
+        issuer = self._params["issuer"]
+        lists: ModuleLists = {"private_key": [], "key_archive": [], "key_services": []}
+        if key.plan.step is NextStep.CERTIFY:
+            item = declared
+            issuer = cast("dict[str, Any]", self._renewal_issuer)
+        else:
+            certificate = self.rotated[key.key]["certificate"]
+            item = Declaration(derived_items.build_successor_item(declared, key.row, certificate))
+            lists["private_key"] = self._convert([item], "private_key")
+        if self.is_archived(key.key):
+            lists["key_archive"] = self._convert([item], "key_archive")
+        lists["csr"] = self._convert([item], "csr")
+
+        replaces = key.inspected.advice.get("renewal_id")
+        order = item.derive({**item.options, "renew": key.plan.needs_order, "replaces": replaces})
+        lists["key_certificate"] = self._convert([order], "key_certificate", issuer)
+        return lists
+
+    def build_removal_item(self, key: str, old: Mapping[str, Any]) -> private_key.KeyItem:
+        """Return the item of private_key that removes a predecessor or the successor of a key."""
+        item = derived_items.build_removal_item(old, self.rotated[key])
+        validated: list[private_key.KeyItem] = self._validate("private_key", [item])
+        return validated[0]

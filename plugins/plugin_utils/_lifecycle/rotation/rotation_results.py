@@ -1,0 +1,226 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The end of a task of rotated_keys: decide what the role must do next, and build the result."""
+
+from __future__ import annotations
+
+from typing import TypedDict
+
+from ....module_utils._base import algorithms
+from ....module_utils._base.errors import CertificateRefused, OptionError, ServiceError
+from ....module_utils._base.formats.names import escape_controls
+from ....module_utils._base.locations.location import build_successor_name
+from ....module_utils._base.remedy_rows import offer
+from ....module_utils._lifecycle.rotation import rotation_files
+from ....module_utils._protocol import disk_keys
+from ....module_utils._protocol.common import ErrorRow, TaskResult
+from ....module_utils._protocol.key_certificate import HeldRow
+from ....module_utils._protocol.key_rotation_info import OldKeyRow, Row
+from ..._ansible.failures import Failure
+from ..._ansible.outcomes import build_error_row
+from . import rotation_observations, shared_switches, supplied_certificates
+from .key_plans import NextStep
+from .planned_keys import PlannedKey
+from .rotation_progress import DumpedProgress, Progress, UncertifiedKey
+from .rotation_state import RotationState
+
+
+class OutcomeRow(TypedDict, total=False):
+    """What a run has done with one key; see ``KeyProgress``. The first three members are always present."""
+
+    outcome: str
+    key_id: str | None
+    error: ErrorRow | None
+    held: HeldRow
+    awaited_request: str
+    waits_for: list[str]
+
+
+class RotatedValues(TypedDict, total=False):
+    """The return values of rotated_keys. Those after ``removed`` are omitted if there is nothing to report."""
+
+    results: list[Row]
+    key_ids: dict[str, bool]
+    lost: str | None
+    outcomes: dict[str, OutcomeRow]
+    expires: dict[str, str | None]
+    switched: list[str]
+    removed: list[OldKeyRow]
+    not_notified: dict[str, dict[str, str]]
+    recorded: dict[str, str]
+    disks: list[disk_keys.Row]
+    instructions: list[str]
+    has_trust_files: bool
+    progress: DumpedProgress
+
+
+def request_tasks(state: RotationState) -> None:
+    """Decide what the role must do next, and what becomes of the keys that still wait for a certificate."""
+    for planned in state.select(NextStep.PREPARE):
+        if not state.is_waiting_for_issuer(planned.key):
+            _settle_waiting(state, planned)
+    _request_notification(state)
+
+    requests = state.progress.requests
+    has_requests = bool(requests.waiting or requests.uncertified or requests.served or state.progress.retries)
+    requests.resumes = has_requests and not state.host.check_mode
+    shared_switches.end_task(state)
+    for key in state.list_open(state.planned):
+        # The next task need not inspect it, unless another host may give it a successor, or it has a file to remove.
+        is_needed = key in state.progress.shared or supplied_certificates.is_installed(state.planned[key])
+        if state.planned[key].plan.step is NextStep.NONE and not is_needed:
+            state.progress.of(key).is_stopped = True
+
+
+def _settle_waiting(state: RotationState, key: PlannedKey) -> None:
+    """Ask the user's tasks for a successor's certificate, or let the successor wait for the operator."""
+    row = key.row
+    progress = state.progress.of(key.key)
+    if state.params["certify_tasks"] and state.needs_own_tasks(key.key):
+        state.progress.requests.uncertified.append(_describe_uncertified(key))
+        progress.asked = state.connection.fingerprints[key.key]
+    elif "verdict" in row or key.plan.is_urgent:
+        message = f"There is no usable certificate: {row['problem']}. The old key stays in use"
+        if key.plan.is_urgent:
+            message += f", although {key.plan.describe_reasons()}"
+        remedy = _offer_certification("Get a valid certificate and run again", key)
+        state.progress.fail(key.key, CertificateRefused(f"{message}. {remedy}"))
+    elif rotation_observations.is_rolled_back(state, row):
+        message = f"Its last change was rolled back, and its successor waits: {row['problem']}"
+        remedy = _offer_certification("Save the CA's reply to its CSR there, and run again", key)
+        state.progress.fail(key.key, CertificateRefused(f"{message}. {remedy}"))
+    else:
+        progress.outcome = "waiting"
+        progress.is_stopped = True
+        remedy = _offer_certification("Save the CA's reply to its CSR there, and run again", key)
+        instruction = escape_controls(
+            f"{state.host.name}: the successor of {key.key} waits: {row['problem']}. {remedy}"
+        )
+        state.progress.instructions.append(instruction)
+        state.host.show(instruction)
+
+
+def _offer_certification(text: str, key: PlannedKey) -> str:
+    """Return the remedy for a successor that needs a certificate from the operator."""
+    files = _describe_uncertified(key)
+    if not files["request"]:
+        # Not offered to programs: only a person can choose the subject.
+        return "Its item has no request, so it has no CSR. Add request, or save a certificate there; then run again"
+    if algorithms.cannot_sign(key.inspected.item["algorithm"] or key.row["algorithm"] or ""):
+        text += ". This key cannot sign its CSR, which most CAs refuse; the issuer authority certifies such keys"
+    return offer(text, "certify", request=files["request"], certificate=files["certificate"])
+
+
+def _describe_uncertified(key: PlannedKey) -> UncertifiedKey:
+    item = key.inspected.item
+    request = ""
+    if item["request"]:
+        request = build_successor_name(rotation_files.build_base_path(item, "request"))
+    return UncertifiedKey(
+        key=key.row["next"],
+        key_id=str(key.row["next_key_id"]),
+        usage=item["usage"],
+        request=request,
+        certificate=build_successor_name(rotation_files.build_base_path(item, "certificate")),
+    )
+
+
+def _request_notification(state: RotationState) -> None:
+    """Ask for the services of the switched and renewed keys, and for those that were out of date anyway."""
+    progress = state.progress
+    requests = progress.requests
+    for planned in state.select(NextStep.FINISH):
+        key = planned.key
+        if progress.of(key).is_served and state.host.check_mode:
+            continue  # an earlier pass has predicted the notification, and check mode finishes nothing
+        if progress.of(key).is_served:
+            remedy = offer("see the warnings above, and run again", "repeat")
+            message = f"{key}: its services were not notified of the new key; {remedy}"
+            progress.fail(key, ServiceError(message))
+        elif state.needs_notification(key):
+            requests.announced.append(key)
+
+    # While certificates are being obtained, outdated services wait, so that they are notified only once.
+    outdated: list[str] = []
+    if state.host.check_mode or not (requests.waiting or requests.uncertified):
+        outdated = progress.outdated
+        progress.outdated = []
+
+    requests.served = list(requests.announced)
+    for key in state.items.served:
+        is_renewed = progress.of(key).outcome == "renewed" and not progress.of(key).is_served
+        is_outdated = key in outdated and progress.of(key).outcome != "overtaken"
+        if key not in requests.announced and (is_renewed or is_outdated):
+            requests.served.append(key)
+
+    for key in requests.served:
+        progress.of(key).is_served = True
+        if key in state.planned:
+            progress.of(key).served_key_id = state.planned[key].row["key_id"]
+    requests.handlers = state.params["handlers"] and bool(requests.announced)
+
+
+def build_changes(state: RotationState) -> TaskResult:
+    """Return the members of a result that report what the task has changed."""
+    warnings = [*state.connection.warnings, *state.warnings]
+    return {"changed": state.changed, "diff": state.diff, "warnings": list(dict.fromkeys(warnings))}
+
+
+def _list_expiry_times(progress: Progress) -> dict[str, str | None]:
+    """Return when the keys' certificates expire. A new one counts only once no service can still have the old one."""
+    expiry_times = {row["key"]: row["not_after"] for row in progress.results}
+    for key, not_after in progress.expires.items():
+        if not progress.of(key).error and key not in progress.requests.served:
+            expiry_times[key] = not_after
+    return expiry_times
+
+
+def conclude(state: RotationState) -> tuple[RotatedValues, Failure | None]:
+    """Return the task's return values, and its failure if any key has a problem."""
+    progress = state.progress
+    for key, row in state.inspections.rows.items():
+        progress.expires[key] = row["not_after"]
+    outcomes: dict[str, OutcomeRow] = {}
+    for key, key_progress in progress.keys.items():
+        outcome = "failed" if key_progress.error else key_progress.outcome
+        if outcome:
+            outcomes[key] = {"outcome": outcome, "key_id": key_progress.key_id, "error": key_progress.error}
+        if outcome and key_progress.held:
+            outcomes[key]["held"] = key_progress.held
+        if key_progress.awaited_request:
+            outcomes[key]["awaited_request"] = key_progress.awaited_request
+        if key_progress.awaited:
+            outcomes[key]["waits_for"] = key_progress.awaited
+    rotated = [key for key, key_progress in progress.keys.items() if key_progress.outcome == "rotated"]
+    result: RotatedValues = {
+        "results": progress.results,
+        "key_ids": progress.key_ids,
+        "lost": progress.lost,
+        "outcomes": outcomes,
+        "expires": _list_expiry_times(progress),
+        "switched": list(dict.fromkeys([*rotated, *progress.requests.announced])),  # handlers may read it
+        "removed": progress.removed,
+    }
+
+    not_notified = {key: found.not_notified for key, found in progress.keys.items() if found.not_notified}
+    if not_notified:
+        result["not_notified"] = not_notified
+    if progress.recorded:
+        result["recorded"] = progress.recorded
+    if progress.disks:
+        result["disks"] = progress.disks
+    if progress.instructions:
+        result["instructions"] = progress.instructions
+    errors = progress.list_errors()
+    needs_role = progress.requests.resumes or bool(progress.requests.served)
+    if needs_role and state.params["previous"] is None:
+        message = "the rotation needs tasks or services that only the role keyops.lifecycle.rotate can run; run that"
+        errors[state.host.name] = build_error_row(OptionError(message))
+    has_cards = bool(state.params["exports"] and result["switched"])
+    has_sharers = bool(progress.shared) and state.params["previous"] is not None  # they read the progress
+    awaits_cas = bool(progress.crls or progress.dependants)
+    if needs_role or awaits_cas or has_cards or has_sharers or errors:
+        result["progress"] = progress.dump()
+    return result, Failure.of_keys(errors) if errors else None

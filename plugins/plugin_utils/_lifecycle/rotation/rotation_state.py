@@ -1,0 +1,287 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The state of one task of rotated_keys: the keys' latest plans, and what has been done and reported so far."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from typing import TYPE_CHECKING, Any
+
+from ....module_utils._protocol import key_archive, key_rotation, key_services
+from ....module_utils._protocol.common import Diff, ErrorRow
+from ....module_utils._protocol.rotated_keys import Options
+from ....module_utils._protocol.step import AnyStep, RowT
+from ..._ansible.host_reply import HostFailed, HostReply
+from ..._ansible.managed_host import ManagedHost, Placement
+from ..._ansible.outcomes import Outcome
+from ..._certificates.key_facts import Criteria
+from ..._custody.archive import lost_keys
+from ..._state.ledger.holders import Sharers
+from ..operations import isolation
+from ..operations.batch_connection import Inspection
+from ..operations.isolation import ItemT
+from ..provisioning.issuer_upkeep import Upkeep
+from . import planned_keys
+from .key_plans import NextStep
+from .planned_keys import InspectedKey, PlannedKey
+from .rotation_connection import KeyInspection, RotationConnection
+from .rotation_inspections import InspectionReport, Inspections
+from .rotation_items import RotationItems
+from .rotation_progress import Progress
+
+if TYPE_CHECKING:
+    from ..._certificates.acme.renewal_information import RenewalAdvice
+
+
+@dataclass
+class RotationState:
+    """One host's rotation during one task. ``connection`` is that of ``host``.
+
+    Attributes:
+        expected: The archived keys that the vault expects on the host; None if they must be read again.
+        key_inspection, archive_facts: The inspections that are attached for the current step, if any.
+        planned: By key reference, the plan from the latest inspection.
+        advice: By key reference, the renewal information of its ACME server.
+        sharers: By key ID, the hosts of the play that have or had a key that is not archived.
+        service_rows: By key reference, what key_services has reported at the start of the run.
+        undeclared: By reference, the PEM certificate of each managed key that the task lacks; None if the key is gone,
+            or a declared key has taken over its certificate file.
+        discarded, prepared, switched: The keys for which this task has taken that step, which it does not repeat.
+        read_trusted_roots: Evaluates ``keyops_trusted_roots``.
+        partners: By key reference, the other hosts of a shared key that this task may switch.
+    """
+
+    params: Options = field(repr=False)
+    host: ManagedHost
+    expected: Mapping[str, str] | None
+    criteria: Criteria
+    items: RotationItems
+    progress: Progress
+    connection: RotationConnection
+    inspections: Inspections
+    read_trusted_roots: Callable[[], object] = list
+    key_inspection: KeyInspection | None = None
+    archive_facts: Inspection[key_archive.FactsReply, key_archive.FactsRow] | None = None
+    planned: dict[str, PlannedKey] = field(default_factory=dict)
+    advice: Mapping[str, RenewalAdvice] = field(default_factory=dict)
+    sharers: Mapping[str, Sharers] = field(default_factory=dict)
+    upkeep: Upkeep = field(default_factory=Upkeep)
+    service_rows: dict[str, key_services.Row] = field(default_factory=dict)
+    undeclared: dict[str, str | None] = field(default_factory=dict)
+    discarded: set[str] = field(default_factory=set)
+    prepared: set[str] = field(default_factory=set)
+    switched: set[str] = field(default_factory=set)
+    partners: dict[str, list[str]] = field(default_factory=dict)
+    changed: bool = False
+    diff: list[Diff] = field(default_factory=list)
+    warnings: list[str] = field(default_factory=list)
+
+    def list_open(self, keys: Iterable[str] | None = None) -> list[str]:
+        """Return those of the keys, by default of all, that the run has not stopped."""
+        candidates = self.items.rotated if keys is None else keys
+        return [key for key in candidates if not self.progress.of(key).is_stopped]
+
+    def list_items(self, keys: Iterable[str]) -> list[key_rotation.KeyItem]:
+        """Return the keys' items of key_rotation."""
+        return [self.items.rotated[key] for key in keys]
+
+    def list_reserved(self) -> list[str]:
+        """Return the locations from which no archived key may move to a copy."""
+        key_ids: dict[str, str | None] = dict.fromkeys(self.items.rotated)
+        key_ids.update({key: planned.row["key_id"] for key, planned in self.planned.items()})
+        return lost_keys.list_reserved(key_ids)
+
+    def build_placement(self) -> Placement:
+        """Return what the next operation must know about the locations of the host's keys."""
+        return Placement(self.expected, reserved_locations=self.list_reserved())
+
+    def take_key_inspection(self) -> InspectionReport | None:
+        """End the inspection of the step's keys, and return its reply if that is current."""
+        inspection = self.key_inspection
+        self.key_inspection = None
+        return inspection.detach() if inspection else None
+
+    def take_archive_facts(self) -> HostReply[key_archive.FactsReply, key_archive.FactsRow] | None:
+        """End the inspection of the keys to archive, and return its reply if that is current."""
+        inspection = self.archive_facts
+        self.archive_facts = None
+        return inspection.detach() if inspection else None
+
+    def select(self, *steps: NextStep) -> list[PlannedKey]:
+        """Return the keys whose next step is one of these. A key that this run has replaced is only finished."""
+        selected = []
+        for key in self.list_open(self.planned):
+            planned = self.planned[key]
+            step = planned.plan.step
+            if step in steps and (step is NextStep.FINISH or not self.progress.of(key).is_replaced):
+                selected.append(planned)
+        return selected
+
+    def inspect(self, keys: Sequence[str]) -> None:
+        """Read the host's present description of these keys, from the last call if that has returned it."""
+        items = self.list_items(keys)
+        self.connection.watch(items)
+        reply = self.take_key_inspection()
+        if reply:
+            attached = self.list_items(row["key"] for row in reply.results if row["key"] in self.items.rotated)
+            self.inspections.add(attached, reply)
+            return
+
+        def inspect_some(some: Sequence[key_rotation.KeyItem]) -> Outcome[None]:
+            some_reply = self.connection.call(key_rotation.INSPECT, None, keys=list(some))
+            self.inspections.add(some, some_reply)
+            return Outcome(warnings=some_reply.warnings)
+
+        self.run_isolated(items, inspect_some)
+
+    def plan(self, keys: Iterable[str]) -> None:
+        """Plan the keys from their latest inspection."""
+        inspected = [self._describe(key) for key in self.list_open(keys)]
+        for planned in self.build_plans(inspected):
+            is_postponed = self.progress.of(planned.key).postponement is not None
+            plan = planned.plan.postpone_switch() if is_postponed else planned.plan
+            self.planned[planned.key] = replace(planned, plan=plan)
+
+    def build_plans(self, inspected: Sequence[InspectedKey]) -> list[PlannedKey]:
+        """Return the plans of these keys, without keeping them."""
+        criteria = replace(self.criteria, fresh_key_ids=frozenset(self.progress.fresh_key_ids))
+        host = self.host
+        return planned_keys.plan_all(
+            inspected, criteria, host.vault, host.name, host.all_names, host.read_shared_keys, host.is_issuer
+        )
+
+    def accept_plans(self, keys: Iterable[str]) -> None:
+        """Take over the warnings of the keys' plans, and stop the keys that cannot proceed."""
+        for key in self.list_open(keys):
+            planned = self.planned[key]
+            self.warnings += planned.warnings
+            is_done = self.progress.of(key).is_replaced and planned.row["state"] == "current"
+            if planned.plan.problem and (planned.plan.is_urgent or not is_done):
+                self.progress.fail(key, planned.plan.problem)
+
+    def _describe(self, key: str) -> InspectedKey:
+        item = self.items.rotated[key]
+        row = self.inspections.rows[key]
+        options = replace(
+            planned_keys.build_options(item),
+            can_certify=self.items.can_renew(key),
+            issuer_not_after=self.upkeep.not_after.get(key),
+            replaces_placeholder=self.items.has_purpose(key),
+            is_ca=self.items.is_ca(key),
+            changed_limits=self.items.list_changed_limits(key, row["leaf"]),
+        )
+        progress = self.progress.of(key)
+        ca_lineage, ca_subject = self.progress.read_ca(key)
+        return InspectedKey(
+            item=item,
+            options=options,
+            row=row,
+            advice={} if progress.is_replaced else self.advice.get(key, {}),
+            is_delivered=progress.outcome == "delivered",
+            sharers=self.sharers.get(row["key_id"] or ""),
+            ca_records=self.upkeep.records.get(key),
+            ca_lineage=ca_lineage,
+            ca_subject=ca_subject or self.upkeep.subjects.get(key),
+            leaves_old_key=key in self.progress.shared and progress.key_id is not None,
+        )
+
+    def begin_step(self, keys: Sequence[str], last_steps: Collection[AnyStep] | None = None) -> None:
+        """Watch the keys of the next step, and have its calls, or those with its ``last_steps``, inspect them again."""
+        items = self.list_items(keys)
+        self.connection.watch(items)
+        if not self.host.check_mode:
+            self.take_key_inspection()
+            self.key_inspection = self.connection.attach(key_rotation.INSPECT, None, items, after=last_steps)
+
+    def end_step(self, keys: Sequence[str]) -> None:
+        """Plan the keys of a step again. In check mode nothing has changed."""
+        if not self.host.check_mode:
+            self.refresh(keys)
+
+    def refresh(self, keys: Sequence[str]) -> None:
+        """Inspect and plan those of the keys that the run has not stopped."""
+        self.inspect(self.list_open(keys))
+        self.plan(keys)
+        self.accept_plans(keys)
+
+    def run_isolated(
+        self,
+        items: Sequence[ItemT],
+        work: Callable[[Sequence[ItemT]], Outcome[RowT]],
+        owners: Mapping[str, str] | None = None,
+    ) -> Sequence[RowT]:
+        """Run an operation for the items, stop the keys that fail, and return its rows.
+
+        Args:
+            owners: By the location of a successor or predecessor, the key to which its item belongs.
+
+        Raises:
+            HostFailed: The failure is not that of a key.
+        """
+        isolated = isolation.run_isolated(Outcome, items, work)
+        self.absorb(isolated.outcome)
+        if isolated.is_fatal:
+            raise HostFailed(isolated.outcome.build_result())
+        self.fail_all(isolated.errors, owners or {})
+        return isolated.outcome.rows
+
+    def absorb(self, outcome: Outcome[Any]) -> None:
+        """Add an operation's changes and warnings to the task's."""
+        self.diff += outcome.diff
+        self.warnings += outcome.warnings
+        if outcome.changed:
+            self.changed = True
+            self.expected = None
+
+    def fail_all(self, errors: Mapping[str, ErrorRow], owners: Mapping[str, str]) -> None:
+        """Stop the keys to which these errors belong; ``owners`` is as in ``run_isolated``."""
+        for location, error in errors.items():
+            self.progress.fail(owners.get(location, location), error)
+
+    def leave(self, key: str) -> None:
+        """Skip a key that a concurrent run has changed."""
+        progress = self.progress.of(key)
+        progress.outcome = "overtaken"
+        progress.is_stopped = True
+        # An order would replace the other run's certificate, and neither run would notify the services of that.
+        requests = self.progress.requests
+        requests.waiting = [row for row in requests.waiting if row["declared_key"] != key]
+        self.warnings.append(
+            f"{self.host.name}: another run has changed {key} meanwhile, so this run leaves it to that one"
+        )
+
+    def mark_replaced(self, key: str, outcome: str) -> None:
+        """Record that a key is ``renewed``; or, in check mode, that it would be that, ``rotated`` or ``waiting``."""
+        progress = self.progress.of(key)
+        if progress.is_stopped:
+            return
+        progress.outcome = outcome
+        progress.is_replaced = True
+        progress.is_served = False
+        self.changed = True  # also if the role's tasks have installed the certificate
+
+    def predict_rotation(self, key: str) -> None:
+        """Record in check mode that a key's successor would be prepared, and whether it would then have to wait."""
+        if self.needs_operator(key):
+            self.mark_replaced(key, "waiting")
+        else:
+            self.mark_replaced(key, "rotated")
+
+    def needs_notification(self, key: str) -> bool:
+        """Return whether the role must run before the key's rotation can be finished."""
+        return key in self.items.served or self.params["handlers"]
+
+    def needs_own_tasks(self, key: str) -> bool:
+        """Return whether the key's successor needs a certificate, and has no issuer."""
+        return bool(self.items.rotated[key]["certificate"]) and self.items.get_issuer(key) is None
+
+    def needs_operator(self, key: str) -> bool:
+        """Return whether only the operator can obtain the certificate of the key's successor."""
+        return self.needs_own_tasks(key) and not self.params["certify_tasks"]
+
+    def is_waiting_for_issuer(self, key: str) -> bool:
+        """Return whether this task asks the role to obtain the key's certificate."""
+        return any(row["declared_key"] == key for row in self.progress.requests.waiting)

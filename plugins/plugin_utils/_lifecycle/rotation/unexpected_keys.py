@@ -1,0 +1,69 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Compare the keys that rotated_keys has found with those that the vault records, before it records them anew."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+from ....module_utils._base.locations import spellings
+from ....module_utils._base.locations.location import KeyLocation
+from ..._custody.archive import displaced_keys, lost_keys
+from ..._state.ledger import holdings
+from ..operations import former_names, hsm_sharers
+from .key_plans import NextStep
+from .planned_keys import PlannedKey
+from .rotation_state import RotationState
+
+
+def check(state: RotationState) -> None:
+    """Stop each key that has displaced a later one, or that its sharers do not have. Warn of a former host name."""
+    host = state.host
+    planned = [state.planned[location] for location in state.list_open(state.planned)]
+    found = {key.key: _describe(state, key) for key in planned if key.row["key_id"]}
+    if host.vault is None or not found:
+        return
+
+    recorded = _read_recorded(state, found)
+    key_ids = {location: key.key_id for location, key in found.items()}
+    state.warnings += former_names.list_warnings(host, key_ids, recorded.values())
+    displaced = displaced_keys.find(host, list(found.values()), recorded)
+    for location, key in found.items():
+        displacement = displaced.get(location)
+        if displacement and displacement.is_refused:
+            state.progress.fail(location, displacement.explain_refusal(host))
+            continue
+        if displacement and displacement.lost_id != state.planned[location].row["next_key_id"]:
+            state.warnings.append(displacement.explain_loss(host))
+        if displacement and key.is_accepted:
+            continue  # the sharers of a restored HSM are still recorded with the lost key
+
+        conflict = hsm_sharers.find_conflict(host, state.planned[location].inspected.item, key.key_id)
+        if conflict:
+            state.progress.fail(location, conflict.explain(key.key_id))
+
+
+def _describe(state: RotationState, key: PlannedKey) -> displaced_keys.FoundKey:
+    """Describe an existing key. It is accepted if it is being replaced: by name, for a ban, or by an earlier run."""
+    item = key.inspected.item
+    key_id = str(key.row["key_id"])
+    has_certificate = key.row["not_after"] is not None if item["certificate"] else None
+    is_named = key_id.startswith(tuple(state.criteria.key_ids)) or bool(state.criteria.compromised)
+    has_successor = bool(key.row["next_key_id"]) and key.plan.step is not NextStep.DISCARD
+    is_replaced = (is_named or key.plan.is_banned or has_successor) and key.plan.step is not NextStep.CERTIFY
+    is_ca = key.row["usage"] == "certificate_signing"
+    return displaced_keys.FoundKey(KeyLocation.of_item(item), key_id, has_certificate, is_replaced, is_ca)
+
+
+def _read_recorded(state: RotationState, locations: Collection[str]) -> dict[str, str]:
+    """Return, by location, the ID of the archived key that is expected there, or else of the last one on a token."""
+    host = state.host
+    declared = state.items.locations
+    archived = lost_keys.find_expected_keys(host.vault, host.name, locations, state.expected, declared).in_task
+    recorded = {}
+    if any(KeyLocation.parse(location).may_have_other_users and location not in archived for location in locations):
+        journal = holdings.find_token_keys(host.vault, host.name).current
+        recorded = {location: journal[stored] for location, stored in spellings.match(declared, journal).items()}
+    return {**recorded, **archived}

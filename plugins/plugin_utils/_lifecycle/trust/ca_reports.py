@@ -1,0 +1,186 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Ask a CA for its certificates and CRLs, on behalf of all its members."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from dataclasses import asdict, dataclass, field
+from typing import Any
+
+from ....module_utils._base.errors import FileMissing, KeyopsError, StateError
+from ....module_utils._base.formats import times
+from ....module_utils._base.remedy_rows import attach, offer
+from ....module_utils._pki.ca import crl_sets, trusted_cas
+from ....module_utils._protocol.common import ErrorRow, TaskResult
+from ..._ansible import host_remedies
+from ..._ansible.ca_inventory import InventoryCa
+from ..._ansible.failures import Failure
+from ..._certificates import absent_cas, new_ca_keys
+from ..._state.ledger import known_cas, standing
+from ..._state.ledger.entries import ca_copies
+from ..._state.ledger.entries.ca_copies import CaCopy
+from ..._state.vault.contract import Vault
+
+
+@dataclass
+class CaReport:
+    """What a run knows of one CA.
+
+    Attributes:
+        chains: In PEM, the certificate and chain of its current key, and then of each unbanned former key or name.
+        crls: The CRLs of those keys, unless they are banned.
+        is_stored: Whether this is the vault's copy, which any archiver could have written.
+        is_excluded: Whether it was not asked, because its host is compromised or retired.
+        is_predicted: Whether only check mode has left its certificate or its first CRL missing.
+        is_changing: Whether check mode predicts a new CRL.
+        problem: Why its certificate or its current key's CRL is missing.
+    """
+
+    chains: list[str] = field(default_factory=list)
+    crls: list[str] = field(default_factory=list)
+    banned: list[str] = field(default_factory=list)
+    is_stored: bool = False
+    is_excluded: bool = False
+    is_predicted: bool = False
+    is_changing: bool = False
+    problem: ErrorRow | None = None
+
+    @property
+    def has_expired_crl(self) -> bool:
+        """Whether its current key's CRL has expired, and is not about to be renewed."""
+        return bool(self.crls) and not self.is_changing and _has_expired(self.crls[0])
+
+
+@dataclass(frozen=True)
+class Visit:
+    """The access to one CA. ``read`` returns its files, and ``renew`` signs its missing or due CRLs."""
+
+    ca: InventoryCa
+    vault: Vault | None
+    check_mode: bool
+    read: Callable[[], CaCopy]
+    renew: Callable[[], TaskResult] | None
+
+
+def load(reported: Mapping[str, Any]) -> CaReport:
+    """Return the ``report`` in a result of ``gather``, which another process has built."""
+    fields = dict(reported)
+    host_remedies.offer_again(fields.pop("remedies", None))
+    return CaReport(**fields)
+
+
+def gather(visit: Visit) -> TaskResult:
+    """Ask a CA, and return a result with its ``report``. Each member reports a problem for itself."""
+    result: TaskResult = {"changed": False, "results": [], "warnings": []}
+    ca = visit.ca
+    if visit.vault and ca.host and standing.find_out_of_service(visit.vault, [ca.host]):
+        message = "its host is compromised or retired; replace that CA in the inventory"
+        report = CaReport(is_excluded=True, problem={"class": StateError.__name__, "message": message})
+        result["warnings"].append(f"Members get nothing from {ca.describe()}: {message}")
+    else:
+        try:
+            report = _ask(visit, result)
+        except KeyopsError as error:
+            report = _report_absence(visit, Failure.of_error(error).build_row())
+    result["report"] = attach(asdict(report))
+    return result
+
+
+def list_identifiers(copy: CaCopy) -> set[str]:
+    """Return the key identifiers of a CA's current key, and of the former keys that renew their CRLs."""
+    return {copy.id, *(crl["id"] for crl in copy.former)}
+
+
+def _ask(visit: Visit, result: TaskResult) -> CaReport:
+    """Return the report of a CA after its CRLs are renewed, and add the changes and warnings to ``result``."""
+    copy = visit.read()
+    report = _build_report(copy, visit)
+    if visit.renew is None or _read_key_id(copy.certificate) in report.banned:
+        return report
+    try:
+        if not copy.next_update:
+            require_first_crl(copy, visit.vault)
+        renewed = visit.renew()
+    except KeyopsError as error:
+        if copy.next_update:
+            result["warnings"].append(f"The CRL of {visit.ca.describe()} was not renewed: {error}")
+        else:
+            report.problem = Failure.of_error(error).build_row()
+        return report
+
+    result["changed"] = bool(renewed.get("changed"))
+    warnings = renewed.get("warnings") or []
+    if not copy.next_update:  # the warning of new records passes through the filter for keys that this run generated
+        warnings = new_ca_keys.warn_of_new_records({"key_id": _read_key_id(copy.certificate), "warnings": warnings})
+    result["warnings"] += warnings
+    if visit.check_mode:
+        report.is_changing = result["changed"]
+    elif result["changed"]:
+        report = _build_report(visit.read(), visit)
+    return report
+
+
+def require_first_crl(copy: CaCopy, vault: Vault | None) -> None:
+    """Raise StateError if a CA without a CRL has had one, since an empty CRL would undo its revocations."""
+    if vault and known_cas.has_had_crl(vault, copy.id):
+        raise StateError(
+            "its CRL is missing, although it has had one. Restore its records, or name them in its issuer; if they are "
+            "lost, sign a new CRL with the module revoked_certificates"
+        )
+
+
+def _report_absence(visit: Visit, problem: ErrorRow) -> CaReport:
+    ca = visit.ca
+    if problem["class"] not in absent_cas.ERRORS:
+        return CaReport(problem=problem)
+    is_offline = ca.options.get("offline")
+    if is_offline or not ca.is_issuer:  # only an issuer can declare a CA offline
+        copy = ca_copies.read(visit.vault, ca.host, ca.options["key"])
+        if copy and copy.is_offline:
+            report = _build_report(copy, visit)
+            report.is_stored = True
+            return report
+
+    is_new = problem["class"] == FileMissing.__name__ and ca.item_host is not None
+    remedy = absent_cas.OPTION_HINT
+    if is_new:
+        create = offer(f"Run provision for {ca.item_host}", "run", playbook="provision")
+        remedy = f"{create}, or restore that file"
+    elif is_offline:
+        remedy = f"keyops_vault has no copy of it. {absent_cas.NEEDED}, and run rotate"
+    problem["message"] = absent_cas.append_sentence(problem["message"], remedy)
+    return CaReport(problem=problem, is_predicted=is_new and visit.check_mode)
+
+
+def _build_report(copy: CaCopy, visit: Visit) -> CaReport:
+    current = _identify(copy.certificate)
+    pairs = {_identify(pair["certificate"]): pair for pair in copy.crls}
+    banned = standing.find_banned(visit.vault, [key_id for key_id, _subject in (current, *pairs)])
+    report = CaReport(chains=[copy.certificate], banned=sorted(banned))
+    for (key_id, subject), pair in pairs.items():
+        if key_id in banned:
+            continue
+        if (key_id, subject) == current:
+            report.crls.insert(0, pair["crl"])
+        # A member with crl_file can do nothing with a former key whose CRL has expired, and would refuse all CRLs.
+        elif visit.renew is None or not _has_expired(pair["crl"]):
+            report.crls.append(pair["crl"])
+            report.chains.append(pair["certificate"])
+    return report
+
+
+def _identify(chain: str) -> tuple[str, bytes]:
+    """Return the key ID and the subject of a chain's first certificate."""
+    certificate = trusted_cas.load([chain])[0]
+    return trusted_cas.read_key_id(certificate), certificate.subject.public_bytes()
+
+
+def _has_expired(crl: str) -> bool:
+    return crl_sets.expires_by(crl_sets.parse(crl.encode())[0], times.now())
+
+
+def _read_key_id(chain: str) -> str:
+    return trusted_cas.read_key_id(trusted_cas.load([chain])[0])

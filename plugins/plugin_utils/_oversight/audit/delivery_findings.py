@@ -1,0 +1,74 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Report delivered certificates that expire without a successor, and files and pages that stay on the station."""
+
+from __future__ import annotations
+
+import datetime
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
+
+from ....module_utils._base.errors import VaultForbidden
+from ....module_utils._base.formats import times
+from ..._state.ledger.person import Person
+from ..._state.vault.contract import Vault
+from ..host_survey.survey import HostSurvey
+from ..status import deliveries, delivery_steps
+from ..status.deliveries import Deliveries
+from . import finding_kinds
+from .fleet_facts import Finding, ObservedVault
+from .renewal_plans import RenewalSettings
+
+_WAITING_PERIOD = datetime.timedelta(weeks=2)
+
+
+def add(
+    vault: Vault, observed: ObservedVault, hosts: Sequence[HostSurvey], renewal: Mapping[str, RenewalSettings]
+) -> ObservedVault:
+    """Return the facts about the vault with the deliveries and their findings."""
+    ahead_by_host = {host: settings.ahead for host, settings in renewal.items()}
+    try:
+        delivered = deliveries.read(vault, observed.survey.archives, observed.events, ahead_by_host)
+    except VaultForbidden:
+        detail = "this credential may not list people and delivered certificates; use the auditor's"
+        omission = Finding(finding_kinds.PLACE_NOT_AUDITED, detail=detail, subject="deliveries")
+        return replace(observed, findings=(*observed.findings, omission))
+
+    findings = [*_find_expiring(delivered), *_find_waiting(delivered.people.by_id.values(), hosts)]
+    return replace(observed, delivered=delivered, findings=(*observed.findings, *findings))
+
+
+def _find_expiring(delivered: Deliveries) -> Iterator[Finding]:
+    """Yield a finding for each certificate whose renewal is late. Other findings cover bans and archives."""
+    for row in filter(deliveries.needs_successor, delivered.rows):
+        if row["state"] in ("banned", "revoked", "unrecoverable"):
+            continue
+        kind = "signing" if row["signs"] else "encryption"
+        verb = "expired" if row["state"] == "expired" else "expires"
+        yield Finding(
+            finding_kinds.DELIVERED_CERTIFICATE_EXPIRING,
+            host=row["host"],
+            location=f"key of {row['owner']}",
+            key_id=row["key_id"],
+            detail=f"the {kind} certificate of {row['owner']} {verb} on {row['expires']}",
+            subject=row["expires"],
+            severity="low" if row["state"] == "due" else "",
+            remedy=f"{delivery_steps.REMEDIES[row['playbook']]}.",
+        )
+
+
+def _find_waiting(people: Iterable[Person], hosts: Sequence[HostSurvey]) -> Iterator[Finding]:
+    """Yield a finding for each old file or page that the last run has found, unless this audit has seen it gone."""
+    taken = {host.name: host.taken for host in hosts}
+    limit = times.format_time(times.now() - _WAITING_PERIOD)
+    for person in people:
+        for delivery in person.deliveries:
+            if delivery.is_in_progress or delivery.updated > limit:
+                continue
+            for path in delivery.waiting:
+                if path not in taken.get(delivery.station, ()):
+                    kind = "file" if path in delivery.files else "password page"
+                    detail = f"the {kind} for {person.id} has been waiting since {delivery.updated[:10]}"
+                    yield Finding(finding_kinds.DELIVERY_NOT_TAKEN, delivery.station, path, detail=detail)

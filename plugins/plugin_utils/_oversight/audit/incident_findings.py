@@ -1,0 +1,49 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Report each step that an incident still lacks (_state/ledger/unfinished_incidents.py), on any host of the vault."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+from dataclasses import replace
+
+from ....module_utils._base.errors import VaultForbidden
+from ..._ansible.hsm_keys import ReadSharedKeys
+from ..._state.ledger.unfinished_incidents import OpenStep
+from ..._state.vault.contract import Vault
+from ..status import incident_steps
+from .finding_kinds import INCIDENT_UNFINISHED, PLACE_NOT_AUDITED
+from .fleet_facts import Finding, ObservedVault
+
+
+def add(
+    vault: Vault,
+    observed: ObservedVault,
+    hosts: Collection[str],
+    inventory: Sequence[str],
+    read_shared_keys: ReadSharedKeys,
+) -> ObservedVault:
+    """Return the facts about the vault with the open steps and their findings. ``hosts`` are the inventory's."""
+    try:
+        steps = incident_steps.find(vault, observed.survey, hosts, read_shared_keys)
+    except VaultForbidden:
+        detail = "this credential may not list unfinished incidents; use the auditor's"
+        omission = Finding(PLACE_NOT_AUDITED, detail=detail, subject="incidents")
+        return replace(observed, findings=(*observed.findings, omission))
+
+    findings = [_build_finding(step, hosts, inventory) for step in steps]
+    return replace(observed, open_steps=tuple(steps), findings=(*observed.findings, *findings))
+
+
+def _build_finding(step: OpenStep, hosts: Collection[str], inventory: Sequence[str]) -> Finding:
+    remedy, command = incident_steps.advise([step], hosts, inventory)
+    digest = step.certificate.digest if step.certificate else ""
+    return Finding(
+        INCIDENT_UNFINISHED,
+        key_id=step.key_id,
+        detail=f"unfinished: {incident_steps.describe(step)}",
+        subject=" ".join((step.task.value, step.host, step.person, digest)),
+        remedy=f"{remedy}. The command is: {command}",
+    )

@@ -1,0 +1,91 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Follow the hosts through a scheduled run, so that its statistics name them even if the run is cut off.
+
+Only host names and error classes are kept, and no message.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import Any
+
+from ....module_utils._base.errors import KeyopsError
+from ..._ansible import step_deadlines
+from ..._ansible.failures import Failure
+from . import unreachable_hosts
+
+_PLAN = "keyops.lifecycle._plan_batches"
+_END_BATCH = "keyops.lifecycle._end_batch"
+_ROTATE = "keyops.lifecycle._rotate"
+
+
+@dataclass
+class HostProgress:
+    """Where each host is.
+
+    Attributes:
+        causes: By host, why its last task that failed did so: ``unreachable``, ``silent`` if it has missed a deadline,
+            an error class, or ``other``.
+        awaited: The hosts with a task that has no result yet, each with its start on the monotonic clock.
+        planned: The hosts of all batches of a rotation.
+        in_batch: Those of them whose batch is running.
+        finished: Those of them whose batch has ended.
+        is_out_of_time: Whether a batch was not started because of the job's time limit.
+    """
+
+    causes: dict[str, str] = field(default_factory=dict)
+    awaited: dict[str, float] = field(default_factory=dict)
+    planned: list[str] = field(default_factory=list)
+    in_batch: set[str] = field(default_factory=set)
+    finished: set[str] = field(default_factory=set)
+    is_out_of_time: bool = False
+
+    def start_task(self, host: str, action: str) -> None:
+        """Record that Ansible has started a task for a host."""
+        self.awaited[host] = time.monotonic()
+        if action == _ROTATE:
+            self.in_batch.add(host)
+
+    def end_task(self, host: str, action: str, result: Mapping[str, Any]) -> None:
+        """Record a task's result."""
+        self.awaited.pop(host, None)
+        if action == _PLAN:
+            self.planned += result.get("hosts", ())
+        elif action == _END_BATCH and result.get("is_too_late"):
+            self.is_out_of_time = True
+        if result.get("failed") or result.get("unreachable"):
+            self.causes[host] = _name_cause(result)
+
+    def is_unreachable(self, host: str) -> bool:
+        """Return whether a host has failed because it did not answer."""
+        return self.causes.get(host) in ("silent", "unreachable")
+
+    def end_batch(self) -> None:
+        """Record that a batch or play has ended."""
+        self.finished |= self.in_batch
+        self.in_batch.clear()
+        self.awaited.clear()
+
+    def dump(self) -> dict[str, object]:
+        """Return the members for the statistics file."""
+        planned = dict.fromkeys(self.planned)
+        now = time.monotonic()
+        return {
+            "causes": self.causes,
+            "awaited_seconds": {host: int(now - start) for host, start in sorted(self.awaited.items())},
+            "visited_hosts": [host for host in planned if host in self.finished],
+            "unvisited_hosts": [host for host in planned if host not in self.finished],
+            "is_out_of_time": self.is_out_of_time,
+        }
+
+
+def _name_cause(result: Mapping[str, Any]) -> str:
+    failure = Failure(str(result.get("msg")), str(result.get("error_class")))
+    if result.get("unreachable") or unreachable_hosts.is_unreachable(failure):
+        return "silent" if step_deadlines.SILENCE in failure.message else "unreachable"
+    return failure.error_class if failure.is_any_of(KeyopsError) else "other"

@@ -1,0 +1,379 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Recommend what to do about the status of a vault, most urgent first."""
+
+from __future__ import annotations
+
+import datetime
+import shlex
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from typing import NamedTuple
+
+from ....module_utils._base.formats import times
+from ....module_utils._base.formats.names import escape_controls, join_first
+from ....module_utils._base.remedy_rows import offer
+from ....module_utils._lifecycle.certification.held_requests import DENIED, PENDING
+from ....module_utils._protocol.archive_status import CertificateSummary, NextStepRow, OpenRow, Status
+from ..._custody.recoverability import explanations
+from ..._custody.recoverability.survey import Survey
+from ..._items.list_advice import DECLARE_ROLE
+from ..._state.ledger.commands import format_command
+from ..._state.ledger.held_request import UNWANTED
+from . import certificate_states, volume_states
+
+#: How long before an agent's certificate expires its renewal is due.
+_RENEWAL_PERIOD = datetime.timedelta(days=30)
+_MAX_NAMED_KEYS = 3
+_UNRENEWED = (
+    "gets no new certificate or CRL. If you have renewed or deleted it yourself, the daily rotation records that."
+)
+
+
+class _Step(NamedTuple):
+    """A recommended action, with the playbook and extra variables of its command if it has one."""
+
+    text: str
+    playbook: str | None = None
+    variables: tuple[str, ...] = ()
+
+
+def list_steps(
+    status: Status,
+    survey: Survey,
+    inventory: Sequence[str],
+    waiting: Collection[str],
+    incidents: Sequence[NextStepRow],
+    for_owners: Sequence[NextStepRow],
+    history_requests: Collection[str],
+    data_requests: Collection[str],
+    certificates: certificate_states.CertificateReport,
+    undeclared: Mapping[str, tuple[str, str]],
+) -> list[NextStepRow]:
+    """Return the actions that the operator of the key archive should take next, each with its text and any command.
+
+    Upper-case values in the commands are placeholders.
+
+    Args:
+        survey: The recoverability of every archived key.
+        inventory: The inventory sources, as ``-i`` takes them.
+        waiting: The IDs of the keys for which former recovery agents' secret shares will be destroyed after a waiting
+            period.
+        incidents: The steps that finish incidents. They come first, because an attacker may be using a key.
+        for_owners: The steps that deliver keys.
+        history_requests: The IDs of the recovery requests that those steps complete.
+        data_requests: The IDs of those that the playbook recover_data has probably created.
+        undeclared: By key ID, the host and location of each unrecoverable key that no item declares.
+    """
+    if status["stale"]:  # any other advice would rest on data that may be incomplete
+        return [{"text": "Bring the vault up to date as described above, and run the status again.", "command": None}]
+
+    steps = list(_recommend_declaring(list(undeclared.values()), "is not archived again."))
+    steps += _recommend_for_keys(survey, undeclared)
+    steps += _recommend_for_volumes(status["disks"]["counts"])
+    steps += _recommend_for_alarms(status)
+    steps += _recommend_for_offline_cas(status)
+    steps += _recommend_for_held_requests(status)
+    steps += _recommend_for_certificates(certificates.actionable)
+    unrenewed = [(row["host"], row["key"]) for row in certificates.undeclared]
+    steps += _recommend_declaring(unrenewed, _UNRENEWED)
+    urgent = _format_steps(steps, inventory)
+
+    steps = list(_recommend_for_former_quorums(status, survey, waiting))
+    steps += _recommend_for_lost_keys(status)
+    steps += _recommend_for_requests(status, history_requests, data_requests)
+    steps += _recommend_for_decisions(status)
+    steps += _recommend_for_agents(status)
+    steps += _recommend_for_deposits(status)
+    if status["counts"]["recoverable"] and not status["drill"] and not any(row["drill"] for row in status["requests"]):
+        steps.append(_Step("Test a complete recovery with the real agents.", "drill", ("keyops_host=HOST",)))
+
+    others = [row for row in _format_steps(steps, inventory) if row not in urgent]
+    return [*incidents, *urgent, *for_owners, *others]
+
+
+def _format_steps(steps: Iterable[_Step], inventory: Sequence[str]) -> list[NextStepRow]:
+    rows: list[NextStepRow] = []
+    for step in dict.fromkeys(steps):  # without duplicates, in order
+        command = None
+        if step.playbook:
+            command = format_command(inventory, step.playbook, *step.variables)
+        rows.append({"text": step.text, "command": command})
+    return rows
+
+
+def _ask_agents(text: str) -> _Step:
+    """Return a step that takes an exchange of letters with the agents."""
+    return _Step(offer(text, "collect_replies"), "agents")
+
+
+def _recommend_declaring(keys: Sequence[tuple[str, str]], consequence: str) -> Iterator[_Step]:
+    """Yield one step for these undeclared keys, each given by its host and location. No playbook would act on them."""
+    if keys:
+        names = escape_controls(join_first(sorted({f"{host}:{key}" for host, key in keys}), _MAX_NAMED_KEYS))
+        add = offer(f"Add {names} to keyops_keys", "add_item")
+        yield _Step(f"{add}: without an item, a key {consequence} {DECLARE_ROLE}")
+
+
+def _recommend_for_keys(survey: Survey, undeclared: Collection[str]) -> Iterator[_Step]:
+    """Recommend actions for unrecoverable keys, and for shares that still belong to former agents.
+
+    ``undeclared`` has the IDs of the keys that the playbook archive would skip.
+    """
+    reachable_agents: set[str] = set()
+    lost_agents: set[str] = set()
+    mentioned_agents: set[str] = set()
+    for assessed in survey.keys.values():
+        if assessed.is_recoverable:
+            best = assessed.routes[0]
+            reachable_agents.update(best.reachable)
+            lost_agents.update(set(best.former) - set(best.reachable))
+        elif assessed.needs_attention:
+            cause = explanations.explain_obstacle(assessed, survey.roster)
+            mentioned_agents.update(cause.handover_agents)
+            yield _Step(cause.remedy, "agents" if cause.handover_agents else None)
+            if cause.is_final and assessed.key.key_id not in undeclared:
+                yield _Step("Archive the keys that are still on their hosts again.", "archive")
+            if cause.is_final:
+                yield _Step(
+                    "Write off the keys that are lost for good, by key ID (keyops_find shows it), owner or host.",
+                    "agents",
+                    ("keyops_write_off=KEY_ID", "keyops_reason=REASON"),
+                )
+
+    unmentioned_agents = reachable_agents - mentioned_agents
+    if unmentioned_agents:
+        yield _Step(explanations.explain_handover(sorted(unmentioned_agents)), "agents")
+    if lost_agents:
+        names = ", ".join(sorted(lost_agents))
+        yield _ask_agents(f"Have the other agents restore the shares of {names} for the successors.")
+
+
+def _recommend_for_volumes(counts: Mapping[str, int]) -> Iterator[_Step]:
+    credential = "Each needs passphrase or key_file in keyops_disks"
+    gone = "List a volume that no longer exists as UUID=... with retired: true"
+    if any(counts[state] for state in volume_states.FAILING):
+        text = offer("Enrol new disk keys for the unprotected volumes", "run", playbook="provision")
+        yield _Step(f"{text}. {credential}. {gone}.", "provision")
+    if counts[volume_states.UNTESTED]:
+        text = offer("Enrol the volumes that have no tested keyslot", "run", playbook="provision")
+        yield _Step(f"{text}. {credential}. If a volume no longer exists, destroy its keys (decide).", "provision")
+    if counts[volume_states.BANNED] or counts[volume_states.RELEASED]:
+        text = offer("Replace the disk keys that are released or compromised", "run", playbook="rotate")
+        yield _Step(f"{text}. {credential}. {gone}.", "rotate")
+    if counts[volume_states.NOT_CHECKED]:
+        yield _Step(f"Attach the volumes that were not checked, and run the audit as root. {gone}.", "audit")
+
+
+def _recommend_for_alarms(status: Status) -> Iterator[_Step]:
+    """Yield advice to investigate if the status has evidence that an archived encryption key is also used to sign."""
+    if status["alarms"]:
+        text = (
+            "Check the evidence of each alarm. If the key signs, revoke its certificates, replace it, and destroy its "
+            "archive (docs/reference/retention.md)."
+        )
+        yield _Step(offer(text, "investigate"))
+
+
+def _recommend_for_offline_cas(status: Status) -> Iterator[_Step]:
+    for ca in status["certificates"]["cas"]:
+        if ca["needed_from"] and ca["needed_from"] <= status["time"]:
+            yield _Step(f"Bring the host and key of the offline CA {ca['name']} online, and rotate.", "rotate")
+
+
+def _recommend_for_held_requests(status: Status) -> Iterator[_Step]:
+    """Yield the steps for CSRs that CAs hold or have denied. Unfinished deliveries to people have their own step."""
+    of_hosts = status["certificates"]["held_requests"]
+    states = {row["state"] for row in [*of_hosts, *status["delivered"]["held_requests"]]}
+    if UNWANTED in states:
+        yield _Step("Have the CA deny the requests of compromised keys, or revoke their certificates if issued.")
+    if PENDING in states:
+        yield _Step("Have the pending requests approved at the CA. Then repeat the playbook that has submitted them.")
+    if DENIED in states:
+        yield _Step("Repeat the playbook whose request was denied. It gives the CA's reason, and how to submit again.")
+
+
+def _recommend_for_certificates(summary: CertificateSummary) -> Iterator[_Step]:
+    """Recommend actions for CAs, certificates and services. What is only due is left to the scheduled rotation."""
+    for ca in summary["cas"]:
+        if ca["state"] in ("due", "expired"):
+            text = offer(f"Renew the certificate of the CA {ca['name']}", "renew_ca")
+            yield _Step(f"{text}, and then rotate.", "rotate")
+        if ca["mount"] and ca["crl_state"] == "expired":
+            commands = f"bao write {ca['mount']}/config/crl auto_rebuild=true; bao read {ca['mount']}/crl/rotate"
+            yield _Step(f"Have an administrator renew the engine's CRL ({commands}), and check again.", "status")
+
+    aims = []
+    if summary["overdue"] or summary["unusable"]:
+        aims.append("replace the certificates that are overdue or unusable")
+    if any(ca["crl_state"] in certificate_states.OVERDUE for ca in summary["cas"] if not ca["mount"]):
+        aims.append("renew the CRL")
+    if summary["outdated_crls"]:
+        aims.append("give the members the current CRLs")
+    if summary["rolled_back"]:
+        aims.append("repeat the changes that were rolled back")
+    if summary["unverified"]:
+        aims.append("notify and verify the services")
+    if aims:
+        text = f"Rotate, to {', and to '.join(aims)}. It names any obstacle, and should run daily."
+        yield _Step(offer(text, "run", playbook="rotate"), "rotate")
+    for row in summary["unusable"]:
+        if row["state"] == "replaced":  # such a key is not due, because the rollback may be deliberate
+            text = f"If the former key is back at {row['host']}:{row['key']}, replace it again."
+            yield _Step(text, "rotate", (f"keyops_rotate_key_ids={row['key_id']}",))
+    if summary["former_ca"]:
+        text = "Have clients trust the CA's present root. Then rotate, which prints how to replace each certificate"
+        yield _Step(f"{text} from the former CA.", "rotate")
+
+    counts = summary["counts"]
+    held = {(row["host"], row["subject"]) for row in summary["held_requests"]}
+    unrequested = [row for row in summary["uncertified"] if (row["host"], row["key"]) not in held]
+    if unrequested or counts["uncertified"] > len(held):
+        text = "Have a CA sign the CSR of each key that has no certificate, and install the certificate on the host"
+        yield _Step(f"{text}. {offer('Then provision', 'run', playbook='provision')}.", "provision")
+    if counts["unknown"] > counts["uncertified"] + counts["requested"]:
+        text = offer("Provision the keys whose certificates are unknown", "run", playbook="provision")
+        yield _Step(f"{text}. Without an issuer, install the certificate first.", "provision")
+
+
+def _recommend_for_former_quorums(status: Status, survey: Survey, waiting: Collection[str]) -> Iterator[_Step]:
+    """Yield advice to destroy the secret shares of former recovery agents who together could still recover a key.
+
+    A command is included only if that is possible now. ``waiting`` has the IDs of the keys whose old shares will be
+    destroyed after a waiting period.
+    """
+    for row in status["retirements"]:
+        if row["not_before"]:
+            names = ", ".join(row["former_agents"])
+            text = f"After {row['not_before']}, run the playbook agents to retire {names}"
+            yield _Step(f"{offer(text, 'wait', until=row['not_before'])}. Keep them in lost until then.")
+        else:
+            yield _Step("Retire the former agents.", "agents")
+
+    for key_id, assessed in survey.keys.items():
+        if not assessed.former_quorum or not assessed.is_recoverable or key_id in waiting:
+            continue
+        groups = {route.group.name for route in assessed.routes if len(route.former) >= route.group.threshold}
+        if groups & survey.roster.group_names:
+            yield _Step("Retire the former agents.", "agents")
+
+
+def _recommend_for_lost_keys(status: Status) -> Iterator[_Step]:
+    """Recommend a new recovery request for the lost keys whose hosts no longer have an open one."""
+    requesting_hosts = {row["host"] for row in status["requests"]}
+    if any(row["host"] not in requesting_hosts for row in status["certificates"]["requested"]):
+        text = "Request the lost keys again. If they are back on their hosts, provision instead."
+        yield _Step(text, "request", ("keyops_host=HOST", "keyops_reason=REASON"))
+
+
+def _recommend_for_requests(
+    status: Status, history_requests: Collection[str], data_requests: Collection[str]
+) -> Iterator[_Step]:
+    """Recommend the next action for each open recovery request that can still be completed.
+
+    The playbook that completes a request reads its replies, so ``agents`` is needed only to write missing letters.
+    """
+    has_letters = any(row["step"] == "approve" for row in status["letters"])
+    for row in status["requests"]:
+        if not row["possible"]:
+            continue
+
+        if row["id"] in history_requests:
+            if row["needed"]:
+                yield _Step(_format_review_instruction(row, "request"))
+            continue
+
+        request_variable = f"keyops_request_id={row['id']}"
+        host_variable = f"keyops_host={row['host']}"
+        lead = "Complete"
+        if row["needed"]:
+            review = _format_review_instruction(row, "request")
+            if not has_letters:
+                yield _Step(review, "agents")
+                continue
+            lead = f"{review} When they have replied, complete"
+
+        if row["drill"]:
+            yield _Step(f"{lead} the drill.", "drill", (host_variable,))
+        elif row["id"] in data_requests:
+            text = (
+                f"{lead} request {row['id'][:8]}: repeat recover_data with the same variables, which writes no key to "
+                "disk. Only if the playbook request has created it, run recover instead."
+            )
+            yield _Step(text, "recover_data", (host_variable, "@CASE_FILE"))
+        else:
+            text = f"{lead} request {row['id'][:8]} (for data, run recover_data again)."
+            yield _Step(text, "recover", (host_variable, request_variable))
+
+
+def _recommend_for_decisions(status: Status) -> Iterator[_Step]:
+    """Recommend the next action for each open decision of the recovery agents that can still be carried out."""
+    for row in status["decisions"]:
+        if not row["possible"]:
+            continue
+
+        if row["needed"]:
+            yield _Step(_format_review_instruction(row, "decision"), "agents")
+        elif row["purpose"] == "retire":
+            yield _Step("Retire the former agents.", "agents")
+        else:
+            variables = (f"keyops_purpose={row['purpose']}", f"keyops_decision_id={row['id']}")
+            yield _Step(f"Carry out decision {row['id'][:8]}.", "decide", variables)
+
+
+def _format_review_instruction(row: OpenRow, kind: str) -> str:
+    """Return a sentence that tells the operator which recovery agents must still review a request or a decision.
+
+    ``row`` is its entry in the status report, and ``kind`` is "request" (to recover keys) or "decision" (a proposal,
+    such as to destroy keys). The sentence says that the agents must get a verification code from the requester, because
+    anyone with write access to the vault can store a request.
+    """
+    agents = f"{row['needed']} of {', '.join(row['awaited'])}"
+    return f"Have {agents} review {kind} {row['id'][:8]}, with the code that the requester gives them."
+
+
+def _recommend_for_agents(status: Status) -> Iterator[_Step]:
+    """Recommend actions about recovery agents: replace lost ones, and renew certificates that expire soon.
+
+    Also recommend collecting overdue proofs that their keys work, and their replies to open tasks.
+    """
+    agents = status["agents"]
+    renewal_limit = times.format_time(times.parse(status["time"]) + _RENEWAL_PERIOD)
+
+    lost = [row["name"] for row in agents if row["state"] in ("lost", "failed")]
+    if status["counts"]["recoverable"] and lost:
+        text = (
+            f"Unless their keys can be restored, replace {', '.join(lost)} in the inventory (docs/reference/agents.md)."
+        )
+        yield _Step(offer(text, "replace_agent"), "agents")
+
+    unproven = [row["name"] for row in agents if row["state"] == "unproven" and row["key_count"]]
+    if unproven:
+        yield _ask_agents(f"Have {', '.join(unproven)} prove that their keys work.")
+
+    expiring = [row["name"] for row in agents if row["expires"] <= renewal_limit and row["state"] != "lost"]
+    if expiring:
+        text = f"Have {', '.join(expiring)} run keyops-agent renew, and send you the new agent.yml."
+        yield _Step(offer(text, "renew_agent"))
+
+    if any(not row["optional"] and row["step"] != "approve" for row in status["letters"]):
+        yield _ask_agents("Collect the agents' replies.")
+
+
+def _recommend_for_deposits(status: Status) -> Iterator[_Step]:
+    """Recommend actions for the copies of the archive at escrow agencies: collect receipts, or replace stale copies."""
+    for row in status["deposits"]:
+        if row["awaiting_receipt"]:
+            yield _Step(
+                f"Have {row['group']} verify the new deposit, and store their receipt.",
+                "deposit",
+                ("keyops_deposit_receipt=FILE", "keyops_deposit_receipt_certificate=FILE"),
+            )
+        elif explanations.explain_deposit(row["counts"]):
+            group_variable = f"keyops_deposit_group={shlex.quote(row['group'])}"
+            yield _Step(
+                f"Complete any handover in {row['group']}, then write a new deposit.",
+                "deposit",
+                (group_variable, "keyops_deposit_file=FILE", "keyops_deposit_key=FILE"),
+            )

@@ -1,0 +1,315 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Build the status as data (``keyops-status/1``, status.md). Healthy keys do not add to its size."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Collection, Iterable, Iterator, Sequence
+
+from ....module_utils._base.formats import times
+from ....module_utils._pki.statements.event_statement import Event
+from ....module_utils._protocol.archive_status import (
+    AgentRow,
+    DepositRow,
+    KeyCounts,
+    LetterRow,
+    RetirementRow,
+    Status,
+    TallyRow,
+    VolumeSummary,
+)
+from ..._custody.approvals import mailbox
+from ..._custody.membership.roster import Agent, Roster
+from ..._custody.recoverability import explanations
+from ..._custody.recoverability.assessment import ABSENT, CURRENT, OUTDATED, UNUSABLE, Recoverability
+from ..._custody.recoverability.survey import Survey, find_obsolete
+from ..._custody.retention import revision_retirement
+from ..._custody.retention.revision_retirement import RevisionRetirement
+from ..._state.ledger import alarms, lost_bans
+from ..._state.ledger.differences import Difference
+from ..._state.ledger.unfinished_incidents import OpenStep, Task
+from ..._state.log import event_log, known_heads
+from ..._state.vault.contract import Vault
+from . import (
+    certificate_states,
+    deliveries,
+    delivery_steps,
+    incident_steps,
+    key_differences,
+    next_steps,
+    unlisted_hosts,
+    volume_states,
+)
+from .activity import Activity, read_activity
+from .deliveries import Deliveries
+from .undeclared_items import InventoryItems
+
+FORMAT = "keyops-status/1"
+#: The maximum number of keys that are named for each cause.
+_MAX_EXAMPLES = 3
+
+
+def read_status(
+    vault: Vault,
+    survey: Survey,
+    events: Sequence[Event],
+    hosts: Collection[str],
+    inventory: Sequence[str],
+    certificates: certificate_states.CertificateReport | None = None,
+    disks: VolumeSummary | None = None,
+    differences: Sequence[Difference] | None = None,
+    open_steps: Sequence[OpenStep] | None = None,
+    delivered: Deliveries | None = None,
+    items: InventoryItems | None = None,
+) -> Status:
+    """Return a vault's status: the recoverability of its keys, its agents, unfinished work and recommended actions.
+
+    Args:
+        survey: The recoverability of every archived key.
+        events: The entries of the event log; at least those that ``activity.read_events`` returns.
+        hosts: All hosts in the inventory.
+        inventory: The inventory sources, as ``-i`` takes them, for the recommended commands.
+        certificates: The report on the hosts' certificates, if the caller has already read it.
+        disks: Likewise, the summary of their LUKS volumes.
+        differences: The keys that the hosts lack, if the caller has inspected them.
+        open_steps: What incidents still lack, if the caller has already read it.
+        delivered: Likewise, the people and the delivered certificates.
+        items: What the inventory declares. Without it, every key counts as declared.
+    """
+    roster = survey.roster
+    archived = [item for item in survey.keys.values() if not item.key.is_destroyed]
+    keys_per_agent: Counter[str] = Counter()
+    for item in archived:
+        keys_per_agent.update(_collect_holder_ids(item))
+
+    unrecoverable = [item for item in archived if item.needs_attention]
+    at_risk = [item for item in archived if item.risks]
+    hostless = [item for item in archived if item.key.is_host_missing(hosts) and not item.is_written_off]
+    retirements = revision_retirement.read(vault, find_obsolete(vault, survey), roster)
+    waiting = [retirement for retirement in retirements if retirement.is_waiting]
+    alarm_reasons = read_alarms(vault, survey, events)
+    if differences is None:
+        differences = key_differences.find(vault, survey, events, hosts)
+    if open_steps is None:
+        open_steps = incident_steps.find(vault, survey, hosts)
+    if delivered is None:
+        delivered = deliveries.read(vault, survey.archives, events)
+    activity = read_activity(vault, survey, events, delivered.people)
+    items = items or InventoryItems()
+    if certificates is None:
+        certificates = certificate_states.read_report(vault, hosts, events, delivered.in_use, items)
+
+    status: Status = {
+        "format": FORMAT,
+        "time": times.format_time(times.now()),
+        "vault": vault.address,
+        "stale": _explain_stale_vault(vault) or lost_bans.explain(vault, events),
+        "counts": _count_keys_by_state(archived, len(survey.keys)),
+        "certificates": certificates.summary,
+        "delivered": deliveries.summarize(delivered),
+        "disks": disks or volume_states.summarize(volume_states.read_rows(vault, survey, hosts)),
+        "differences": key_differences.describe(vault, differences, survey, inventory, items),
+        "unfinished_departures": [step.person for step in open_steps if step.task is Task.FINISH_DEPARTURE],
+        "not_recoverable": _tally_keys(_pair_with_causes(unrecoverable, roster)),
+        "written_off": _tally_keys((str(item.key.write_off), item) for item in archived if item.is_written_off),
+        "alarms": _tally_keys((reason, survey.keys[key_id]) for key_id, reason in alarm_reasons.items()),
+        "at_risk": _tally_keys(_pair_with_causes(at_risk, roster)),
+        "without_host": _tally_keys((item.key.revisions[-1].host, item) for item in hostless),
+        "unlisted_hosts": unlisted_hosts.read_rows(vault, survey, hosts),
+        "former_agents": _tally_keys((", ".join(item.former_quorum), item) for item in archived if item.former_quorum),
+        "holds": _tally_keys(_pair_with_hold_reasons(archived)),
+        "freezes": _tally_keys((item.key.freeze.reason, item) for item in archived if item.key.freeze),
+        "agents": [_describe_agent(agent, keys_per_agent[agent.agent_id]) for agent in roster.agents],
+        "requests": activity.requests,
+        "decisions": activity.decisions,
+        "retirements": [_describe_retirement(retirement, roster) for retirement in retirements],
+        "letters": _describe_letters(vault, waiting, {request["id"] for request in activity.requests}),
+        "deposits": list(_describe_deposits(survey, activity)),
+        "drill": activity.drill,
+        "problems": [*roster.problems, *_describe_invalid_objects(survey, activity, delivered)],
+        "next": [],
+    }
+
+    stations = {row["host"] for row in delivered.rows}
+    unrecorded = status["certificates"]["unrecorded_hosts"]
+    status["certificates"]["unrecorded_hosts"] = [host for host in unrecorded if host not in stations]
+
+    waiting_key_ids: set[str] = set()
+    for retirement in waiting:
+        waiting_key_ids.update(retirement.key_ids)
+    incidents = incident_steps.recommend(open_steps, hosts, inventory)
+    for_owners = delivery_steps.recommend(delivered, inventory)
+    history_requests = delivery_steps.find_history_requests(vault, delivered.people, activity.requests)
+    data_requests = delivery_steps.find_data_requests(vault, delivered.people, activity.requests)
+    undeclared = items.find_unrecoverable(vault, survey, hosts)
+    status["next"] = next_steps.list_steps(
+        status,
+        survey,
+        inventory,
+        waiting_key_ids,
+        incidents,
+        for_owners,
+        history_requests,
+        data_requests,
+        certificates,
+        undeclared,
+    )
+    return status
+
+
+def _pair_with_causes(keys: Iterable[Recoverability], roster: Roster) -> Iterator[tuple[str, Recoverability]]:
+    """Yield each reason why a key is unrecoverable or at risk, together with that key."""
+    for assessed in keys:
+        for cause in list_causes(assessed, roster):
+            yield cause, assessed
+
+
+def _pair_with_hold_reasons(keys: Iterable[Recoverability]) -> Iterator[tuple[str, Recoverability]]:
+    """Yield each distinct reason for a legal hold on a key, together with that key."""
+    for assessed in keys:
+        for reason in dict.fromkeys(assessed.key.holds):
+            yield reason, assessed
+
+
+def read_alarms(vault: Vault, survey: Survey, events: Iterable[Event]) -> dict[str, str]:
+    """Return, by key ID, the recorded evidence that an encryption key also signs, for keys that are still archived."""
+    all_reasons = dict(alarms.find_in_events(events))
+    all_reasons.update(alarms.read_all(vault))
+
+    reasons = {}
+    for key_id, reason in all_reasons.items():
+        if key_id in survey.keys and not survey.keys[key_id].key.is_destroyed:
+            reasons[key_id] = reason
+    return reasons
+
+
+def _describe_retirement(retirement: RevisionRetirement, roster: Roster) -> RetirementRow:
+    """Return the status report's entry for a pending destruction of former agents' obsolete key shares."""
+    end = retirement.wait.end if retirement.is_waiting else None
+    return {
+        "id": retirement.decision_id,
+        "key_count": len(retirement.key_ids),
+        "former_agents": retirement.list_former_names(roster),
+        "not_before": times.format_time(end) if end else None,
+        "objection": retirement.wait.objection,
+    }
+
+
+def _describe_letters(vault: Vault, waiting: Iterable[RevisionRetirement], open_requests: set[str]) -> list[LetterRow]:
+    """Return the status report's entry for each unanswered task message (letter) to a recovery agent.
+
+    A message is marked as optional if it is about one of ``waiting``: the destructions of obsolete key shares that only
+    a waiting period still delays. One about a recovery request that is no longer open is omitted.
+    """
+    decision_ids = {retirement.decision_id for retirement in waiting}
+    rows: list[LetterRow] = []
+    for sent in mailbox.read_outstanding(vault):
+        if sent.letter.step.name == "approve" and sent.letter.step.subject_id not in open_requests:
+            continue
+        is_optional = sent.letter.step.subject_id in decision_ids
+        rows.append({**sent.describe(), "optional": is_optional})
+    return rows
+
+
+def list_causes(assessed: Recoverability, roster: Roster) -> list[str]:
+    """Return the reasons why an archived key is not recoverable or is at risk, as text for the user."""
+    if assessed.obstacle:
+        return [explanations.explain_obstacle(assessed, roster).text]
+    return [explanations.explain_risk(assessed.routes[0], risk) for risk in assessed.risks]
+
+
+def _explain_stale_vault(vault: Vault) -> str | None:
+    """Return a warning if the vault was migrated or rolled back, or if a rollback cannot be detected."""
+    migration = event_log.find_migration(vault)
+    if migration:
+        return migration.explain()
+
+    warnings = known_heads.list_warnings(vault)
+    return warnings[0] if warnings else None
+
+
+def _collect_holder_ids(assessed: Recoverability) -> set[str]:
+    """Return the IDs of the agents who can approve the recovery of an archived key."""
+    agent_ids = set()
+    for route in assessed.routes:
+        for agent in route.holders:
+            agent_ids.add(agent.agent_id)
+    return agent_ids
+
+
+def _count_keys_by_state(archived: Sequence[Recoverability], total: int) -> KeyCounts:
+    """Count the archived keys that are recoverable, at risk, unrecoverable or destroyed.
+
+    Unrecoverable keys whose loss an operator has accepted are counted separately, as ``written_off``. ``total``
+    includes the destroyed keys, which ``archived`` omits.
+    """
+    return {
+        "recoverable": sum(item.is_recoverable for item in archived),
+        "at_risk": sum(bool(item.risks) for item in archived),
+        "not_recoverable": sum(item.needs_attention for item in archived),
+        "written_off": sum(item.is_written_off for item in archived),
+        "destroyed": total - len(archived),
+    }
+
+
+def _tally_keys(pairs: Iterable[tuple[str, Recoverability]]) -> list[TallyRow]:
+    """Group pairs of a text (such as a cause) and a key by their text, most frequent first.
+
+    Return each text with its number of keys, and the names of a few of them.
+    """
+    rows: dict[str, TallyRow] = {}
+    for text, assessed in pairs:
+        if text not in rows:
+            rows[text] = {"text": text, "key_count": 0, "examples": []}
+        row = rows[text]
+        row["key_count"] += 1
+        if len(row["examples"]) < _MAX_EXAMPLES:
+            row["examples"].append(explanations.format_key_name(assessed.key))
+    return sorted(rows.values(), key=lambda row: (-row["key_count"], row["text"]))
+
+
+def _describe_agent(agent: Agent, key_count: int) -> AgentRow:
+    """Return the status report's entry for a recovery agent who can approve the recovery of ``key_count`` keys."""
+    if agent.can_approve:
+        state = "proven" if agent.is_proven else "unproven"
+    else:
+        state = "lost" if agent.is_lost else "failed"
+    return {
+        "name": agent.name,
+        "agent_id": agent.agent_id,
+        "groups": list(agent.groups),
+        "state": state,
+        "last_proof": agent.proof.created if agent.proof else None,
+        "expires": times.format_time(agent.expires),
+        "key_count": key_count,
+    }
+
+
+def _describe_deposits(survey: Survey, activity: Activity) -> Iterator[DepositRow]:
+    """Yield the status report's entry for each escrow agency for which a copy of the key archive was made.
+
+    An entry has the time of the last copy that the agency confirmed receiving, that of any unconfirmed copy, and the
+    numbers of keys that are up to date, outdated, unusable or absent in the confirmed copy.
+    """
+    received = {deposit.group: deposit.created for deposit in survey.deposits}
+    for group in sorted(received.keys() | activity.unreceipted.keys()):
+        states = Counter(assessed.deposits.get(group) for assessed in survey.keys.values())
+        yield {
+            "group": group,
+            "received": received.get(group),
+            "awaiting_receipt": activity.unreceipted.get(group),
+            "counts": {state: states[state] for state in (CURRENT, OUTDATED, UNUSABLE, ABSENT)},
+        }
+
+
+def _describe_invalid_objects(survey: Survey, activity: Activity, delivered: Deliveries) -> Iterator[str]:
+    """Yield one message about the invalid archive records, recovery requests, decisions and person notes, if any."""
+    paths = [problem.path for problem in survey.invalid]
+    paths += [problem.path for problem in survey.hidden]
+    paths += activity.invalid
+    paths += delivered.people.damaged
+    if paths:
+        yield f"{len(paths)} invalid object(s) in the vault were skipped, such as {paths[0]}"

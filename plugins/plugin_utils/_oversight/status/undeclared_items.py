@@ -1,0 +1,47 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Separate the keys that no item declares, so that the status advises no playbook that would skip them.
+
+A host's variables are read only if one of its keys needs attention.
+"""
+
+from __future__ import annotations
+
+import functools
+from collections.abc import Collection
+
+from ..._ansible.managed_host import ListLocations
+from ..._custody.recoverability.survey import Survey
+from ..._state.ledger import holdings, undeclared_keys
+from ..._state.vault.contract import Vault
+
+
+class InventoryItems:
+    """The key locations that the inventory declares. A key counts as declared if its host's items are unknown."""
+
+    def __init__(self, list_locations: ListLocations = lambda _host: None) -> None:
+        """Prepare to read each host's items once."""
+        self._list_locations = functools.cache(list_locations)
+
+    def declares(self, host: str, location: str) -> bool:
+        """Return whether an item of the host covers this location."""
+        declared = self._list_locations(host)
+        return declared is None or undeclared_keys.is_declared(location, declared)
+
+    def find_unrecoverable(self, vault: Vault, survey: Survey, hosts: Collection[str]) -> dict[str, tuple[str, str]]:
+        """Return, by key ID, the host and location of each undeclared key that cannot be recovered."""
+        keys = [assessed.key for assessed in survey.keys.values() if assessed.needs_attention]
+        holders = {key.new_host or key.revisions[-1].host for key in keys if key.revisions}.intersection(hosts)
+        if not holders:
+            return {}
+        key_ids = {key.key_id for key in keys}
+        found = {}
+        for host, expected in holdings.find_archived_keys(vault, holders).items():
+            declared = self._list_locations(host)
+            if declared is None:
+                continue
+            for key in undeclared_keys.select(declared, expected, {}):
+                found.update(dict.fromkeys(key_ids.intersection(key.archived_ids), (host, key.location)))
+        return found

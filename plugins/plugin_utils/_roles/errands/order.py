@@ -1,0 +1,28 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The order in which the hosts of a batch have their errands run.
+
+A host that waits names a *stage*. Each round serves only the hosts with the lowest one, so a host at a later stage
+knows that all hosts have finished the earlier stages. The levels of CAs come first, from the roots down.
+"""
+
+from __future__ import annotations
+
+#: More than any chain of CAs has.
+_MAX_LEVELS = 1000
+
+#: A host whose failure may end the play. It goes first, but not while another host owes a notification.
+FAILURE = -1
+FIRST = 0
+#: The second and third pass over the keys on shared HSMs (_lifecycle/rotation/shared_switches.py).
+JOIN_SHARED_KEYS = _MAX_LEVELS + 1
+SWITCH_SHARED_KEYS = _MAX_LEVELS + 2
+#: No CA changes any more, so members can read their roots and CRLs.
+TRUST = _MAX_LEVELS + 3
+
+
+def below_cas(levels: int) -> int:
+    """Return the stage of work for which this many levels of CAs must be finished."""
+    return FIRST + min(levels, _MAX_LEVELS)

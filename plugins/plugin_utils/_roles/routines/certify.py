@@ -1,0 +1,74 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The role certify: obtain the missing certificates for CSRs that exist."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, TypedDict
+
+from ..._ansible import failures
+from ..._ansible.failures import Failure
+from ..._lifecycle.declaration import declared_keys
+from ..errands import calls
+from .certification import Certification, WaitingCsr
+from .routine import Routine
+from .run import Run, Stopped
+
+if TYPE_CHECKING:
+    from ..._lifecycle.provisioning.pass_results import CertifiedValues
+
+
+class Inputs(TypedDict):
+    """The role's variables, before the modules validate them."""
+
+    keys: list[Any]
+    issuer: object
+
+
+class Certify(Routine[Inputs]):
+    """Certify the keys of a host."""
+
+    name = "certify"
+
+    def __init__(self, run: Run, inputs: Inputs) -> None:
+        super().__init__(run, inputs)
+        self._values: CertifiedValues = {}
+        self._failure: Failure | None = None
+        self._urgent: list[Failure] = []
+        self._certification = Certification(run, inputs["issuer"])
+
+    def proceed(self) -> None:
+        run = self.run
+        declared = declared_keys.read(self.inputs["keys"])
+        own = [item for item in declared if not item.role]
+        for role in dict.fromkeys(item.role for item in declared if item.role and item.has_request):
+            run.warn(f"{run.play.host}: the keys of the role {role} are skipped; its own call certifies them")
+        items = declared_keys.select(own, "key_certificate", self.inputs["issuer"], False, run.warn)
+        if not items:
+            return
+        options = calls.CertifyOptions(keys=items, presume_requests=run.play.check_mode)
+        result = run.call(calls.CERTIFY, options, duty="archiver")
+        waiting = result.values.get("waiting", [])
+        if result.failure and not (result.changed or waiting):
+            raise Stopped(result.raw)
+        self._values = result.values
+        self._failure = result.failure
+
+        # A key may have several items, each with another certificate.
+        positions = {
+            item.choose_certificate_path(): position for position, item in enumerate(declared) if item.has_request
+        }
+        csrs = []
+        for row in waiting:
+            position = positions[row["certificate"]]
+            csrs.append(WaitingCsr(row, self.inputs["keys"][position], position))
+        self._certification.obtain(csrs)
+        rows = result.values.get("results", [])
+        self._certification.update_rows(rows, csrs)
+        rows = [row for row in rows if row["key"] not in self._certification.failures]
+        self._urgent = self._certification.list_urgent_requests(rows, declared)
+
+    def build_result(self) -> CertifiedValues:
+        return {**self._values, **failures.defer([self._failure, self._certification.build_failure(), *self._urgent])}

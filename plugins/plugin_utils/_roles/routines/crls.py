@@ -1,0 +1,132 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Have the CAs renew the CRLs that a host's certificates need, and those that it has delivered."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from dataclasses import asdict
+from functools import partial
+from typing import Any
+
+from ....module_utils._base.errors import HostError
+from ..._ansible.ca_inventory import InventoryCa
+from ..._ansible.failures import Failure
+from ..._certificates import ca_dependants, crl_renewals
+from ..._lifecycle.trust import delivered_crls
+from ..._tasks import key_services
+from ..errands import calls, kinds
+from .run import Run, Ticket
+
+#: By the position of an item or entry that has it, each issuer.
+Issuers = Mapping[int, Mapping[str, Any]]
+#: An errand, with the opening of a message for its failure.
+Renewal = tuple[str, Ticket[Any]]
+_Search = tuple[str, Ticket[calls.NeededCrlValues]]
+
+
+def ask_issuers(
+    run: Run, issuers: Issuers, dependants: Mapping[str, ca_dependants.Dependant], lists_revoked: bool = False
+) -> list[Renewal]:
+    """Send an errand to each CA on a host or a token."""
+    sent: list[Renewal] = []
+    for renewal in crl_renewals.select(issuers):
+        settings: calls.CaSettings = issuers[renewal["key_index"]]["authority"]
+        host = str(settings.get("host") or "")
+        certificate = settings.get("certificate")
+        errand = kinds.RenewCrl(
+            host=host,
+            label=f"CRL of {certificate}",
+            batch=f"CRL {run.scope} {renewal['ca']}",
+            position=renewal["key_index"],
+            days=renewal["days"],
+            dependants=dependants,
+            lists_revoked=lists_revoked,
+        )
+        sent.append((_describe_failure(host, certificate), run.send(errand)))
+    return sent
+
+
+def list_failures(renewals: Iterable[Renewal]) -> list[Failure]:
+    """Return the failures of the errands that are answered."""
+    found = []
+    for context, ticket in renewals:
+        if ticket.answer.failure:
+            found.append(ticket.answer.failure.add_context(context, HostError))
+    return found
+
+
+def renew_for_people(run: Run, entries: Iterable[object] | None, default_issuer: object) -> list[Failure]:
+    """Renew the CRLs that a station's people need, and return the failures."""
+    issuers = {}
+    for position, entry in enumerate(entries or [{}]):
+        issuer = (entry.get("issuer") or default_issuer) if isinstance(entry, Mapping) else None
+        if isinstance(issuer, Mapping):
+            issuers[position] = issuer
+    return renew_delivered(run, issuers, has_people=True, has_exports=False)
+
+
+def renew_delivered(run: Run, issuers: Issuers, has_people: bool, has_exports: bool) -> list[Failure]:
+    """Renew the CRLs that the host's delivered certificates need, and return the failures.
+
+    A CA's failure is only a warning, unless a CRL that is used stays due. The arguments are those of a ``Station``.
+    """
+    station = delivered_crls.Station(run.play, run.scope, issuers, has_people, has_exports)
+    entry = partial(key_services.run_as_station, station)
+    result = run.call(calls.PLAN_CRLS, calls.KeysOptions(keys=[]), "archiver", entry=entry)
+    if result.failure:
+        return [result.failure.add_context("the CRLs of delivered certificates were not renewed")]
+    plan = result.values
+    if not plan["has_delivered"]:
+        return []
+
+    own = ask_issuers(run, issuers, {}, lists_revoked=has_people)
+    searches = [_ask_declared(run, InventoryCa(**ca), list(plan["due"])) for ca in plan["cas"]]
+    run.wait()
+
+    found = [*map(Failure.read, plan["failures"]), *list_failures([*own, *searches])]
+    distinct = {failure.message: failure for failure in found}
+    if distinct and _is_used_crl_due(run, plan["due"], searches):
+        return list(distinct.values())
+    for warning in list(distinct) or _warn_of_missing_cas(plan["due"], searches):
+        run.warn(warning)
+    return []
+
+
+def _is_used_crl_due(run: Run, due: Iterable[str], searches: Iterable[_Search]) -> bool:
+    """Return whether a due CRL that no CA has renewed may be in use."""
+    remaining = set(due)
+    for _context, ticket in searches:
+        if ticket.answer.reply and not ticket.answer.failure:
+            remaining.difference_update(ticket.answer.reply["ca_ids"])
+    if not remaining:
+        return False
+    used = run.call(calls.LIST_USED_CRLS, calls.KeysOptions(keys=[]), "archiver", entry=key_services.list_used_crls)
+    return bool(used.failure) or not remaining.isdisjoint(used.values["ca_ids"])
+
+
+def _ask_declared(run: Run, ca: InventoryCa, needed: list[str]) -> _Search:
+    label = f"CRL of {ca.certificate}"
+    batch = f"needed CRL {run.scope} {ca.name}"
+    errand = kinds.RenewNeededCrl(host=ca.host, label=label, batch=batch, ca=asdict(ca), needed=needed)
+    return _describe_failure(ca.host, ca.certificate), run.send(errand)
+
+
+def _describe_failure(host: str, certificate: object) -> str:
+    return f"the CA {certificate} on {host or 'the controller'} cannot renew its CRL"
+
+
+def _warn_of_missing_cas(due: Mapping[str, str], searches: Iterable[_Search]) -> list[str]:
+    """Return warnings if no CA that has answered has the key for a due CRL."""
+    replies = [ticket.answer.reply for _context, ticket in searches if ticket.answer.reply]
+    found = {ca_id for reply in replies for ca_id in reply["ca_ids"]}
+    warnings = [
+        f"Delivered certificates need {crl}, which is due, but no declared CA that has answered has that key. "
+        "Keep that CA declared, as an issuer or an item, until they have expired"
+        for ca_id, crl in due.items()
+        if ca_id not in found
+    ]
+    absences = [reply["absence"] for reply in replies if reply["absence"]]
+    return warnings + absences if warnings else []

@@ -1,0 +1,198 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Bring a host's services up to date: ``ca_file`` and ``crl_file``, copies of certificates, reloads and restarts."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from functools import partial
+from typing import TYPE_CHECKING, Any
+
+from ....module_utils._base.errors import StateError
+from ..._ansible.ca_inventory import InventoryCa
+from ..._ansible.failures import Failure
+from ..._ansible.module_calls import CallResult
+from ..._items.declarations import Declaration
+from ..._lifecycle.declaration import declared_keys
+from ..._tasks import key_services
+from ..errands import calls, kinds, order
+from ..errands.errand import Answer
+from .run import Run
+
+if TYPE_CHECKING:
+    from ..._lifecycle.provisioning.service_outcomes import Notification
+    from ..._lifecycle.trust.members import PlannedVisit
+    from ..._oversight.report.registered import ServicesReport
+
+
+@dataclass(frozen=True)
+class Settings:
+    """How a role notifies services.
+
+    Attributes:
+        has_tasks: Whether the user has set ``keyops_rotation_notify``.
+        duty: The login with which the vault learns what the services have loaded.
+    """
+
+    issuer: object
+    has_tasks: bool
+    settling_time: object = None
+    duty: str = "archiver"
+
+
+@dataclass(frozen=True)
+class TrustUpdate:
+    """The outcome for ``ca_file`` and ``crl_file``.
+
+    Attributes:
+        written: The files that have changed.
+        changed_keys: The keys of their items.
+        served: The keys whose services must be notified.
+    """
+
+    written: Sequence[str] = ()
+    changed_keys: Sequence[str] = ()
+    served: Sequence[str] = ()
+    failure: Failure | None = None
+
+
+class Services:
+    """The services of one host.
+
+    Attributes:
+        is_down: Whether a service has not come back, which stops later batches.
+        failure: That of the last notification.
+    """
+
+    def __init__(self, run: Run, declared: Sequence[Declaration], settings: Settings) -> None:
+        self.is_down = False
+        self._run = run
+        self._declared = declared
+        self._settings = settings
+        self.failure: Failure | None = None
+        self._notification: Notification | None = None
+        self._trust = TrustUpdate()
+
+    def notify(
+        self,
+        keys: Sequence[str] | None,
+        changed_keys: Sequence[str],
+        runs_handlers: bool = False,
+        records_loaded: bool = False,
+    ) -> Notification | None:
+        """Notify and verify the services, and return what was observed; None without services, or if the host fails.
+
+        Args:
+            keys: The keys whose services are meant. If None, all keys that have services.
+            changed_keys: The keys whose change the host's files may not show.
+            records_loaded: Whether the first call needs the vault too. Otherwise its outage delays no reload.
+        """
+        run = self._run
+        settings = self._settings
+        options = calls.ServiceOptions(keys=self._select_items(keys), manage_services=True)
+        if not options["keys"]:
+            return None
+        if settings.settling_time is not None:
+            options["settling_time"] = settings.settling_time
+
+        first_duty = settings.duty if records_loaded else None
+        first_options: calls.ServiceOptions = {**options, "changed_keys": changed_keys}
+        result = run.call(calls.NOTIFY, first_options, first_duty)
+        # A key that its services reject is restored once, so this repeats at most once.
+        while result.is_complete and result.values["notification"]["pending"]:
+            cause = self._run_user_tasks(result.values["switched"], runs_handlers)
+            options["observed"] = {**result.values["observed"], "failure": cause}
+            result = run.call(calls.NOTIFY, options, settings.duty)
+        self.failure = result.failure
+        self._notification = result.values["notification"] if result.is_complete else None
+        if self._notification and self._notification["down"]:
+            self.is_down = True
+        return self._notification
+
+    def update_trust(self, caller: str, predicted_keys: Sequence[str] = ()) -> TrustUpdate:
+        """Write ``ca_file`` and ``crl_file`` when no CA changes any more, and return the outcome.
+
+        The arguments are those of a ``Membership``.
+        """
+        # Not at the top: most hosts have neither file.
+        from ..._lifecycle.trust import members
+
+        run = self._run
+        items = declared_keys.select(self._declared, "key_services", self._settings.issuer, True, run.warn)
+        membership = members.Membership(run.play, caller, f"{run.scope} {caller}", predicted_keys)
+
+        def call(step: members.TrustStep) -> CallResult[members.TrustValues]:
+            entry = partial(key_services.run_as_member, membership, step)
+            return run.call(calls.UPDATE_TRUST, calls.KeysOptions(keys=items), "archiver", entry=entry)
+
+        plan = call(members.Member.plan)
+        if plan.failure or not plan.values["is_member"]:
+            self._trust = TrustUpdate(failure=plan.failure)
+            return self._trust
+        reported = self._read_cas(plan.values["visits"])
+        result = call(partial(members.Member.update, reported=reported))
+        values = result.values
+        written = []
+        for row in values.get("results") or ():
+            written += row["written"]
+        self._trust = TrustUpdate(written, values.get("changed_keys", ()), values.get("served", ()), result.failure)
+        return self._trust
+
+    def list_failures(self) -> list[Failure]:
+        """Return the failures of the trust files and of the last notification."""
+        return [failure for failure in (self._trust.failure, self.failure) if failure]
+
+    def describe(self) -> ServicesReport:
+        """Return the member ``services`` of a routine's result, for the summary and for later batches."""
+        notification = self._notification
+        return {
+            "is_down": self.is_down,
+            "errors": notification["errors"] if notification else {},
+            "not_notified": notification["not_notified"] if notification else {},
+            "trust_files": list(self._trust.written),
+        }
+
+    def _read_cas(self, visits: Sequence[PlannedVisit]) -> dict[str, Mapping[str, Any]]:
+        """Wait until no CA changes any more, and return their reports by name."""
+        tickets = {}
+        for visit in visits:
+            ca = InventoryCa(**visit["ca"])
+            label = f"read {ca.certificate}"
+            errand = kinds.ReadTrust(
+                host=ca.host, label=label, batch=visit["topic"], ca=visit["ca"], renews=visit["renews"]
+            )
+            tickets[ca.name] = self._run.send(errand)
+        self._run.stage = order.TRUST
+        self._run.wait()
+        return {name: _read_report(ticket.answer) for name, ticket in tickets.items()}
+
+    def _select_items(self, keys: Sequence[str] | None) -> list[declared_keys.ModuleItem]:
+        settings = self._settings
+        if keys is None:
+            return declared_keys.select(
+                self._declared, "key_services", settings.issuer, settings.has_tasks, self._run.warn
+            )
+        wanted = set(keys)
+        selected = [item for item in self._declared if item.key in wanted]
+        return declared_keys.select(selected, "key_services", settings.issuer, True, self._run.warn)
+
+    def _run_user_tasks(self, switched: Sequence[Mapping[str, Any]], runs_handlers: bool) -> str | None:
+        """Run the user's notify tasks and handlers, if there are any. Return why they have failed, or None."""
+        if not (runs_handlers or (self._settings.has_tasks and switched)):
+            return None
+        ticket = self._run.send(kinds.Notify(switched=switched, runs_handlers=runs_handlers))
+        self._run.owes_notification = True
+        self._run.wait()
+        self._run.owes_notification = False
+        return ticket.answer.failure.message if ticket.answer.failure else None
+
+
+def _read_report(answer: Answer[Mapping[str, Any]]) -> Mapping[str, Any]:
+    """Return the fields of a ``CaReport``, also for a CA that could not be asked."""
+    if answer.failure is None:
+        return answer.reply or {}
+    error = {"class": StateError.__name__, "message": answer.failure.message}
+    return {"problem": error, "remedies": list(answer.failure.remedies)}

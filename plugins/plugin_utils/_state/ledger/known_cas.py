@@ -1,0 +1,65 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Answer what runs have recorded about the user's own CAs. All of it is the claim of their hosts."""
+
+from __future__ import annotations
+
+import datetime
+from collections.abc import Collection
+from dataclasses import replace
+
+from ....module_utils._base.formats import times
+from ....module_utils._pki.ca import crl_dates
+from ..vault.contract import Vault
+from . import standing
+from .entries import ca_copies, observed_cas
+from .entries.ca_copies import CaCopy
+
+
+def has_had_crl(vault: Vault, ca_id: str) -> bool:
+    """Return whether the CA with this key identifier has ever reported a CRL."""
+    return any(dates["next_update"] for dates in observed_cas.read_all(vault, [ca_id]).values())
+
+
+def find_due_crls(
+    vault: Vault, ca_ids: Collection[str], grace: datetime.timedelta = datetime.timedelta(0)
+) -> dict[str, str]:
+    """Return, by key identifier, the expiry of each of these unexpired CAs' last known CRLs that is due.
+
+    One that has not expired is left out until it has been due for the time ``grace``.
+    """
+    offline = find_offline(vault)
+    due = {}
+    for ca_id, dates in observed_cas.read_all(vault, ca_ids).items():
+        if not dates["next_update"]:
+            continue
+        end = times.parse(dates["next_update"])
+        days = (end - times.parse(dates["this_update"])).days
+        due_time = crl_dates.compute_due_time(end, days, ca_id in offline)
+        if min(due_time + grace, end) <= times.now() < times.parse(dates["not_after"]):
+            due[ca_id] = dates["next_update"]
+    return due
+
+
+def list_on_host(vault: Vault, host: str) -> list[CaCopy]:
+    """Return the copies of a host's CAs, without their banned former keys."""
+    return [drop_banned(vault, copy) for copy in ca_copies.read_all(vault) if copy.host == host]
+
+
+def find_offline(vault: Vault) -> dict[str, CaCopy]:
+    """Return the copies of the offline CAs by key identifier. That of a former key has the date of its own CRL."""
+    offline = {copy.id: drop_banned(vault, copy) for copy in ca_copies.read_all(vault) if copy.is_offline}
+    for copy in list(offline.values()):
+        for crl in copy.former:
+            offline.setdefault(crl["id"], replace(copy, next_update=crl["next_update"]))
+    return offline
+
+
+def drop_banned(vault: Vault | None, copy: CaCopy) -> CaCopy:
+    """Return a copy without the dates of its banned former keys, which sign no further CRL."""
+    if vault is None or not copy.former:
+        return copy
+    banned = standing.find_banned(vault, {crl["key_id"] for crl in copy.former})
+    return replace(copy, former=[crl for crl in copy.former if crl["key_id"] not in banned])

@@ -1,0 +1,79 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Record which CRLs the members have in their ``crl_file``, and answer which of them lack a current one."""
+
+from __future__ import annotations
+
+import datetime
+from collections.abc import Collection, Mapping
+
+from ....module_utils._base.formats import times
+from ....module_utils._protocol.key_services import CrlDates
+from ..vault.contract import Vault
+from . import standing
+from .entries import key_notes, observed_cas, observed_keys
+from .entries.observed_keys import ObservedKey, ObservedKeys
+
+
+def record(vault: Vault | None, host: str, crls_by_key: Mapping[str, Mapping[str, CrlDates]]) -> list[str]:
+    """Store what a host has reported for each of its keys with a ``crl_file``, and return warnings."""
+
+    def change(keys: ObservedKeys) -> None:
+        for key in keys.keys() & crls_by_key.keys():
+            keys[key].crls = observed_keys.parse_crls(crls_by_key[key])
+
+    return observed_keys.update(vault, host, change) if crls_by_key else []
+
+
+def find_unaware(
+    vault: Vault, hosts: Collection[str], ca_ids: Mapping[str, str], just_revoked: Collection[str]
+) -> list[tuple[str, str]]:
+    """Return the host and key of each member in service whose ``crl_file`` is older than one of these revocations.
+
+    Args:
+        ca_ids: By the digest of each revoked certificate, the key identifier of its CA.
+        just_revoked: The digests of those whose revocation no member can know yet.
+    """
+    if not ca_ids:
+        return []
+    latest = observed_cas.read_all(vault, set(ca_ids.values()))
+    # A CRL has a revocation if it was signed after the note, or is the last that its CA has reported.
+    required_times: dict[str, str] = {}
+    for digest, ca_id in ca_ids.items():
+        known = [key_notes.read_revocation_time(vault, digest), latest[ca_id]["this_update"] if ca_id in latest else ""]
+        required = min(filter(None, known), default="")
+        required_times[ca_id] = max(required, required_times.get(ca_id, ""))
+    changed_cas = {ca_id for digest, ca_id in ca_ids.items() if digest in just_revoked}
+
+    members = []
+    for host, keys in sorted(observed_keys.read_all(vault, hosts).items()):
+        for key, observed in sorted(keys.items()):
+            held = observed.crls.keys() & required_times.keys()
+            is_older = any(observed.crls[ca_id]["this_update"] < required_times[ca_id] for ca_id in held)
+            if is_older or held & changed_cas:
+                members.append((host, key))
+    out_of_service = standing.find_out_of_service(vault, {host for host, _key in members})
+    return [(host, key) for host, key in members if host not in out_of_service]
+
+
+class CurrentCrls:
+    """The latest CRLs that the CAs of some members have reported."""
+
+    def __init__(self, vault: Vault, keys_by_host: Mapping[str, ObservedKeys]) -> None:
+        ca_ids: set[str] = set()
+        for keys in keys_by_host.values():
+            for observed in keys.values():
+                ca_ids.update(observed.crls)
+        self._dates = observed_cas.read_all(vault, ca_ids)
+
+    def is_lacking(self, observed: ObservedKey, now: datetime.datetime) -> bool:
+        """Return whether a key's file has a CRL that has expired, or that its CA has replaced."""
+        for ca_id, dates in observed.crls.items():
+            if dates["next_update"] and times.parse(dates["next_update"]) <= now:
+                return True
+            latest = self._dates[ca_id]["this_update"] if ca_id in self._dates else ""
+            if latest and times.parse(dates["this_update"]) < times.parse(latest):
+                return True
+        return False

@@ -1,0 +1,134 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Answer which keys the vault's notes place on a host although no item declares them, and which CRLs they lack.
+
+A role may declare keys that the inventory does not have, and an item may have been deleted. The notes are the host's
+claims. They may cause a report, but never supply a name, an issuer or a path to write.
+"""
+
+from __future__ import annotations
+
+import datetime
+from collections.abc import Collection, Iterable, Mapping
+from dataclasses import dataclass, field
+from typing import Union
+
+from ....module_utils._base.formats import times
+from ....module_utils._base.locations import spellings
+from ....module_utils._base.locations.location import KeyLocation
+from ....module_utils._pki.keys.key_patterns import KeyPattern
+from ..vault.contract import Vault
+from . import known_cas, location_notes, member_crls, standing
+from .entries import managed_keys, observed_keys
+from .entries.observed_keys import ObservedKey
+
+#: What an item declares: the location of a key, or a pattern.
+Coverage = Union[str, KeyPattern]
+
+#: A daily rotation may still renew a CRL that became due within this time, because a declared key has the same CA.
+_CRL_GRACE = datetime.timedelta(days=1)
+
+
+@dataclass
+class UndeclaredKey:
+    """A key that the notes place on a host, and that no item declares.
+
+    Attributes:
+        location: What its item would have in the option ``key``.
+        archived_ids: The IDs of the archived keys that are expected there. An age identity file may have several.
+        observed: What a run last saw there, if the key has a certificate.
+    """
+
+    location: str
+    archived_ids: list[str] = field(default_factory=list)
+    observed: ObservedKey = field(default_factory=ObservedKey)
+
+    @property
+    def file(self) -> str | None:
+        """The path of its file. A key on a token has none, and cannot be inspected without its item's PIN."""
+        return KeyLocation.parse(self.location).file
+
+
+def read(
+    vault: Vault, host: str, declared: Collection[Coverage], expected: Mapping[str, str] | None = None
+) -> list[UndeclaredKey]:
+    """Return the undeclared keys of a host that is in service.
+
+    Args:
+        declared: The locations of the host's items, including the absent ones.
+        expected: The archived keys that the vault expects on the host, if the caller has read them.
+    """
+    if expected is None:
+        expected = location_notes.find_expected_by_host(vault, [host]).get(host, {})
+    observed = {}
+    if managed_keys.find_undeclared(
+        vault, host, _list_locations(declared)
+    ):  # one listing, which is cheaper than the journal
+        observed = observed_keys.read_all(vault, [host])[host]
+    keys = select(declared, expected, observed)
+    if keys and standing.read_host(vault, host).is_out_of_service:
+        return []
+    return keys
+
+
+def select(
+    declared: Collection[Coverage], expected: Mapping[str, str], observed: Mapping[str, ObservedKey]
+) -> list[UndeclaredKey]:
+    """Return those of a host's archived and observed keys that are not declared, without successors and old keys."""
+    keys: dict[str, UndeclaredKey] = {}
+    for text, key_id in expected.items():
+        location = KeyLocation.parse(text)
+        if not (location.is_successor or location.is_predecessor(key_id)):
+            name = _normalize(text)
+            keys.setdefault(name, UndeclaredKey(name)).archived_ids.append(key_id)
+    for text, entry in observed.items():
+        name = _normalize(text)
+        keys.setdefault(name, UndeclaredKey(name)).observed = entry
+
+    matched = set(spellings.match(map(_normalize, _list_locations(declared)), keys).values())
+    return [keys[name] for name in sorted(keys) if name not in matched and not _is_match(name, declared)]
+
+
+def is_declared(location: str, declared: Collection[Coverage]) -> bool:
+    """Return whether one of the declared locations covers this one, however each is spelled."""
+    has_own_item = spellings.match(map(_normalize, _list_locations(declared)), [_normalize(location)])
+    return bool(has_own_item) or _is_match(location, declared)
+
+
+def describe_due_crls(vault: Vault, keys: Iterable[UndeclaredKey]) -> dict[str, str]:
+    """Return, by location, why a key needs a new CRL: in its ``crl_file``, or from the CA of its certificate."""
+    now = times.now()
+    observed_by_location = {key.location: key.observed for key in keys}
+    issuer_ids = {}
+    for location, observed in observed_by_location.items():
+        certificate = observed.certificate
+        if certificate and not certificate.is_self_signed and now < times.parse(certificate.not_after):
+            issuer_ids[location] = certificate.ca_id
+    due = known_cas.find_due_crls(vault, set(issuer_ids.values()), _CRL_GRACE) if issuer_ids else {}
+    current = member_crls.CurrentCrls(vault, {"": observed_by_location})
+
+    descriptions = {}
+    for location, observed in observed_by_location.items():
+        problems = []
+        expiry = due.get(issuer_ids.get(location, ""))
+        if expiry:
+            problems.append(f"the CRL of its CA, valid until {expiry}, is due")
+        if current.is_lacking(observed, now):
+            problems.append("its crl_file has a CRL that has expired or was replaced")
+        if problems:
+            descriptions[location] = ", and ".join(problems)
+    return descriptions
+
+
+def _list_locations(declared: Iterable[Coverage]) -> list[str]:
+    return [coverage for coverage in declared if isinstance(coverage, str)]
+
+
+def _is_match(location: str, declared: Iterable[Coverage]) -> bool:
+    return any(isinstance(coverage, KeyPattern) and coverage.covers(location) for coverage in declared)
+
+
+def _normalize(location: str) -> str:
+    return location_notes.normalize(KeyLocation.parse(location).declared_key)

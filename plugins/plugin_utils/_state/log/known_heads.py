@@ -1,0 +1,266 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Detect the rollback of a vault with the event log heads that are known outside it (docs/formats.md).
+
+Every check uses three sources: the heads that this controller remembers, those that the operator expects, and those in
+the receipts of the task's host (``Vault.evidence``). A host can lie, so its heads are never remembered or logged: they
+stop only its own task, and have no part in the decision to trust a copy.
+
+A restored backup lacks some of these heads, even after its log has grown past their numbers. A log is identified by its
+first event, so a new vault at an old path starts afresh. A head normally applies only to the vault address at which it
+was observed, because agents' copies and restore exercises have their own events. The head of a hold or a destruction
+applies to every copy of the vault.
+
+Each remembered head is an empty file, so parallel workers need no lock, and a killed run leaves no partial file.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Collection, Iterable, Mapping
+from pathlib import Path
+
+from ....module_utils._base import portability
+from ....module_utils._base.errors import OptionError, StateError, VaultRolledBack
+from ....module_utils._base.formats import canonical, paths
+from ....module_utils._base.remedy_rows import offer
+from ....module_utils._pki.statements.codec import Head
+from ..vault.contract import Vault
+from . import acceptances, event_log
+
+#: The scope of the heads that apply to every copy of a vault.
+_ALL_COPIES_SCOPE = "all"
+#: The name of a head file: the scope, the event number and the digest.
+_FILE_NAME_PATTERN = re.compile(r"([0-9a-z]+)-([0-9]{1,12})-([0-9a-f]{64})")
+#: When a scope has this many older head files, those whose events the vault still has are removed.
+_MAX_OLD_HEADS = 32
+
+
+def get_state_directory() -> Path:
+    """Return the path of the controller's state directory."""
+    state_home = os.environ.get("XDG_STATE_HOME") or os.path.expanduser("~/.local/state")
+    return Path(state_home, "keyops-controller")
+
+
+def remember(vault: Vault, head: Head, binds_copies: bool = False) -> None:
+    """Store the number and digest of one of the vault's events on the controller, to detect a later rollback.
+
+    Args:
+        binds_copies: Whether every copy of the vault must have the event, and not only the vault at this address.
+
+    Raises:
+        StateError: The state directory cannot be written.
+    """
+    directory = _find_heads_directory(vault)
+    if directory is None:
+        return
+
+    scope = _ALL_COPIES_SCOPE if binds_copies else _hash_vault_address(vault)
+    try:
+        get_state_directory().mkdir(mode=0o700, parents=True, exist_ok=True)
+        directory.mkdir(mode=0o700, parents=True, exist_ok=True)
+        if not _list_head_files(directory, [_ALL_COPIES_SCOPE, _hash_vault_address(vault)]):
+            vault.evidence.is_first_contact = True
+            vault.evidence.announce_first_contact()
+        head_file = directory / f"{scope}-{head.number}-{head.digest}"
+        head_file.touch(mode=0o600)
+        if binds_copies:
+            _fsync_directory(directory)
+
+        if _list_surplus_heads(directory, scope, head):
+            with vault.take_turn("known heads"):  # one worker reads their events, and the others find none left
+                surplus = _list_surplus_heads(directory, scope, head)
+                lost = event_log.find_missing_heads(vault, surplus.values())
+                _remove(path for path, known in surplus.items() if known not in lost)
+    except OSError as error:
+        raise _build_state_error(error) from error
+
+
+def _list_surplus_heads(directory: Path, scope: str, newest: Head) -> dict[Path, Head]:
+    """Return a scope's heads before ``newest`` by their files, if there are enough of them to clean up."""
+    stored = _list_head_files(directory, [scope])
+    older = {path: known for path, known in stored.items() if known.number < newest.number}
+    return older if len(older) >= _MAX_OLD_HEADS else {}
+
+
+def find_missing_heads(vault: Vault) -> list[Head]:
+    """Return the heads that this controller remembers and the vault's log lacks, in ascending order.
+
+    Raises:
+        StateError: The state directory cannot be read.
+    """
+    return event_log.find_missing_heads(vault, _read_stored_heads(vault).values())
+
+
+def find_unaccepted_heads(vault: Vault, expected: Iterable[Head] = ()) -> list[Head]:
+    """Return the remembered and expected heads that are lost and await an acceptance, in ascending order."""
+    lost_expected = event_log.find_missing_heads(vault, [*expected, *vault.evidence.read_expected()])
+    lost = {*find_missing_heads(vault), *acceptances.find_unaccepted(vault, lost_expected)}
+    return sorted(lost, key=lambda head: (head.number, head.digest))
+
+
+def was_known(vault: Vault) -> bool:
+    """Return whether this controller remembered a head of the vault before this task."""
+    return not vault.evidence.is_first_contact and bool(_read_stored_heads(vault))
+
+
+def has_evidence(vault: Vault) -> bool:
+    """Return whether a task that contacts no host has any head that could reveal a rollback."""
+    return was_known(vault) or bool(vault.evidence.read_expected())
+
+
+def explain_rollback(vault: Vault, expected: Iterable[Head] = ()) -> str | None:
+    """Return a message for the user if the vault's log lacks an event that it is known to have had, or else None."""
+    lost = find_unaccepted_heads(vault, expected)
+    if not lost:
+        return _explain_lost_receipts(vault)
+    merge = offer("Run the playbook merge with a newer copy", "run", playbook="merge", keyops_vault_copy="FILE")
+    accept = offer("with -e keyops_accept_rollback=REASON", "run", playbook="merge", keyops_accept_rollback="REASON")
+    return (
+        f"the vault was rolled back: its log lacks event {lost[-1].number} ({lost[-1].digest[:16]}), which it had "
+        f"before, so later bans, holds, destructions and keys may be missing. {merge} if there is one, and in "
+        f"any case {accept} (docs/how-to/restore-a-backup.md)"
+    )
+
+
+def _explain_lost_receipts(vault: Vault) -> str | None:
+    """Return a message if the receipts of the task's host reveal a rollback, or else None.
+
+    Any acceptance covers them, because a merge contacts no host and cannot name their heads.
+    """
+    lost = event_log.find_missing_heads(vault, vault.evidence.read_receipted())
+    if not lost or acceptances.is_recorded(vault):
+        return None
+    accept = offer("with -e keyops_accept_new_vault=REASON", "run", playbook="merge", keyops_accept_new_vault="REASON")
+    text = "run the playbook merge with any newer copy and -e keyops_accept_rollback=REASON"
+    merge = offer(text, "run", playbook="merge", keyops_vault_copy="FILE", keyops_accept_rollback="REASON")
+    return (
+        f"a receipt of this host shows that the vault was rolled back: it lacks event {lost[-1].number} "
+        f"({lost[-1].digest[:16]}) and its archive, so later bans and holds may be missing too. If a backup was "
+        f"restored, {merge}. If that finds no rollback, or the key was archived in another vault, run it {accept} "
+        "(docs/how-to/restore-a-backup.md)"
+    )
+
+
+def list_warnings(vault: Vault) -> list[str]:
+    """Return a warning if the vault was restored to an older state, or if the controller cannot check that.
+
+    The check needs a readable state directory and valid expected heads. Neither case stops the recovery of a key.
+    """
+    try:
+        message = explain_rollback(vault)
+    except (StateError, OptionError) as error:
+        return [str(error)]
+    return [message] if message else []
+
+
+def require_current(vault: Vault, expected: Collection[Head] = (), refused: str = "destroyed") -> None:
+    """Raise VaultRolledBack if the vault's log lacks an event that it is known to have had.
+
+    The message begins with "nothing was" and the verb ``refused``.
+
+    Args:
+        expected: The heads that a task names before it destroys archives. No acceptance covers their loss, because
+            anyone who can restore a backup can also forge that event.
+    """
+    message = explain_rollback(vault, expected)
+    if message:
+        raise VaultRolledBack(f"nothing was {refused}, because {message}")
+
+    lost = event_log.find_missing_heads(vault, expected) if expected else []
+    if lost:
+        digests = ", ".join(head.digest for head in lost)
+        remedy = offer("add these digests to keyops_known_lost_heads, or take them out of expected_heads", "correct")
+        raise VaultRolledBack(
+            f"nothing was {refused}, because the vault was rolled back: its log lacks the expected heads {digests}. "
+            f"If you have accepted that rollback, {remedy}"
+        )
+
+
+def forget(vault: Vault, heads: Iterable[Head]) -> None:
+    """Delete the controller's notes of these log events (number and digest), whose loss an operator accepted."""
+    accepted = set(heads)
+    try:
+        _remove(path for path, known in _read_stored_heads(vault).items() if known in accepted)
+    except OSError as error:
+        raise _build_state_error(error) from error
+
+
+def _find_heads_directory(vault: Vault) -> Path | None:
+    """Return the controller's directory that records this vault's latest audit log events, to detect a rollback.
+
+    Return None if the vault has no events, or is only a file with the data for one recovery request.
+    """
+    if not vault.address or vault.address.startswith("request_file "):
+        return None
+
+    first_event = vault.read([paths.event(1)]).get(paths.event(1))
+    if first_event is None:
+        return None
+    return get_state_directory() / "heads" / canonical.hash_bytes(first_event)
+
+
+def _hash_vault_address(vault: Vault) -> str:
+    """Return 16 hex digits of the SHA-256 of the vault's address (its path or URL), for use in file names."""
+    return canonical.hash_bytes(os.fsencode(vault.address))[:16]
+
+
+def _read_stored_heads(vault: Vault) -> Mapping[Path, Head]:
+    """Return the audit log events (number and digest) that the controller has saved to detect a vault rollback.
+
+    Each is saved as one file, whose path is its key in the result.
+    """
+    directory = _find_heads_directory(vault)
+    if directory is None:
+        return {}
+
+    try:
+        return _list_head_files(directory, [_ALL_COPIES_SCOPE, _hash_vault_address(vault)])
+    except (FileNotFoundError, NotADirectoryError):
+        return {}
+    except OSError as error:
+        raise _build_state_error(error) from error
+
+
+def _list_head_files(directory: Path, scopes: list[str]) -> dict[Path, Head]:
+    """Parse the file names ``SCOPE-NUMBER-DIGEST`` in a directory, and return each file's event number and digest.
+
+    Only the given scopes count. A scope is the hash of one vault's address, or ``all`` for every copy of the vault.
+    """
+    heads = {}
+    for name in os.listdir(directory):
+        match = _FILE_NAME_PATTERN.fullmatch(name)
+        if not match:
+            continue
+        scope, number, digest = match.groups()
+        if scope in scopes:
+            heads[directory / name] = Head(int(number), digest)
+    return heads
+
+
+def _remove(files: Iterable[Path]) -> None:
+    """Delete these files, ignoring missing ones."""
+    for path in files:
+        path.unlink(missing_ok=True)
+
+
+def _fsync_directory(directory: Path) -> None:
+    """Flush a directory's entries to disk. Windows cannot open a directory for that."""
+    if not portability.IS_POSIX:
+        return
+    descriptor = os.open(directory, os.O_RDONLY)
+    try:
+        os.fsync(descriptor)
+    finally:
+        os.close(descriptor)
+
+
+def _build_state_error(error: OSError) -> StateError:
+    """Convert a failure to access the controller's state directory into an error with a remedy."""
+    return StateError(
+        f"the controller cannot keep the head of the event log in {get_state_directory()} ({error.strerror}), so it "
+        "would not detect a restored backup; set XDG_STATE_HOME to a writable directory that persists"
+    )

@@ -1,0 +1,168 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Open the vault that the option ``vault`` specifies."""
+
+from __future__ import annotations
+
+import importlib.util
+import os
+from collections.abc import Mapping
+
+from ....module_utils._base import portability
+from ....module_utils._base.errors import OptionError, VaultReadOnly, VaultUnavailable
+from ....module_utils._base.remedy_rows import offer
+from . import sqlite_file
+from .carried import open_request
+from .contract import Paths, Vault
+from .named import describe_address
+from .servers.server_options import read_server_options
+from .sqlite import SqliteVault
+
+# The server client is slow to import, and the workers share one login, so it is imported before Ansible forks.
+# Only the workers know which backend is configured, so an installed hvac is taken to mean that a server is used.
+if importlib.util.find_spec("hvac"):
+    importlib.import_module("ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.servers.openbao")
+
+
+def open_vault(
+    options: Mapping[str, object] | None, check_mode: bool = False, may_create: bool = True, allow_missing: bool = False
+) -> Vault:
+    """Open and return the vault that the option ``vault`` specifies.
+
+    Args:
+        options: The validated value of the option ``vault``.
+        check_mode: Open the vault read-only, and create nothing.
+        may_create: Create a missing SQLite vault; in check mode, treat it as empty. If false, the vault must exist, so
+            that a mistyped path is not mistaken for an empty vault.
+        allow_missing: Return an ``EmptyVault`` for a missing SQLite vault instead of creating it.
+
+    Raises:
+        OptionError: The option is missing or incomplete.
+        VaultUnavailable: The vault does not exist and may not be created.
+        VaultError: The vault cannot be opened.
+    """
+    if not options:
+        raise OptionError("vault: this needs a vault; set for example vault: {backend: sqlite, path: /absolute/path}")
+    if options.get("backend") == "openbao":
+        vault = _open_openbao(options, check_mode)
+    elif options.get("backend") == "request_file":
+        vault = _open_request_file(options, check_mode)
+    elif options.get("url"):
+        raise OptionError("vault.url: it is for a vault server; set vault.backend to openbao, or remove it")
+    elif not portability.IS_POSIX:
+        raise OptionError("a SQLite vault cannot be opened on Windows; ask the officer to send the letter as a file")
+    else:
+        vault = _open_sqlite(options, check_mode, may_create, allow_missing)
+    vault.address = describe_address(options)
+    return vault
+
+
+def _open_request_file(options: Mapping[str, object], check_mode: bool) -> Vault:
+    """Open a file that carries a recovery request to an offline recovery agent, as an in-memory vault."""
+    return open_request(options.get("path"), writable=not check_mode)
+
+
+def _open_openbao(options: Mapping[str, object], check_mode: bool) -> Vault:
+    """Open a vault on an OpenBao or HashiCorp Vault server."""
+    # Imported here because it needs the optional library hvac.
+    from .servers.openbao import OpenBaoVault
+
+    return OpenBaoVault(read_server_options(options, os.environ), writable=not check_mode)
+
+
+def find_path_to_create(options: Mapping[str, object]) -> str | None:
+    """Return the path of a SQLite vault that is missing and may be created; None for any other vault."""
+    if options.get("backend") != "sqlite" or options.get("url") or options.get("create") is False:
+        return None
+    path = _get_sqlite_path(options)
+    if _sqlite_vault_exists(path):
+        return None
+    return path
+
+
+def _get_sqlite_path(options: Mapping[str, object]) -> str:
+    """Return the normalized path of a SQLite vault's file; raise OptionError unless it is an absolute file path."""
+    path = options.get("path")
+    if not isinstance(path, str) or not os.path.isabs(path) or path.endswith("/") or "\0" in path:
+        raise OptionError("vault.path: the SQLite vault needs the absolute path of its file")
+    return os.path.normpath(path)
+
+
+def _sqlite_vault_exists(path: str) -> bool:
+    """Return whether a non-empty SQLite vault file exists; raise VaultUnsafe if other users could tamper with it."""
+    # A run that was killed before it created the tables leaves an empty file.
+    return sqlite_file.check(path) and os.path.getsize(path) > 0
+
+
+def _open_sqlite(options: Mapping[str, object], check_mode: bool, may_create: bool, allow_missing: bool) -> Vault:
+    """Open the SQLite vault that the options name, read-only in check mode.
+
+    A missing vault is an error if the option ``create`` is false. Otherwise ``allow_missing`` gives an empty stand-in
+    for it. Failing that, ``may_create`` creates it (a stand-in in check mode), or else VaultUnavailable is raised.
+    """
+    path = _get_sqlite_path(options)
+    if _sqlite_vault_exists(path):
+        return SqliteVault(path, writable=not check_mode)
+
+    if options.get("create") is False:
+        raise VaultUnavailable(
+            f"vault.path: there is no vault at {path}, and vault.create is false. Correct the path; only to start a "
+            "new, empty vault there, set create: true in keyops_vault"
+        )
+    if allow_missing or (may_create and check_mode):
+        return EmptyVault()
+    if not may_create:
+        raise explain_missing(path)
+
+    sqlite_file.create(path)
+    sqlite_file.check(path)
+    return SqliteVault(path)
+
+
+def build_creation_warning(path: str, check_mode: bool) -> str:
+    """Return the warning that a task has created a new, empty vault, or would create one in check mode."""
+    action = "would be created" if check_mode else "was created"
+    return (
+        f"A new, empty vault {action} at {path}. If you have a vault already, stop and correct keyops_vault. "
+        "Otherwise add create: false to keyops_vault once it exists, so that a wrong path fails"
+    )
+
+
+def explain_missing(path: str) -> VaultUnavailable:
+    """Return the error for a SQLite vault that does not exist."""
+    remedy = offer("specify the one that key_archive created", "correct")
+    return VaultUnavailable(f"vault.path: there is no vault at {path}; {remedy}")
+
+
+class EmptyVault(Vault):
+    """A read-only stand-in for a vault that has not been created, as in check mode."""
+
+    def close(self) -> None:
+        """Do nothing, because this stand-in for a missing vault holds no resources."""
+        return
+
+    def require_writable(self) -> None:
+        """Raise VaultReadOnly, because this vault has no storage."""
+        raise VaultReadOnly("nothing is created in check mode")
+
+    def _create(self, objects: Mapping[str, bytes]) -> frozenset[str]:
+        """Raise VaultReadOnly, because this stand-in for a missing vault has no storage."""
+        raise VaultReadOnly("nothing is created in check mode")
+
+    def _exists(self, paths: Paths) -> frozenset[str]:
+        """Return no paths, because this stand-in for a missing vault has no objects."""
+        return frozenset()
+
+    def _read(self, paths: Paths) -> dict[str, bytes]:
+        """Return no contents, because this stand-in for a missing vault has no objects."""
+        return {}
+
+    def _list(self, prefix: str, after: str, limit: int | None) -> Paths:
+        """Return no paths, because this stand-in for a missing vault has no objects."""
+        return []
+
+    def _destroy(self, paths: Paths) -> None:
+        """Raise VaultReadOnly, because this stand-in for a missing vault has no storage."""
+        raise VaultReadOnly("nothing is destroyed in check mode")

@@ -1,0 +1,351 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Store the central vault of a fleet in a KV version 2 secrets engine of OpenBao or HashiCorp Vault.
+
+- An object is one secret with one version, ``{"content": base64, "writer": ...}``, created with check-and-set 0. The
+  server's policies (roles/vault) decide what a credential may do. None of them grants an update or a delete.
+- Under such a policy, the server answers a second ``create`` with 403, the same status as for a forbidden path. Only
+  the existence of the object distinguishes the two cases.
+- ``writer`` is a random ID of one call of ``create``. It shows whether an existing object was created by this call, so
+  that one event is never recorded twice: the first response may have been lost on its way to this client, or to a
+  standby or load balancer that then repeated the HTTP request. For a credential that may not read what it creates (the
+  archiver of sealed keys, which are named by their digests), the object is reported as already existing.
+- A destroyed object keeps its metadata, and therefore its name.
+- An engine that deletes automatically (``delete_version_after``) cannot be an archive, so nothing is written to it.
+"""
+
+from __future__ import annotations
+
+import base64
+import binascii
+import json
+import re
+import secrets
+import time
+from collections.abc import Iterator, Mapping
+from contextlib import AbstractContextManager
+from typing import Any
+
+from .....module_utils._base.errors import ArchiveExpires, NotAVault, VaultError, VaultForbidden, VaultReadOnly
+from ..contract import Paths, Vault
+from . import server_expiry, token_cache, turns
+from .rare_objects import RareObjects
+from .server import Server
+from .server_connection import ServerResponse
+from .server_listing import Listing
+from .server_options import ServerOptions
+
+#: The seconds to wait before each attempt to read an object that may have caused a refused ``create``.
+_STALE_READ_PAUSES = (0.0, 0.3, 1.0)
+#: The seconds after which a worker loses its turn. A turn takes a few HTTP requests.
+_STALL_TIMEOUT = 3.0
+
+
+class OpenBaoVault(Vault):
+    """A vault in the KV engine that the options name, accessed with the credential in the options."""
+
+    is_remote = True
+
+    def __init__(self, options: ServerOptions, writable: bool = True) -> None:
+        """Prepare a client for a vault on an OpenBao or HashiCorp Vault server. It connects at the first operation.
+
+        Raises:
+            OptionError: The library hvac is missing.
+        """
+        self._server = Server(options)
+        self._listing = Listing(self._server, self._fetch_names)
+        self._rare = RareObjects(self._listing.read_level)
+        self._mount = options.mount
+        self._writable = writable
+        self._engine_is_checked = False
+
+    @property
+    def server(self) -> Server:
+        """The HTTP client of the vault server. Tasks that request certificates there can reuse its login."""
+        return self._server
+
+    def close(self) -> None:
+        """Close all connections to the vault server."""
+        self._server.close()
+
+    def require_writable(self) -> None:
+        """Raise VaultError if the vault is read-only, or its secrets engine is not KV version 2 or deletes old data.
+
+        The engine is checked only once, so calling this before a write costs no additional HTTP request.
+        """
+        self._refuse_unless_writable("created")
+        self._check_engine()
+
+    def _take_turn(self, name: str) -> AbstractContextManager[None]:
+        """Return the context in which the run's other workers do not have this turn at this vault."""
+        return turns.take(self._qualify(name), _STALL_TIMEOUT)
+
+    def share_end(self, prefix: str, number: int) -> None:
+        """Tell the play's other Ansible workers that the objects numbered 1, 2, ... below a prefix reach ``number``."""
+        turns.set_number(self._qualify(prefix), number)
+
+    def recall_end(self, prefix: str) -> int:
+        """Return how far the objects numbered 1, 2, ... below a prefix reach, as an Ansible worker has cached, or 0."""
+        return turns.get_number(self._qualify(prefix))
+
+    def _qualify(self, name: str) -> str:
+        """Return a name that differs between vaults, and is the same for all credentials of one."""
+        options = self._server.options
+        return json.dumps([options.url, options.namespace, options.mount, name])
+
+    def warnings(self) -> Paths:
+        """Return the warnings about the server's version and a shortened log, without sending an HTTP request."""
+        warnings = self._server.warnings()
+        if self.evidence.vanished_event:
+            warnings.append(
+                f"the vault was restored or replaced during this run: its log lacks event "
+                f"{self.evidence.vanished_event}, so archives may be missing too. See docs/how-to/restore-a-backup.md"
+            )
+        return warnings
+
+    def credential_warnings(self) -> Paths:
+        """Return a warning if less than a quarter of the AppRole secret ID's lifetime is left."""
+        options = self._server.options
+        if "secret_id" not in options.login:
+            return []
+
+        token_info = _get_response_data(self._server.request("get", "auth/token/lookup-self"))
+        token_metadata = token_info.get("meta") or {}
+        approle = f"auth/{options.auth_mount}/role/{token_metadata.get('role_name')}"
+
+        body = {"secret_id": options.login["secret_id"]}
+        response = self._server.request("post", f"{approle}/secret-id/lookup", body)
+        return server_expiry.list_secret_id_warnings(_get_response_data(response), approle)
+
+    def _check_engine(self) -> None:
+        """Raise VaultError unless the configured path on the server is a KV version 2 (key-value) secrets engine.
+
+        For writing, it must not delete data automatically. Success is cached for all hosts. Without this check, a wrong
+        path would appear to be an empty vault. The check needs no ACL policy of its own: the server describes an engine
+        to every credential that has any access to the engine.
+        """
+        mode = "writable" if self._writable else ""
+        cache_key = f"{self._server.options.digest} {self._mount} {mode}"
+        if self._engine_is_checked or token_cache.get_value(cache_key):
+            self._engine_is_checked = True
+            return
+
+        response = self._server.request("get", f"sys/internal/ui/mounts/{self._mount}")
+        if response.status == 403:
+            raise VaultForbidden(
+                f"vault.mount: this credential has no access to an engine at {self._mount!r}, or there is none; use "
+                "the credential of this duty, and check the mount and the namespace (role vault)"
+            )
+        if response.status != 200 or not _is_kv_version_2(_get_response_data(response)):
+            raise self._build_response_error(ServerResponse(404, response.body), "use", "")
+        if self._writable:
+            self._refuse_automatic_deletion()
+
+        self._engine_is_checked = True
+        token_cache.set_value(cache_key, True)
+
+    def _refuse_automatic_deletion(self) -> None:
+        """Raise ArchiveExpires if the vault server's secrets engine is configured to delete objects after some time.
+
+        The check passes if the credential may not read that configuration, as under an earlier release's ACL policy.
+        Automatic deletion is then detected when the first object is created.
+        """
+        config = _get_response_data(self._server.request("get", f"{self._mount}/config"))
+        lifetime = str(config.get("delete_version_after", "0s"))
+        if re.search("[1-9]", lifetime):
+            raise self._build_expiry_error(f"{lifetime} after it is written")
+
+    def _build_expiry_error(self, when: str) -> ArchiveExpires:
+        """Return the error for a secrets engine that deletes objects automatically; ``when`` tells the user when."""
+        return ArchiveExpires(
+            f"vault.mount: the engine {self._mount!r} deletes objects automatically ({when}), so it cannot be an "
+            "archive; set delete_version_after in its configuration to 0s (role vault), and see "
+            "docs/reference/vault.md for existing objects"
+        )
+
+    def _create(self, objects: Mapping[str, bytes]) -> frozenset[str]:
+        """Create the objects concurrently, and return the paths of the objects that this call has created."""
+        self.require_writable()
+        self._listing.invalidate(objects)
+        writer_id = secrets.token_hex(16)
+
+        def create_object(path: str) -> str | None:
+            """Create one object and return its path, or None if the path was already taken."""
+            created = self._create_if_absent(path, objects[path], writer_id)
+            return path if created else None
+
+        outcomes = self._server.map_concurrently(create_object, objects)
+        return frozenset(path for path in outcomes if path)
+
+    def _create_if_absent(self, path: str, content: bytes, writer_id: str) -> bool:
+        """Create an object unless its path is taken, and return whether this call has created it.
+
+        ``writer_id`` is a random ID that is stored with the object, so that a repeated HTTP request recognizes its own
+        earlier write.
+        """
+        secret = {"content": base64.b64encode(content).decode(), "writer": writer_id}
+        response = self._server.request("post", f"{self._mount}/data/{path}", {"options": {"cas": 0}, "data": secret})
+
+        metadata = _get_response_data(response)
+        if response.status == 200 and "version" in metadata:
+            if metadata.get("deletion_time"):
+                raise self._build_expiry_error(f"{path[:60]} on {metadata['deletion_time']}")
+            return True
+        if response.status == 403 or (response.status == 400 and response.reports("check-and-set parameter")):
+            return self._was_written_by(writer_id, path, response)
+        raise self._build_response_error(response, "create", path)
+
+    def _was_written_by(self, writer_id: str, path: str, refusal: ServerResponse) -> bool:
+        """Return whether an object that the server refused to create was stored by an earlier try of the same write.
+
+        In that case, the existing object has the same random ``writer_id``.
+
+        Raises:
+            VaultError: No object exists, so the refusal has another cause. For a 403, this is VaultForbidden.
+        """
+        # A leader that has just been replaced, and does not know it yet, may serve stale reads.
+        for pause in _STALE_READ_PAUSES:
+            time.sleep(pause)
+            response = self._server.request("get", f"{self._mount}/data/{path}")
+            if response.status == 200:
+                secret = _get_response_data(response).get("data")
+                return isinstance(secret, Mapping) and secret.get("writer") == writer_id
+            if self._read_metadata(path).status == 200:
+                return False  # The object is destroyed, or this credential may not read it.
+        raise self._build_response_error(refusal, "create", path)
+
+    def _exists(self, paths: Paths) -> frozenset[str]:
+        """Return the paths whose objects exist and are neither destroyed nor deleted."""
+
+        def confirm_path(path: str) -> str | None:
+            """Return the path if its object exists, or else None."""
+            response = self._read_metadata(path)
+            if _is_not_found(response):
+                return None
+
+            versions = _get_response_data(response).get("versions")
+            if response.status != 200 or not isinstance(versions, Mapping):
+                raise self._build_response_error(response, "look up", path)
+
+            version = versions.get("1")
+            if not version or version.get("destroyed") or server_expiry.has_passed(version.get("deletion_time")):
+                return None
+            return path
+
+        self._check_engine()
+        outcomes = self._server.map_concurrently(confirm_path, self._rare.drop_missing(paths))
+        return frozenset(path for path in outcomes if path)
+
+    def _read_metadata(self, path: str) -> ServerResponse:
+        """Request the KV version 2 metadata of the object at this path, and return the server's response."""
+        return self._server.request("get", f"{self._mount}/metadata/{path}")
+
+    def _read(self, paths: Paths) -> dict[str, bytes]:
+        """Return the content of each existing object, by path."""
+
+        def read_object(path: str) -> tuple[str, bytes | None]:
+            """Return the path and the object's content, which is None if the object does not exist."""
+            response = self._server.request("get", f"{self._mount}/data/{path}")
+            if _is_not_found(response):
+                return path, None
+
+            secret = _get_response_data(response).get("data")
+            if response.status != 200 or not isinstance(secret, Mapping):
+                raise self._build_response_error(response, "read", path)
+            return path, _decode_content(secret)
+
+        self._check_engine()
+        outcomes = self._server.map_concurrently(read_object, self._rare.drop_missing(paths))
+        return {path: content for path, content in outcomes if content is not None}
+
+    def _list(self, prefix: str, after: str, limit: int | None) -> Paths:
+        """Return up to ``limit`` sorted paths below a prefix that are greater than ``after``."""
+        self._check_engine()
+        return self._listing.read_page(prefix, after, limit)
+
+    def _list_level(self, prefix: str) -> Iterator[str]:
+        """Yield the sorted names directly below a prefix."""
+        self._check_engine()
+        return self._listing.read_level(prefix)
+
+    def _fetch_names(self, prefix: str) -> Paths:
+        """Send one HTTP request, and return the names directly below the prefix."""
+        response = self._server.request("list", f"{self._mount}/metadata/{prefix}")
+        if _is_not_found(response):
+            return []
+
+        names = _get_response_data(response).get("keys")
+        if response.status != 200 or not isinstance(names, list):
+            raise self._build_response_error(response, "list", prefix)
+        return [str(name) for name in names]
+
+    def _destroy(self, paths: Paths) -> None:
+        """Permanently destroy the content of the existing objects at these paths."""
+
+        def destroy(path: str) -> None:
+            """Destroy the only version of one object."""
+            response = self._server.request("put", f"{self._mount}/destroy/{path}", {"versions": [1]})
+            if response.status not in (200, 204):
+                raise self._build_response_error(response, "destroy", path)
+
+        self._refuse_unless_writable("destroyed")
+        existing_paths = sorted(self._exists(paths))
+        self._server.map_concurrently(destroy, existing_paths)
+
+    def _refuse_unless_writable(self, action: str) -> None:
+        """Raise VaultReadOnly in check mode. ``action`` is a participle for the message, such as "created"."""
+        if not self._writable:
+            raise VaultReadOnly(f"nothing is {action} in check mode")
+
+    def _build_response_error(self, response: ServerResponse, action: str, path: str) -> VaultError:
+        """Return the error for an unexpected HTTP response. ``action`` is a verb for the message, such as "read"."""
+        display_path = f"{self._mount}/{path[:60]}"
+        if response.status == 403:
+            return VaultForbidden(
+                f"the vault's policy does not let this credential {action} {display_path}; use the one of this duty, "
+                "and check the mount, the namespace and the policies (role vault)"
+            )
+        if response.status in (200, 204, 404, 405):
+            return NotAVault(
+                f"vault.mount: there is no key-value engine of version 2 at {self._mount!r} "
+                f"({response.errors or response.status}); the role vault creates one. A standby that was disconnected "
+                "from its leader may need a restart to see it"
+            )
+        return VaultError(f"the vault cannot {action} {display_path}: {response.status} {response.errors}")
+
+
+def _is_kv_version_2(engine: Mapping[str, Any]) -> bool:
+    """Return whether the server's description of a mount is that of a KV version 2 secrets engine."""
+    options = engine.get("options")
+    return engine.get("type") == "kv" and isinstance(options, Mapping) and options.get("version") == "2"
+
+
+def _get_response_data(response: ServerResponse) -> Mapping[str, Any]:
+    """Return the JSON object ``data`` from a response body, or an empty mapping if there is no such object."""
+    data = response.body.get("data")
+    return data if isinstance(data, Mapping) else {}
+
+
+def _is_not_found(response: ServerResponse) -> bool:
+    """Return whether the response is the vault server's own 404 for a missing or destroyed object.
+
+    Such a response has an empty list of errors, or the metadata of the destroyed object. A 404 from another program,
+    such as a proxy, proves nothing about the vault.
+    """
+    return response.status == 404 and (response.body.get("errors") == [] or "data" in response.body)
+
+
+def _decode_content(secret: Mapping[str, Any]) -> bytes:
+    """Return the object content that a KV secret holds in Base64.
+
+    A secret that another program has written is returned as JSON, so that it cannot make a read fail.
+    """
+    content = secret.get("content")
+    try:
+        if isinstance(content, str):
+            return base64.b64decode(content, validate=True)
+    except (ValueError, binascii.Error):
+        pass  # It is not Base64, so this collection has not written it.
+    return json.dumps(secret, sort_keys=True).encode()

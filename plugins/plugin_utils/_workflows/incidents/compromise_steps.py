@@ -1,0 +1,194 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Describe what the operator must still do after a compromise, apart from revocations."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+
+from ....module_utils._base.algorithms import is_post_quantum
+from ....module_utils._base.formats.names import join_first
+from ....module_utils._base.remedy_rows import offer
+from ..._oversight.host_survey.survey import IdentifiedKey, NotSearched, UnreadableKey
+from . import host_keys, stolen_copies
+from .compromise_report import describe_copies
+from .stolen_copies import FleetCopies
+
+#: The report names all hosts in its sections.
+_MAX_NAMED_HOSTS = 10
+
+
+def explain_undecided(key_ids: Sequence[str]) -> str:
+    """Return the remedy for keys that a compromised host has used without proving that it has them."""
+    text = f"Add {', '.join(key_ids)} to keyops_compromised_keys if the host had the key"
+    add = offer(text, "repeat", keyops_compromised_keys=",".join(key_ids))
+    return f"{add}, or else to keyops_spared_keys."
+
+
+def list_for_key_ids(unknown: Collection[str], undecided: Sequence[str]) -> Iterator[str]:
+    """Yield the steps for key IDs that may be mistyped, and for keys that may or may not be stolen."""
+    if unknown:
+        correct = offer(f"Correct the key ID {', '.join(sorted(unknown))}", "correct")
+        give = offer("give its certificate", "repeat", keyops_compromised_certificate="FILE")
+        omit = offer("If the key never had one, leave it out", "correct")
+        yield f"{correct}, which neither the vault nor a host has, or {give}. {omit}."
+    if undecided:
+        yield explain_undecided(undecided)
+
+
+def list_for_hosts(
+    fleet: FleetCopies, left_out: Collection[str], only_copies: Collection[str], waiting: Collection[str] = ()
+) -> Iterator[str]:
+    """Yield the steps for the hosts that were left out or not reached, or that still have a stolen key.
+
+    Args:
+        left_out: The hosts that the run did not try to search.
+        only_copies: The stolen keys that may be needed to decrypt data, and that the agents cannot recover.
+        waiting: The hosts whose rotation only waits for a CA's approval.
+    """
+    if left_out:
+        listed = join_first(sorted(left_out), _MAX_NAMED_HOSTS)
+        include = offer("Run this again with all hosts included", "correct")
+        yield f"Hosts outside --limit or keyops_hosts were not searched: {listed}. {include}."
+
+    unreached = [name for name, copies in fleet.items() if copies.problem and name not in left_out]
+    if unreached:
+        text = f"Make {join_first(unreached, _MAX_NAMED_HOSTS)} reachable, and run this again with that host included."
+        for name in unreached:
+            offer(text, "reach_host", host=name)
+        yield text
+
+    in_use = [key for key in stolen_copies.list_in_use(fleet) if key.host not in waiting]
+    if in_use:
+        yield offer(f"Fix what prevented the rotation of {_join(in_use)}, and run this again.", "repeat")
+
+    others = stolen_copies.list_others(fleet)
+    yield from _list_for_removal([key for key in others if key.key_id not in only_copies])
+
+    needed = [key for key in others if key.key_id in only_copies]
+    if needed:
+        decrypt = _offer_for_copies("Decrypt its data", "decrypt_data", needed)
+        archive = offer("make it recoverable with the playbook archive", "run", playbook="archive")
+        removal = "delete only that key from its file" if any(key.may_share_file for key in needed) else "remove it"
+        yield (
+            f"Keep {_join(needed)} for now: it may have encrypted data, and today's agents cannot recover it, so "
+            f"this may be the only usable copy. {decrypt}, or {archive}. Then {removal}, and run this again."
+        )
+
+
+def list_for_approvals(awaited: Mapping[str, Mapping[str, str]]) -> Iterator[str]:
+    """Yield a step for each replacement that waits for a CA. ``awaited`` has the references by host and key."""
+    for host, references in awaited.items():
+        for key, reference in references.items():
+            text = f"Have the CA approve request {reference} for the replacement of {host}:{key}, and run this again."
+            yield offer(text, "repeat")
+
+
+def list_for_failures(hosts: Collection[str]) -> Iterator[str]:
+    """Yield the step for the hosts on which the replacement of keys has failed."""
+    if hosts:
+        yield offer(f"Fix the failure on {join_first(list(hosts), _MAX_NAMED_HOSTS)}, and run this again.", "repeat")
+
+
+def list_for_unavailable_algorithms(fleet: FleetCopies, stolen_algorithms: Collection[str] | None) -> list[str]:
+    """Return a step for each host whose library cannot identify a key that may be stolen.
+
+    ``stolen_algorithms`` is None if the algorithm of a stolen key is unknown.
+    """
+    steps = []
+    for host, copies in fleet.items():
+        suspects = [key for key in copies.needing_library if _may_be_stolen(key, stolen_algorithms)]
+        if suspects:
+            problem = suspects[0].problem
+            if suspects[0].algorithm and not is_post_quantum(suspects[0].algorithm):
+                problem += ". Move the file to such a host of the inventory, where it can be identified"
+            repeat = offer("Then run this again", "repeat")
+            steps.append(f"{host} may have the stolen key, but cannot identify {problem}. {repeat}.")
+    return steps
+
+
+def _may_be_stolen(key: UnreadableKey, stolen_algorithms: Collection[str] | None) -> bool:
+    """Return whether a key that its host's library cannot identify keeps an incident open."""
+    if stolen_algorithms is None:
+        return True
+    if key.algorithm is None:  # FIPS mode refuses its encryption, so it counts as any encrypted key does
+        return key.is_named or any(map(is_post_quantum, stolen_algorithms))
+    if is_post_quantum(key.algorithm):
+        return any(map(is_post_quantum, stolen_algorithms))
+    return key.algorithm in stolen_algorithms
+
+
+def list_for_unreadable_keys(fleet: FleetCopies) -> Iterator[str]:
+    """Yield a step for each key in keyops_keys that its host cannot read, unless it only needs a newer library."""
+    for host, copies in fleet.items():
+        for key in copies.unseen_in_use:
+            remedy = _explain_unreadable_key(host, key)
+            yield f"{host} may use a stolen key, but cannot read {key.problem}. {remedy}. Then run this again."
+
+
+def _explain_unreadable_key(host: str, key: UnreadableKey | NotSearched) -> str:
+    """Return how to make a key readable, or how to do without it."""
+    if isinstance(key, NotSearched) or host_keys.needs_pin(key.path):
+        return host_keys.explain_access(key.path)
+
+    correct = offer("Correct its passphrase in keyops_keys", "correct")
+    restore = offer("restore the file", "restore_file", host=host, path=key.path)
+    move = offer("Otherwise move it to another directory", "move_file", host=host, path=key.path)
+    generate = offer("generate a new key with the playbook provision", "run", playbook="provision")
+    return f"{correct}, or {restore}. {move} and {generate}; an archived key needs 'lost: replace' in its item for that"
+
+
+def _list_for_removal(keys: Sequence[IdentifiedKey]) -> Iterator[str]:
+    """Yield one step for the matches, one for the other copies with a file to themselves, and one for each other."""
+    matches = [key for key in keys if key.is_match]
+    if matches:
+        remove = _offer_for_copies(f"remove {_join(matches)}", "remove_file", matches)
+        yield f"Make the application start a new key, {remove}, and run this again."
+
+    keys = [key for key in keys if not key.is_match]
+    whole_files = [key for key in keys if key.is_in_file and not key.may_share_file]
+    if whole_files:
+        remove = _offer_for_copies(f"Remove {_join(whole_files)}", "remove_file", whole_files)
+        yield f"{remove}, or add it to keyops_keys if it is in use, and run this again."
+
+    for key in keys:
+        if not key.is_in_file:
+            text = f"Remove {_join([key])} with its token's tools, or with provision and an item with state: absent"
+            yield f"{offer(text, 'remove_file', host=key.host, path=key.path)}. Then run this again."
+        elif key.may_share_file:
+            name = "the key" if key.part is None else f"key number {key.part}"
+            text = f"Replace or delete only {name} in {key.host}:{key.path}, and keep the rest of that file"
+            yield f"{offer(text, 'investigate', key_id=key.key_id)}. Then run this again."
+
+
+def _offer_for_copies(text: str, action: str, keys: Iterable[IdentifiedKey]) -> str:
+    """Offer an action for each key, and return the text."""
+    for key in keys:
+        offer(text, action, host=key.host, path=key.path)
+    return text
+
+
+def _join(keys: Iterable[IdentifiedKey]) -> str:
+    return ", ".join(describe_copies(keys))
+
+
+def explain_stolen_agents(names: Sequence[str]) -> str:
+    """Return the remedy for recovery agents whose own keys are stolen."""
+    text = f"Report the recovery agent {', '.join(names)} as lost (docs/reference/agents.md)."
+    for name in names:
+        offer(text, "replace_agent", agent=name)
+    return text
+
+
+def explain_rebuilding(host: str, unrecoverable: Sequence[str]) -> str:
+    """Return the remedy for a host that is still compromised. ``unrecoverable`` names keys that only it may have."""
+    rebuild = offer(f"Rebuild {host}", "rebuild_host", host=host)
+    repeat = offer("run this again with keyops_rebuilt=true", "repeat", keyops_rebuilt="true")
+    remedy = f"{rebuild} and {repeat}, or retire it."
+    if not unrecoverable:
+        return remedy
+
+    save = offer("Save its disk before you wipe it", "investigate")
+    return f"{remedy} {save}: today's agents cannot recover {', '.join(unrecoverable)}."

@@ -1,0 +1,34 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Read from a host's variables how the playbook compromise has failed to replace its keys."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from ..._ansible import quoted_variables
+
+
+def describe(variables: Mapping[str, Any]) -> dict[str, object]:
+    """Return the members that are passed to key_compromise together with a host's search.
+
+    ``awaited_requests`` has the CA's reference by key, if all keys that have failed only wait for an approval.
+    """
+    members = {"failure": read(variables)}
+    rotation = variables.get("keyops_rotation") or {}
+    outcomes = rotation.get("outcomes") or {}
+    references = {key: outcome.get("awaited_request") for key, outcome in outcomes.items() if outcome["error"]}
+    if references and all(references.values()):
+        members["awaited_requests"] = references
+    return members
+
+
+def read(variables: Mapping[str, Any]) -> object:
+    """Return why a host's keys were not replaced, or an empty string. Ansible does not rescue an unreachable host."""
+    rotation = variables.get("keyops_rotation") or {}
+    if rotation.get("unreachable"):
+        return rotation.get("msg") or "it became unreachable"
+    return quoted_variables.hide(str(variables.get("__keyops_failure") or ""))

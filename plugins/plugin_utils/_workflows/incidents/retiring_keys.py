@@ -1,0 +1,310 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""What a retirement does with each state of a location, and the check that it loses none of the keys it removes."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+from ....module_utils._base.algorithms import SIGNING
+from ....module_utils._base.errors import KeyopsError, NotArchivedRefused
+from ....module_utils._base.formats import age_locations
+from ....module_utils._base.formats.names import escape_controls
+from ....module_utils._base.locations.location import KeyLocation
+from ....module_utils._base.remedy_rows import offer
+from ....module_utils._lifecycle.key_access.key_removal import Removal
+from ....module_utils._protocol.host_retirement import OldKeyRow, Row
+from ....module_utils._protocol.private_key_info import AGE, PREDECESSOR, TSS2
+from ..._custody.recoverability import explanations
+from ..._custody.recoverability.survey import Survey
+from ..._items.declarations import Declaration
+from ..._lifecycle.removal import removal_check
+from ..._oversight.host_survey.survey import (
+    AbsentKey,
+    Extent,
+    HostSurvey,
+    IdentifiedKey,
+    ObservedKey,
+    UnreadableKey,
+    reject_unknown,
+)
+from ..._state.ledger import slot_notes, standing
+from ..._state.vault.contract import Vault
+from . import host_keys
+
+
+@dataclass(frozen=True)
+class KeyToRemove:
+    """A key that the retirement removes from the host.
+
+    Attributes:
+        declared: The key of keyops_keys whose options apply to it, or the key itself if there is none.
+        is_waived: Whether ``destroy_unarchived`` allows its removal even if it cannot be recovered.
+        other_holders: The hosts in service that hold the key too, and do not need this copy.
+    """
+
+    key: ObservedKey
+    declared: ObservedKey
+    is_waived: bool
+    other_holders: tuple[str, ...] = ()
+
+    @property
+    def is_part_of_item(self) -> bool:
+        """Whether it is the declared key, its successor or a predecessor, and not just a copy of that key."""
+        return self.key.path == self.declared.path or self.key.key_id != self.declared.key_id
+
+    def is_kept_predecessor(self, kept: Collection[str]) -> bool:
+        """Return whether this is an old key of one of these items, and its loss is not accepted."""
+        key_id = self.key.key_id
+        is_predecessor = key_id is not None and KeyLocation.parse(self.key.path).is_named_after(key_id)
+        return is_predecessor and self.declared.path in kept and not self.is_waived
+
+    def may_be_another_hosts(self, shared: Collection[str], host_key_ids: Collection[str]) -> bool:
+        """Return whether an unknown user may need this successor or predecessor of one of the ``shared`` keys."""
+        is_proven = self.key.key_id in host_key_ids and not KeyLocation.parse(self.key.path).is_successor
+        is_own = self.key.is_named or self.key.kept_as == PREDECESSOR or is_proven
+        return self.declared.path in shared and self.key.path not in shared and not is_own
+
+    def build_row(self) -> Row:
+        """Return the entry of the module's ``results`` that tells the playbook to remove this key from a retiring host.
+
+        The filter retired_keys reads it.
+        """
+        location = self.key.path
+        if self.key.key_id and self.key.container == AGE:  # the released result names an identity, not its file
+            location = age_locations.locate(location, self.key.key_id)
+        elif self.key.belongs_to == self.declared.path or KeyLocation.parse(location).needs_pin:
+            location = KeyLocation.parse(location).kind.with_access_of(location, self.declared.path)
+        old = OldKeyRow(
+            key=location,
+            key_id=self.key.key_id,
+            retire=True,
+            expendable=self.is_waived,
+            _other_holders=list(self.other_holders),
+        )
+        return {"key": self.declared.path, "old": [old]}
+
+
+def list_items_that_keep(declared: Sequence[Declaration]) -> set[str]:
+    """Return the locations of the items with ``old_keys: keep``."""
+    return {item.key for item in declared if item.options.get("old_keys") == "keep"}
+
+
+@dataclass
+class Selection:
+    """The locations of a retiring host, by what happens to them.
+
+    Attributes:
+        problem: Why the host must be searched again before anything else, or None.
+        to_remove: The keys in ``keyops_keys``, their successors and predecessors, and copies of the host's keys.
+        obstacles: A message for each location of such keys whose content is unknown, which prevents the retirement.
+        staying: The paths of all other keys.
+        omissions: The messages about what the search has skipped.
+    """
+
+    problem: str | None = None
+    to_remove: list[KeyToRemove] = field(default_factory=list)
+    obstacles: list[str] = field(default_factory=list)
+    staying: list[str] = field(default_factory=list)
+    omissions: list[str] = field(default_factory=list)
+
+
+def select(found: HostSurvey, host_key_ids: Collection[str], waived: Collection[str]) -> Selection:
+    """Sort the locations of a host that is taken out of service.
+
+    Args:
+        host_key_ids: The keys whose possession the host has proven.
+        waived: The paths or URIs of the keys that the user allows to be removed even if they are not archived.
+    """
+    declared_keys: list[ObservedKey] = [key for key in found.keys if key.is_named]
+    # A waiver also covers the old keys of an item whose own file is gone.
+    declared_keys += [ObservedKey(found.name, path, path=path, is_named=True) for path in waived]
+    absent_paths = [key.path for key in found.absent]
+    items_without_keys = {path: ObservedKey(found.name, path, path=path, is_named=True) for path in absent_paths}
+
+    selection = Selection()
+    for location in found.locations:
+        if isinstance(location, IdentifiedKey):
+            origin = _find_origin(location, declared_keys, host_key_ids)
+            if origin is None:
+                selection.staying.append(location.path)
+                continue
+            if location.encrypted and not origin.is_named and location.belongs_to in items_without_keys:
+                origin = items_without_keys[location.belongs_to]  # it still has the passphrase
+            selection.to_remove.append(KeyToRemove(location, origin, origin.path in waived))
+            # Unlike the search, private_key tries only the passphrase of the key's item.
+            if location.encrypted and not origin.is_named:
+                selection.obstacles.append(_explain_missing_passphrase(location.path))
+            if _has_name_of_key_in_use(location):
+                selection.obstacles.append(_explain_interrupted_switch(origin.path))
+        elif isinstance(location, UnreadableKey):
+            if _find_origin(location, declared_keys, host_key_ids) is None:
+                selection.staying.append(location.path)
+            else:
+                selection.obstacles.append(_explain_unreadable(location))
+        elif isinstance(location, AbsentKey):
+            continue  # if it is archived, it must still be recoverable: see list_unrecoverable
+        elif location.extent is Extent.HOST or location.extent is Extent.BEYOND_LIMIT:
+            selection.problem = selection.problem or location.reason
+        elif location.extent is Extent.NAMED_KEY:
+            selection.obstacles.append(f"{location.problem}. {host_keys.explain_access(location.path)}")
+        elif location.extent is Extent.SKIPPED:
+            selection.omissions.append(location.problem)
+        else:
+            reject_unknown(location.extent)
+    return selection
+
+
+def _find_origin(
+    key: ObservedKey, declared_keys: Sequence[ObservedKey], host_key_ids: Collection[str]
+) -> ObservedKey | None:
+    """Return the key whose options apply to the removal of ``key``, which may be itself; None if it is not removed."""
+    if key.is_named:
+        return key
+    if not _can_remove_alone(key):
+        return None
+    for candidate in declared_keys:
+        # In the released result, a key on a searched token has another form of URI than its item.
+        is_recorded = not key.is_in_file and candidate.path == key.belongs_to
+        if is_recorded or key.is_named_after(candidate.path):
+            return candidate
+
+    # An export or an imported file is not the host's own, and private_key removes no undeclared keystore.
+    if key.key_id not in host_key_ids or key.container == "pkcs12":
+        return None
+    for candidate in declared_keys:
+        if candidate.path == key.belongs_to or (candidate.key_id == key.key_id and _can_unlock(candidate, key)):
+            return candidate
+    if not KeyLocation.parse(key.path).needs_pin:
+        return key
+    # Only an item has the PIN. It still does if its own key is missing.
+    return ObservedKey(key.host, key.belongs_to, path=key.belongs_to, is_named=True) if key.belongs_to else None
+
+
+def _can_unlock(declared: ObservedKey, key: ObservedKey) -> bool:
+    """Return whether the options of a declared key may be used for a copy of it. A PIN is only for its own token."""
+    if not KeyLocation.parse(key.path).needs_pin:
+        return True
+    store = KeyLocation.parse(declared.path).store_identity
+    return KeyLocation.parse(store).selects(key.path)
+
+
+def _has_name_of_key_in_use(key: ObservedKey) -> bool:
+    """Return whether an interrupted switch has left a predecessor that private_key cannot tell from its successor."""
+    if key.is_in_file or key.belongs_to is None:
+        return False
+    kind = KeyLocation.parse(key.path).kind
+    return kind.get_name(key.path) == kind.get_name(key.belongs_to)
+
+
+def _explain_interrupted_switch(path: str) -> str:
+    finish = offer("Finish that with the playbook rotate", "run", playbook="rotate")
+    return f"{path}: its rotation was interrupted while two keys had this name. {finish}, and run this again"
+
+
+def _can_remove_alone(key: ObservedKey) -> bool:
+    """Return whether private_key can remove an undeclared key, and nothing else with it."""
+    if key.container == AGE:  # in this stored format, only its line is removed
+        return key.key_id is not None
+    return key.container != TSS2 and not key.may_share_file
+
+
+def _explain_unreadable(key: UnreadableKey) -> str:
+    """Return why an unreadable key prevents the retirement, with the remedy."""
+    if key.needs_library:
+        return key.problem
+    if host_keys.needs_pin(key.path) and not key.is_named:
+        remedy = offer("Repair it with the token's own tools, or give it another label and keep it", "investigate")
+        return f"{key.problem}. {remedy}: it may be the only copy"
+    if host_keys.needs_pin(key.path):
+        return f"{key.problem}. {host_keys.explain_access(key.path)}"
+    if key.is_unsupported:
+        return f"{key.problem}. To retire the host, {_offer_moving(key.path)}"
+    return _explain_missing_passphrase(key.path)
+
+
+def _explain_missing_passphrase(path: str) -> str:
+    return f"{path}: it cannot be read. Give its passphrase in keyops_keys; or {_offer_moving(path)}"
+
+
+def _offer_moving(path: str) -> str:
+    return f"{offer('move the file away, and keep it', 'move_file', path=path)}: it may be the only copy"
+
+
+def list_unrecoverable(survey: Survey, key_ids: Collection[str]) -> list[str]:
+    """Return a line with cause and remedy for each given archived key that the current recovery agents cannot recover.
+
+    ``survey`` is the assessment of all keys in the archive.
+    """
+    lines = []
+    for key_id in sorted(survey.keys.keys() & key_ids):
+        assessed = survey.keys[key_id]
+        if assessed.needs_attention:
+            cause = explanations.explain_obstacle(assessed, survey.roster)
+            lines.append(
+                f"{explanations.format_key_name(assessed.key)} (key {key_id[:16]}): {cause.text}. {cause.remedy}"
+            )
+    return lines
+
+
+def warn_of_banned_keys(vault: Vault, found: HostSurvey, staying: Collection[str]) -> list[str]:
+    """Return a line for each banned key that the retirement leaves in place."""
+    key_ids = {key.path: key.key_id for key in found.keys if key.key_id and key.path in staying}
+    banned = standing.find_banned(vault, key_ids.values())
+    paths = [path for path, key_id in key_ids.items() if key_id in banned]
+    return [f"{path}: this key is banned, but it stays; delete it once no data needs it" for path in paths]
+
+
+def describe_volumes(survey: Survey, host: str) -> list[str]:
+    """Return a line for each of a host's volumes that has a disk key."""
+    lines = []
+    for note in slot_notes.find_current(survey.slot_notes.get(host, ())).values():
+        state = f"is STALE: {note.problem}" if note.state == slot_notes.STALE else f"stays in keyslot {note.slot}"
+        lines.append(f"{host}:{note.device} (UUID {note.uuid}): the disk key {note.key_id[:16]} {state}")
+    return lines
+
+
+def require_recoverable(
+    vault: Vault,
+    recovery_groups: Sequence[Mapping[str, Any]],
+    keys: Sequence[KeyToRemove],
+    obstacles: Sequence[str],
+    unrecoverable: Sequence[str],
+) -> None:
+    """Raise NotArchivedRefused if removing these keys from a retiring host could lose one that is needed to decrypt.
+
+    The module private_key repeats this check on the host, where it sees each key's file and certificates.
+
+    Args:
+        obstacles: A message for each of the host's keys that cannot be checked.
+        unrecoverable: A message for each of the host's archived keys that cannot be recovered and was not found on it.
+            The host may have a copy that the search has missed.
+    """
+    removals = [_build_removal(item) for item in keys if isinstance(item.key, IdentifiedKey)]
+    # The playbook passes the groups of the whole inventory.
+    by_location = removal_check.find_refusals(vault, recovery_groups, lambda _is_required: [], removals)
+    refusals: list[KeyopsError] = list(by_location.values())
+    refusals += map(NotArchivedRefused, obstacles)
+    for line in unrecoverable:
+        refusals.append(NotArchivedRefused(escape_controls(line.removesuffix("."))))
+
+    if refusals:
+        raise NotArchivedRefused(f"Nothing was changed. {removal_check.join_refusals(refusals)}.")
+
+
+def _build_removal(item: KeyToRemove) -> Removal:
+    """Describe a key for the check that its removal loses no encrypted data."""
+    # A copy is described by the declared key, whose usage and certificate the search knows.
+    described = item.declared if item.declared.key_id == item.key.key_id else item.key
+    return Removal(
+        key=item.key.path,
+        key_id=str(item.key.key_id),
+        reason=described.reason_to_keep,
+        sealed_key=described.receipt.sealed_key if described.receipt else None,
+        is_signing_key=described.usage in SIGNING,
+        is_waived=item.is_waived,
+    )

@@ -1,0 +1,229 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Track the revocation of the certificates of retired or stolen keys."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+from ....module_utils._base.errors import OptionError
+from ....module_utils._base.formats.names import escape_controls
+from ....module_utils._base.remedy_rows import offer
+from ....module_utils._pki.keys import pem
+from ..._custody.recoverability.survey import Survey
+from ..._state.ledger import certificate_standing, unexpired_certificates
+from ..._state.ledger.certificate_chains import Leaf
+from ..._state.ledger.entries import key_notes, reported_revocations
+from ..._state.ledger.entries.key_notes import KnownCertificate
+from ..._state.ledger.unexpired_certificates import Certificate
+from ..._state.vault.contract import Vault
+
+_DECLARE_FORMER = (
+    "If a former CA of yours has issued one, declare its item again. Another former issuer must be named as an issuer "
+    "for one run, which also gets its new certificates from there."
+)
+
+
+@dataclass
+class RevocationStatus:
+    """Certificates, grouped by their revocation status.
+
+    Attributes:
+        newly_revoked: By digest, who revoked each certificate whose revocation the vault has not recorded yet:
+            ``issuer`` or ``operator``.
+        to_revoke: The PEM certificates to offer to the issuers for revocation.
+        to_confirm: The PEM certificates that the vault notes as revoked, to offer again to the user's own CAs, whose
+            records may have been lost since.
+        finished: The digests of the certificates that need nothing more, once ``to_confirm`` has been offered.
+        done: A line for each revoked certificate.
+        crls: The paths of the CRL files that list those certificates.
+        by_hand: A line for each certificate that is in ``to_revoke``, or whose revocation a CA failed to confirm.
+        unpublished: A line for each certificate whose revocation a CA has recorded, while it withholds its CRL.
+        waiting: A line for each certificate that is not revoked until its key is replaced.
+        self_signed: A line for each certificate that no CA can revoke.
+        ca_key_ids: The IDs of the keys that have a CA certificate, whatever its status.
+        ca_ids: By the digest of each certificate in ``done``, the key identifier of its CA.
+    """
+
+    newly_revoked: dict[str, str] = field(default_factory=dict)
+    to_revoke: list[str] = field(default_factory=list)
+    to_confirm: list[str] = field(default_factory=list)
+    finished: set[str] = field(default_factory=set)
+    done: list[str] = field(default_factory=list)
+    crls: set[str] = field(default_factory=set)
+    by_hand: list[str] = field(default_factory=list)
+    unpublished: list[str] = field(default_factory=list)
+    waiting: list[str] = field(default_factory=list)
+    self_signed: list[str] = field(default_factory=list)
+    ca_key_ids: set[str] = field(default_factory=set)
+    ca_ids: dict[str, str] = field(default_factory=dict)
+
+    def list_sections(self, check_mode: bool, *, updates_members: bool = True) -> list[tuple[str, list[str]]]:
+        """Return the report's sections about revocations, each as a heading and its lines.
+
+        ``updates_members`` is whether the playbook itself writes the new CRLs to each ``crl_file``.
+        """
+        crl_heading = "CRLs to publish, each on its CA's machine"
+        if not updates_members:
+            crl_heading += " (if other hosts have a crl_file, run rotate to update it)"
+        return [
+            ("Would be revoked" if check_mode else "Revoked", self.done),
+            (crl_heading, sorted(self.crls)),
+            ("To be revoked by hand", self.by_hand),
+            ("Recorded by the CA, but on no CRL yet", self.unpublished),
+            ("Not revoked before its key is replaced", self.waiting),
+            ("Self-signed, so remove it wherever it is trusted", self.self_signed),
+        ]
+
+    def list_remaining_steps(self) -> list[str]:
+        """Return the messages that tell the operator how to finish the revocations; empty if none remain."""
+        steps = []
+        if self.unpublished:
+            remedy = offer("Do what the report says about it, and run this again.", "repeat")
+            steps.append(f"A CA withholds its CRL, so {len(self.unpublished)} certificate(s) are still valid. {remedy}")
+        if self.by_hand:
+            remedy = "then give their serial numbers as keyops_revoked_by_hand"
+            by_hand = offer(f"Have their CAs revoke {len(self.by_hand)} certificate(s), {remedy}.", "investigate")
+            other = offer("Where the report names an issuer's error, correct that and run again instead.", "repeat")
+            former = offer(_DECLARE_FORMER, "correct")
+            steps.append(f"{by_hand} {other} {former}")
+        return steps
+
+
+def read_certificates(
+    vault: Vault, survey: Survey, key_ids: Collection[str], additional: Iterable[KnownCertificate]
+) -> list[Certificate]:
+    """Return the unexpired certificates of these keys from the vault, its archive records and ``additional``.
+
+    ``survey`` holds the archive records, which were already read.
+    """
+    return unexpired_certificates.read(vault, survey.archives, key_ids, additional)
+
+
+def group_by_status(
+    vault: Vault,
+    certificates: Sequence[Certificate],
+    outcomes: Sequence[Mapping[str, Any]],
+    manual_serials: Iterable[str],
+    keys_in_use: Collection[str] = (),
+) -> RevocationStatus:
+    """Sort certificates into those revoked, still to revoke, waiting for a new key, and self-signed.
+
+    Args:
+        outcomes: The results of the attempts by the role certify to revoke them, one per certificate.
+        manual_serials: The serial numbers of the certificates that the operator has had revoked.
+        keys_in_use: The IDs of the keys whose certificates must not be revoked yet.
+
+    Raises:
+        OptionError: None of the certificates has one of the operator's serial numbers.
+    """
+    serials = {_normalize_serial(serial) for serial in manual_serials}
+    known_serials = {_normalize_serial(certificate.description["serial"]) for certificate in certificates}
+    unknown_serials = serials - known_serials
+    if unknown_serials:
+        serial = min(unknown_serials)
+        mistake = offer(f"no valid certificate of these keys has the serial number {serial}", "correct")
+        raise OptionError(f"revoked_by_hand: {mistake}. Correct it, or omit it if the certificate has expired")
+
+    outcomes_by_digest = {outcome.get("digest"): outcome for outcome in outcomes}
+    recorded = certificate_standing.find_revoked_in_incidents(
+        vault, (certificate.digest for certificate in certificates)
+    )
+    noted = recorded - certificate_standing.find_withheld(vault, recorded)
+    result = RevocationStatus()
+    for certificate in certificates:
+        if certificate.description["ca"]:
+            result.ca_key_ids.add(certificate.key_id)
+
+        outcome = outcomes_by_digest.get(certificate.digest, {})
+        if outcome.get("crl"):
+            result.crls.add(escape_controls(str(outcome["crl"])))
+        is_noted = certificate.digest in noted
+        is_revoked_by_issuer = outcome.get("state") == "revoked"
+        if is_revoked_by_issuer or _normalize_serial(certificate.description["serial"]) in serials:
+            result.done.append(certificate.summary)
+            result.finished.add(certificate.digest)
+            if not is_noted:
+                result.newly_revoked[certificate.digest] = "issuer" if is_revoked_by_issuer else "operator"
+        elif outcome.get("recorded"):
+            result.unpublished.append(f"{certificate.summary}: {outcome.get('problem')}")
+            if certificate.digest not in recorded:  # any later run may publish it, so the vault must know of it now
+                result.newly_revoked[certificate.digest] = "issuer"
+        elif is_noted:
+            _add_noted(result, certificate, outcome, certificate.key_id in keys_in_use)
+        elif certificate.description["self_signed"]:
+            result.self_signed.append(certificate.summary)
+            result.finished.add(certificate.digest)
+        elif certificate.key_id in keys_in_use:
+            result.waiting.append(certificate.summary)
+        else:
+            result.to_revoke.append(pem.write("CERTIFICATE", certificate.der).decode())
+            if outcome.get("state") == "failed":
+                problem = outcome.get("problem")
+            else:
+                problem = "no issuer of the inventory can revoke it"
+                if outcome.get("problem"):
+                    problem += f" ({outcome['problem']})"
+            result.by_hand.append(f"{certificate.summary}: {problem}")
+
+    for certificate in certificates:
+        if certificate.digest in result.finished and not certificate.description["self_signed"]:
+            result.ca_ids[certificate.digest] = Leaf(certificate.der).ca_id
+    return result
+
+
+def _add_noted(status: RevocationStatus, certificate: Certificate, outcome: Mapping[str, Any], is_in_use: bool) -> None:
+    """Add a certificate that only the vault's note calls revoked. The note never brings a revocation forward."""
+    if is_in_use:
+        status.waiting.append(f"{certificate.summary}: the vault notes its revocation, but its CA was not asked again")
+        return
+    status.to_confirm.append(pem.write("CERTIFICATE", certificate.der).decode())
+    if outcome.get("state") == "failed":
+        problem = outcome.get("problem")
+        status.by_hand.append(
+            f"{certificate.summary}: the vault notes its revocation, but no CA confirms it: {problem}"
+        )
+    else:
+        status.done.append(certificate.summary)
+        status.finished.add(certificate.digest)
+
+
+def list_event_keys(certificates: Iterable[Certificate], status: RevocationStatus) -> list[tuple[str, str]]:
+    """Return the key ID and the detail with which each new revocation is logged."""
+    event_keys = []
+    for certificate in certificates:
+        if certificate.digest in status.newly_revoked:
+            event_keys.append((certificate.key_id, f"revoked: {certificate.summary}"))
+    return event_keys
+
+
+def record(vault: Vault, certificates: Iterable[Certificate], status: RevocationStatus) -> None:
+    """Note the new revocations in the vault.
+
+    Their certificates are stored first. Some are only in archive records, where a later CRL would not find them.
+    """
+    revoked = []
+    for certificate in certificates:
+        if certificate.digest in status.newly_revoked:
+            revoked.append(KnownCertificate(certificate.key_id, "", certificate.der))
+    key_notes.add_certificates(vault, revoked)
+    withheld = status.newly_revoked.keys() - status.finished
+    reported_revocations.update_withheld(vault, withheld, confirmed=status.finished)
+    key_notes.add_revocations(vault, status.newly_revoked)
+
+
+def drop_other_serials(serials: Iterable[str], others: Iterable[str], certificates: Iterable[Certificate]) -> list[str]:
+    """Return the serial numbers without those in ``others`` that belong to none of these certificates."""
+    dropped = {_normalize_serial(serial) for serial in others}
+    dropped -= {_normalize_serial(certificate.description["serial"]) for certificate in certificates}
+    return [serial for serial in serials if _normalize_serial(serial) not in dropped]
+
+
+def _normalize_serial(serial: str) -> str:
+    """Return a hexadecimal serial number in lower case, without separators, ``0x`` and leading zeros."""
+    digits = serial.lower().replace(":", "").replace(" ", "")
+    return digits.removeprefix("0x").lstrip("0")

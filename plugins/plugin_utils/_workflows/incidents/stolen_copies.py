@@ -1,0 +1,99 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""What a compromise does with each state of a location."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass, field
+
+from ....module_utils._base.locations import spellings
+from ..._oversight.host_survey.survey import (
+    AbsentKey,
+    Extent,
+    HostSurvey,
+    IdentifiedKey,
+    NotSearched,
+    UnreadableKey,
+    reject_unknown,
+)
+
+
+@dataclass
+class HostCopies:
+    """The locations of one host that have, or may have, a stolen key.
+
+    Attributes:
+        in_use: The stolen keys in ``keyops_keys``, which a rotation replaces.
+        others: Other copies, including successors, predecessors and matches of patterns, which must be removed.
+        problem: Why the host must be searched again, or None.
+        unseen_in_use: The keys in ``keyops_keys`` that the host must be enabled to read. Any of them may be stolen,
+            because the vault does not know every location of a signing key.
+        needing_library: The keys that the host's library is too old for, or refuses in FIPS mode.
+        unchecked: Everything that may hold a stolen key, including the last two. The report lists it.
+    """
+
+    in_use: list[IdentifiedKey] = field(default_factory=list)
+    others: list[IdentifiedKey] = field(default_factory=list)
+    problem: str | None = None
+    unseen_in_use: list[UnreadableKey | NotSearched] = field(default_factory=list)
+    needing_library: list[UnreadableKey] = field(default_factory=list)
+    unchecked: list[UnreadableKey | NotSearched] = field(default_factory=list)
+
+    def may_have_copy_at(self, path: str) -> bool:
+        """Return whether the host could not identify, or could not look for, a key at this location."""
+        return spellings.choose(path, [location.path for location in self.unchecked]) is not None
+
+    def uses_at(self, path: str, key_id: str) -> bool:
+        """Return whether this stolen key is in use at this location."""
+        return spellings.choose(path, [key.path for key in self.in_use if key.key_id == key_id]) is not None
+
+
+#: By inventory name.
+FleetCopies = Mapping[str, HostCopies]
+
+
+def find(found: HostSurvey, key_ids: Collection[str]) -> HostCopies:
+    """Sort a host's locations by what the theft of these keys requires."""
+    copies = HostCopies()
+    for location in found.locations:
+        if isinstance(location, IdentifiedKey):
+            if location.key_id in key_ids:
+                is_rotated = location.is_named and not location.is_match
+                (copies.in_use if is_rotated else copies.others).append(location)
+        elif isinstance(location, UnreadableKey):
+            copies.unchecked.append(location)
+            if location.needs_library:
+                copies.needing_library.append(location)
+            elif location.is_named:
+                copies.unseen_in_use.append(location)
+        elif isinstance(location, AbsentKey):
+            continue  # if the vault shows that the host had a stolen key, its services are still checked
+        elif location.extent is Extent.HOST or location.extent is Extent.BEYOND_LIMIT:
+            copies.problem = copies.problem or location.reason
+        elif location.extent is Extent.NAMED_KEY:
+            copies.unchecked.append(location)
+            copies.unseen_in_use.append(location)
+        elif location.extent is Extent.SKIPPED:
+            copies.unchecked.append(location)
+        else:
+            reject_unknown(location.extent)
+    return copies
+
+
+def list_in_use(fleet: FleetCopies) -> list[IdentifiedKey]:
+    """Return the stolen keys that are in ``keyops_keys`` of any host."""
+    keys = []
+    for copies in fleet.values():
+        keys += copies.in_use
+    return keys
+
+
+def list_others(fleet: FleetCopies) -> list[IdentifiedKey]:
+    """Return the other copies of stolen keys on all hosts."""
+    keys = []
+    for copies in fleet.values():
+        keys += copies.others
+    return keys

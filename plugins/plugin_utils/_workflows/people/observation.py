@@ -1,0 +1,238 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Read what a plan needs from the station and the vault. Only the keys of people who have work are searched."""
+
+from __future__ import annotations
+
+import contextlib
+import datetime
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+
+from ....module_utils._base.errors import StateError
+from ....module_utils._base.formats import canonical, times
+from ....module_utils._base.formats.names import join_first
+from ....module_utils._protocol import _people_keys as protocol
+from ..._ansible import run_files
+from ..._ansible.host_reply import explain_malformed_reply
+from ..._ansible.managed_host import ManagedHost
+from ..._state.ledger import holders, location_notes, standing
+from ..._state.ledger import people as ledger_people
+from ..._state.ledger.key_evidence import KeyEvidence
+from ..._state.ledger.people import Concerned, Owner, People
+from ..._state.ledger.person import FOR_DEVICES, Cause, Order
+from ..._state.vault.contract import Vault
+from ..incidents.owner_keys import KnownKeys
+from . import (
+    file_names,
+    forgotten_keys,
+    key_entries,
+    orders,
+    own_keys,
+)
+from .archived_keys import ArchivedKeys
+from .plan_inputs import Observed, Wanted
+from .staff_list import Row
+
+_STATION_FIELDS = {
+    "time": str,
+    "directory": str,
+    "work_directory": str,
+    "work": dict,
+    "waiting": list,
+    "certificates": dict,
+    "refusals": dict,
+    "delivered": dict,
+    "receipts": dict,
+    "tables": dict,
+}
+_WORK_FIELDS = {"keys": dict, "digest": str, "is_released": bool}
+_MAX_NAMED_PEOPLE = 10
+
+
+class PeopleNotes:
+    """The people's notes that a station's run has read.
+
+    Every task lists the notes afresh, and reads only those that are new. They contain no secret.
+    """
+
+    def __init__(self, vault: Vault, station: str, is_first: bool) -> None:
+        self._vault = vault
+        self._name = f"notes of people for {station} in {vault.address}"
+        self._contents: dict[str, bytes] = {}
+        if vault.is_remote and not is_first:
+            kept = run_files.read(self._name) or {}
+            self._contents = {path: canonical.decode_base64(text) for path, text in kept.items()}
+
+    def read_people(self, listed_ids: Sequence[str]) -> People:
+        """Return the present state of all people."""
+        return ledger_people.read(self._vault, listed_ids, self._contents)
+
+    def keep(self) -> None:
+        """Hand the notes to the run's next task, unless the vault is a file anyway."""
+        if not self._vault.is_remote:
+            return
+        with contextlib.suppress(StateError):  # that task then reads them again, and a revocation still goes ahead
+            run_files.write(self._name, {path: canonical.encode_base64(note) for path, note in self._contents.items()})
+
+
+def observe(
+    host: ManagedHost,
+    now: datetime.datetime,
+    inspected: protocol.Station | None,
+    people: People,
+    wanted: Wanted,
+) -> Observed:
+    """Return what the vault and the station have. ``inspected`` is None if the station has not answered."""
+    station = inspected or _build_empty_station()
+    expected = location_notes.find_expected(host.vault, host.name) if inspected else {}
+    return Observed(
+        now,
+        host.name,
+        station,
+        people,
+        host.all_names,
+        _find_other_stations(host, people),
+        expected,
+        _find_origins(host, station, expected),
+        forgotten_keys=forgotten_keys.find(host.vault, station, people, wanted.staff.rows),
+        is_station_known=inspected is not None,
+    )
+
+
+def inspect_station(host: ManagedHost, people: People) -> protocol.Station:
+    """Return the station's validated report of its files."""
+    request = protocol.InspectRequest(waiting=[], inherited=[])
+    for person in people.by_id.values():
+        for delivery in person.deliveries:
+            if delivery.is_in_progress:
+                continue
+            paths = [path for path in delivery.waiting if file_names.is_named_for(person, path)]
+            if delivery.station == host.name:
+                request["waiting"] += paths
+            elif delivery.station not in host.all_names:
+                request["inherited"] += paths
+    station = host.connection.call(protocol.INSPECT, request).relay
+    with explain_malformed_reply("its files"):
+        canonical.check_fields(station, _STATION_FIELDS, "the reply")
+        times.parse(station["time"])
+        for work in station["work"].values():
+            canonical.check_fields(work, _WORK_FIELDS, "a working directory")
+            for key_id in filter(None, work["keys"].values()):
+                canonical.check_digest(str(key_id))
+        canonical.check_fields(station["delivered"], dict.fromkeys(station["delivered"], str), "the delivered keys")
+        for key_id in station["delivered"]:
+            canonical.check_digest(key_id)
+    return station
+
+
+def _build_empty_station() -> protocol.Station:
+    now = times.format_time(times.now())
+    return protocol.Station(
+        time=now,
+        directory="",
+        work_directory="",
+        work={},
+        waiting=[],
+        certificates={},
+        refusals={},
+        delivered={},
+        receipts={},
+        tables={},
+    )
+
+
+def add_earlier_keys(host: ManagedHost, observed: Observed, wanted: Wanted, warnings: list[str]) -> Observed:
+    """Add, for each person who has lost a device, the keys that their note does not account for.
+
+    A repeated order gets those that it has missed, because a former owner was named, or a vault merged, only later.
+    """
+    rows = {row.normalized_id: row for row in wanted.staff.rows}
+    everyone = observed.people.by_id
+    affected: dict[str, Owner] = {}
+    repeated: dict[str, Order | None] = {}
+    for person_id, kind in wanted.orders.items():
+        if kind is not Cause.LOST_DEVICE:
+            continue
+        person = everyone.get(person_id)
+        affected[person_id] = rows.get(person_id) or everyone[person_id]
+        repeated[person_id] = orders.find_repeated(person, kind, wanted.reason, observed.now) if person else None
+    if not affected:
+        return observed
+
+    known = KnownKeys(host.vault, host.all_names, Concerned(list(affected.values()), everyone))
+    earlier = {}
+    for person_id, owner in affected.items():
+        key_ids, spared = own_keys.select_earlier(known, owner.id, owner.former_owners)
+        warnings += spared
+        order = repeated[person_id]
+        if order:  # a later key cannot have been on that device
+            key_ids = {key_id for key_id in key_ids if known.latest[key_id].created < order.created}
+            key_ids -= standing.find_banned(host.vault, key_ids)
+        earlier[person_id] = key_ids
+    return replace(observed, earlier_keys=earlier)
+
+
+def _find_origins(
+    host: ManagedHost, station: protocol.Station, expected: Mapping[str, str]
+) -> dict[str, set[tuple[str, str]]]:
+    """Return where each key was proven that is in a working directory, or is expected in one."""
+    key_ids = {key_id for location, key_id in expected.items() if location.startswith(station["work_directory"])}
+    for work in station["work"].values():
+        key_ids.update(filter(None, work["keys"].values()))
+    return holders.find_origins(KeyEvidence(host.vault, key_ids))
+
+
+def _find_other_stations(host: ManagedHost, people: People) -> set[str]:
+    stations = {person.station for person in people.by_id.values()}
+    for person in people.by_id.values():
+        stations.update(delivery.station for delivery in person.deliveries)
+    others = stations.intersection(host.all_names) - {host.name}
+    return others - standing.find_out_of_service(host.vault, others)
+
+
+def add_archived_keys(
+    host: ManagedHost, observed: Observed, wanted: Wanted, entries: Sequence[key_entries.KeyEntry], warnings: list[str]
+) -> Observed:
+    """Add the keys that new and changed rows already have. Valid ones count as current for these ``entries``.
+
+    For these rows, and for people who get a new device, warn of the keys that only have their address.
+    """
+    rows = wanted.staff.rows
+    rows_to_compare = []
+    new_rows = []
+    for row in rows:
+        person = observed.people.by_id.get(row.normalized_id)
+        is_known = person and (person.addresses, person.former_owners) == (row.addresses, row.former_owners)
+        if not is_known:
+            new_rows.append(row)
+        if not is_known or wanted.orders.get(row.normalized_id) in FOR_DEVICES:
+            rows_to_compare.append(row)
+    if not rows_to_compare:
+        return observed
+
+    concerned = Concerned(rows_to_compare, observed.people.by_id)
+    archived = ArchivedKeys(host.vault, concerned, {*observed.people.by_id, *(row.normalized_id for row in rows)})
+    warnings += _warn_of_other_owners(archived, rows_to_compare)
+    if not new_rows:
+        return observed
+
+    adoptable = {}
+    if entries:
+        adoptable = {row.normalized_id: archived.find_adoptable(row, entries, observed.now) for row in new_rows}
+    return replace(observed, owners_with_keys=archived.owners, adoptable=adoptable)
+
+
+def _warn_of_other_owners(archived: ArchivedKeys, rows: Sequence[Row]) -> list[str]:
+    """Return a warning if keys with the addresses of these rows are archived for other owners."""
+    matches = [f"{row.id} ({', '.join(owners)})" for row in rows if (owners := archived.list_other_owners(row))]
+    if not matches:
+        return []
+    return [
+        "keys with the addresses of these people are archived for other owners, so a new device does not get them: "
+        f"{join_first(matches, _MAX_NAMED_PEOPLE)}. If an owner is that very person, add it to their column "
+        "former_owners, and repeat any order: until then, a lost device does not revoke them either. A device that is "
+        "already served needs an order with another keyops_reason"
+    ]

@@ -1,0 +1,125 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Decide which keys the playbook people may ban and revoke for a person.
+
+A lost device ends the same history as a departure (_workflows/incidents/owner_keys.py). The selection is kept in the
+person's note, which is unsigned. So every run verifies it against what the keys' own hosts have proven.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+from dataclasses import replace
+from functools import cached_property
+
+from ....module_utils._base.locations.location import KeyLocation
+from ....module_utils._protocol._people_keys import WORK_DIRECTORY
+from ..._custody.owners import certified_names
+from ..._state.ledger import holders, ownerships, unexpired_certificates
+from ..._state.ledger.key_evidence import KeyEvidence
+from ..._state.ledger.owner_spellings import normalize
+from ..._state.ledger.person import Person
+from ..._state.ledger.unexpired_certificates import Certificate
+from ..incidents import owner_keys
+from ..incidents.owner_keys import KnownKeys
+from .people_run import PeopleRun
+
+_REMEDY = "If it must be, run compromise with keyops_compromised_keys={key_id}"
+
+
+def select_earlier(known: KnownKeys, person_id: str, former_owners: Collection[str]) -> tuple[set[str], list[str]]:
+    """Return the certified keys of a person that their note does not account for, and warnings of spared ones."""
+    own_id = normalize(person_id)
+    former_ids = known.people.keys() & set(map(normalize, former_owners))
+    key_ids = set(owner_keys.select(known, (), own_id, former_owners).key_ids)
+    for former_id in former_ids:
+        key_ids |= owner_keys.select(known, (), former_id).key_ids
+
+    certified = {certificate.key_id for certificate, _names in known.unexpired}
+    certified.update(key_id for key_id in key_ids if known.archived_certificates.get(key_id))
+    selected = set()
+    warnings = []
+    for key_id in sorted(key_ids & certified):
+        ownership = known.latest[key_id]
+        if own_id in known.people and _is_noted(known.people[own_id], key_id, ownership.location):
+            continue  # the person's note shows whether it has reached a file
+        if key_id not in known.archived and not KeyLocation.parse(ownership.location).file:
+            warnings.append(_explain_spared(person_id, key_id, "it cannot leave its token"))
+        elif _has_services(known, key_id):
+            warnings.append(_explain_spared(person_id, key_id, "a service uses it"))
+        else:
+            selected.add(key_id)
+    return selected, warnings
+
+
+def _is_noted(person: Person, key_id: str, location: str) -> bool:
+    """Return whether a key was generated for a delivery in the note. A merge can bring back those of others."""
+    if key_id in person.list_generated_key_ids():
+        return True
+    return any(delivery.is_in_progress and f"/{delivery.token}/" in location for delivery in person.deliveries)
+
+
+def _has_services(known: KnownKeys, key_id: str) -> bool:
+    on_host = known.observed.get(known.latest[key_id].host, {})
+    return any(key.has_services and key.certificate and key.certificate.key_id == key_id for key in on_host.values())
+
+
+class SelectedKeys:
+    """The keys that people's notes name for revocation. ``certificates`` has the unexpired ones by key ID."""
+
+    def __init__(self, run: PeopleRun, people: Sequence[Person]) -> None:
+        self._run = run
+        self.certificates: dict[str, list[Certificate]] = {}
+        for person in people:
+            self.certificates.update({revocation.key_id: [] for revocation in person.revocations})
+        self._evidence = KeyEvidence(run.host.vault, self.certificates)
+        for certificate in unexpired_certificates.read(run.host.vault, self._evidence.archives, self.certificates):
+            self.certificates[certificate.key_id].append(certificate)
+
+    @cached_property
+    def _owners(self) -> dict[str, set[str]]:
+        return ownerships.find_owners(self._run.host.vault, self._evidence)
+
+    @cached_property
+    def _origins(self) -> dict[str, set[tuple[str, str]]]:
+        return holders.find_origins(self._evidence)
+
+    def drop_foreign(self, person: Person) -> Person:
+        """Return the person without the selected keys that are not theirs to end, and warn of each."""
+        kept = []
+        for revocation in person.revocations:
+            objection = self._find_objection(person, revocation.key_id)
+            if objection:
+                self._run.warnings.append(_explain_spared(person.id, revocation.key_id, objection))
+            else:
+                kept.append(revocation)
+        return replace(person, revocations=tuple(kept))
+
+    def _find_objection(self, person: Person, key_id: str) -> str:
+        """Return why a key must not end with a person's; empty if it may."""
+        owners = set(self._owners[key_id])
+        locations = [location for _host, location in self._origins[key_id]]
+        if locations and all(WORK_DIRECTORY in location for location in locations):
+            if not owners:  # a run was killed before it noted the owner, and so before any delivery
+                return ""
+        elif any(map(owner_keys.is_for_server_or_ca, self.certificates[key_id])):
+            return "it is a server's or a CA's"
+        else:
+            for certificate in self.certificates[key_id]:
+                owners |= certified_names.read_certificate(certificate.der).list_people("")
+        return "" if owners & self._list_names(person) else "the vault does not show it to be this person's"
+
+    def _list_names(self, person: Person) -> set[str]:
+        """Return the normalized owners of a person's history. No host and no present colleague is among them."""
+        names = {person.normalized_id}
+        for name in map(normalize, person.former_owners):
+            colleague = self._run.plan.people.get(name)
+            if not (colleague and colleague.is_served):
+                names.add(name)
+        return names.difference(map(normalize, self._run.observed.hosts))
+
+
+def _explain_spared(person_id: str, key_id: str, cause: str) -> str:
+    return f"{person_id}: key {key_id[:16]} is not revoked, because {cause}. {_REMEDY.format(key_id=key_id)}"

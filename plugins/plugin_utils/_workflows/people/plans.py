@@ -1,0 +1,300 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Decide each person's next state from the list, the vault and the station. ``plan`` is pure.
+
+For each person:
+
+1. Take note of what has happened on the station.
+2. Apply the row: names, addresses and former owners, a departure or a return. A row with a mistake applies nothing,
+   and neither does a missing one, or one that row_changes.py holds back.
+3. Apply the operator's order.
+4. Withdraw what the person must not get, or no longer needs.
+5. Start a delivery if a key is missing or due.
+
+The run stores these states first, and then works from them alone. So any later run can finish what a killed one began.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
+
+from ....module_utils._base.formats import clocks
+from ....module_utils._base.remedy_rows import offer
+from ..._state.ledger.owner_spellings import normalize
+from ..._state.ledger.person import Cause, Person, Stage
+from . import delivery_plans, file_names, identities, orders, row_changes
+from .plan_inputs import Observed, Wanted
+from .row_changes import Kind, RowChange
+from .staff_list import Row
+
+#: More departures than this need a confirmation, if they are also more than this share of the list.
+_MAX_DEPARTURES = 10
+_MAX_DEPARTING_SHARE = 0.1
+
+
+@dataclass(frozen=True)
+class PersonPlan:
+    """One person's next state.
+
+    Attributes:
+        row: The person's row, unless it is missing or has a mistake.
+        is_served: Whether the person gets deliveries.
+        problem: Why the operator's order cannot be carried out.
+    """
+
+    before: Person
+    after: Person
+    row: Row | None = None
+    is_served: bool = False
+    problem: str = ""
+    warnings: tuple[str, ...] = ()
+
+    @property
+    def ends_keys(self) -> bool:
+        """Whether the person has newly left, or has certificates to revoke."""
+        return bool(self.after.revocations) or bool(self.after.left and not self.before.left)
+
+
+@dataclass(frozen=True)
+class Plan:
+    """What a run does.
+
+    Attributes:
+        people: By normalized ID, all people whom this station serves or has served.
+        rows: By normalized ID, the rows that have no mistake.
+        mistakes: By the ID as it is written, or by any other label, what the operator must correct.
+        vanished: The IDs of the people who have not left, and have no row.
+        changes: By normalized ID, what each readable row means.
+    """
+
+    people: Mapping[str, PersonPlan]
+    rows: Mapping[str, Row]
+    mistakes: Mapping[str, str] = field(default_factory=dict)
+    vanished: Sequence[str] = ()
+    changes: Mapping[str, RowChange] = field(default_factory=dict)
+
+
+def plan(wanted: Wanted, observed: Observed) -> Plan:
+    """Return the next state of every person."""
+    today = observed.now.date()
+    changes = row_changes.classify(wanted.staff, observed.people, today, observed.other_stations, wanted.confirmed_rows)
+    rows, mistakes = _select_rows(changes, wanted, observed)
+    for person_id, change in changes.items():
+        is_waiting = not wanted.can_deliver and change.kind in (Kind.JOINS, Kind.CHANGED, Kind.NEW_UPN, Kind.RETURNS)
+        if not change.is_held and (person_id not in rows or (is_waiting and person_id not in wanted.orders)):
+            changes[person_id] = RowChange(Kind.REFUSED, change.row)
+
+    listed = {row.normalized_id for row in wanted.staff.rows}
+    listed.update(normalize(mistake.person_id) for mistake in wanted.staff.mistakes)
+    listed.update(map(normalize, wanted.staff.outsiders))
+
+    plans = {}
+    vanished = []
+    for person_id in dict.fromkeys([*rows, *observed.people.by_id]):
+        row = rows.get(person_id)
+        person = observed.people.by_id.get(person_id) or observed.people.build_new(rows[person_id].id)
+        is_of_other_station = person.station in observed.other_stations
+        has_own_delivery = any(map(observed.is_own, person.deliveries))
+        if row or person_id in wanted.orders or has_own_delivery or not is_of_other_station:
+            newer_note = observed.people.find_newer_note(person_id)
+            if newer_note:
+                mistakes[person.id] = _explain_newer_note(newer_note)
+                if row:
+                    changes[person_id] = RowChange(Kind.REFUSED, rows.pop(person_id))
+                continue
+            plans[person_id] = _plan_person(person, row, person_id in listed, wanted, observed)
+        if person_id not in listed and person_id not in observed.people.departed and not is_of_other_station:
+            vanished.append(person.id)
+    return Plan(plans, rows, mistakes, sorted(vanished) if wanted.can_deliver else (), changes)
+
+
+def _explain_newer_note(path: str) -> str:
+    remedy = offer("Upgrade the collection on this controller", "correct")
+    return (
+        f"the note {path} in the vault has the format of a newer release, so nothing was changed for this person. "
+        f"{remedy}. Until then, compromise can revoke their certificates"
+    )
+
+
+def _select_rows(
+    changes: Mapping[str, RowChange], wanted: Wanted, observed: Observed
+) -> tuple[dict[str, Row], dict[str, str]]:
+    """Return the rows that apply by normalized ID, and the mistakes of the others."""
+    mistakes: dict[str, str] = {}
+    for number, mistake in enumerate(wanted.staff.mistakes, start=1):
+        label = mistake.person_id or f"unknown ({number})"
+        mistakes[label] = f"{mistakes[label]}. {mistake.message}" if label in mistakes else mistake.message
+
+    mistakes.update({change.row.id: change.message for change in changes.values() if change.is_held})
+    rows = {person_id: change.row for person_id, change in changes.items() if not change.is_held}
+    conflicts = identities.find_conflicts(list(rows.values()), observed.people, observed.hosts, observed.now.date())
+    for person_id, message in conflicts.items():
+        mistakes[rows.pop(person_id).id] = message
+
+    if not observed.clocks_agree:
+        mistakes["everyone"] = (
+            f"the controller's clock shows {observed.timestamp}, and the station's {observed.station['time']}, so the "
+            f"list was not applied. {clocks.offer_correction()}"
+        )
+        return {}, mistakes
+
+    leavers = [row for row in rows.values() if _ends_keys(row, observed)]
+    is_large = len(leavers) > max(_MAX_DEPARTURES, len(wanted.staff.rows) * _MAX_DEPARTING_SHARE)
+    if is_large and wanted.confirmed_departures != len(leavers):
+        count = str(len(leavers))
+        remedy = offer(
+            f"repeat this with -e keyops_people_departures={count}", "repeat", keyops_people_departures=count
+        )
+        for row in leavers:
+            mistakes[row.id] = (
+                f"{count} of {len(wanted.staff.rows)} people would leave at once, and a revocation cannot be undone, "
+                f"so none was recorded. Correct the column left, or {remedy}"
+            )
+            del rows[row.normalized_id]
+    return rows, mistakes
+
+
+def _ends_keys(row: Row, observed: Observed) -> bool:
+    """Return whether a row is a new departure of a person who has keys."""
+    person = observed.people.by_id.get(row.normalized_id)
+    if not identities.has_left(row, observed.now.date()) or (person and person.left):
+        return False
+    owners = map(normalize, [row.id, *row.former_owners])
+    return person is not None or any(owner in observed.owners_with_keys for owner in owners)
+
+
+def _plan_person(before: Person, row: Row | None, is_listed: bool, wanted: Wanted, observed: Observed) -> PersonPlan:
+    person = delivery_plans.observe(before, observed)  # 1
+    warnings = _warn_of_foreign_paths(before) + _warn_of_lost_files(before, person, observed)
+
+    if not wanted.can_deliver and not _may_end_keys(before, row, wanted, observed):
+        is_served = row is not None and before.normalized_id not in observed.people.departed
+        return PersonPlan(before, person, row, is_served, warnings=tuple(warnings))
+
+    if row:
+        person = _apply_row(person, row, wanted, observed)  # 2
+    # Only the list ends a departure that the list has recorded, and only compromise ends its own.
+    is_departed_by_hand = before.normalized_id in observed.people.departed and not before.left
+    has_left = bool(person.left) or is_departed_by_hand
+    is_served = row is not None and not has_left
+    if row and is_departed_by_hand and not person.left:
+        warnings.append(
+            f"{person.id} gets no keys, because compromise has recorded their departure. Give their row a date in the "
+            "column left, or run compromise with keyops_departed_owner and keyops_returned=true"
+        )
+
+    problem = ""
+    kind = wanted.orders.get(person.normalized_id)
+    if kind:  # 3
+        repeated = orders.find_repeated(person, kind, wanted.reason, observed.now)
+        if repeated:
+            warnings += _warn_of_other_reason(person, repeated.reason, kind, wanted)
+            person = orders.repeat(person, observed)
+        elif is_served or kind is Cause.LOST_DEVICE:
+            warnings += _warn_of_unreadable_mail(before, kind)
+            person = orders.apply(person, kind, wanted.reason, observed, is_served=not has_left)
+        elif not (is_listed or has_left) and person.station in observed.other_stations:
+            warnings.append(f"{person.id} is not in this station's list, so the order is left to {person.station}")
+        else:
+            cause = "has left" if has_left else "has no valid row"
+            problem = f"this person {cause}, and so gets no keys; {offer('correct the list', 'correct')}"
+
+    if has_left:  # 4
+        person = delivery_plans.withdraw(person, person.deliveries)
+    elif not is_listed:
+        person = delivery_plans.withdraw_stranded(person, observed)
+    person = delivery_plans.withdraw_invalid(person, observed)
+    if is_served and wanted.can_deliver:
+        person = delivery_plans.withdraw_outdated(person, wanted, observed)
+        person = delivery_plans.apply_changed_entries(person, wanted, observed)
+    person = delivery_plans.discard_unused_keys(person, observed)
+
+    if is_served and wanted.can_deliver:  # 5
+        if kind:
+            person = delivery_plans.take_over_history(person, observed)
+        person = delivery_plans.adopt(person, observed)
+        person = delivery_plans.start_if_needed(person, wanted, observed)
+    if person != before:
+        person = delivery_plans.date_withdrawn_histories(before, person, observed)
+        person = delivery_plans.drop_finished(person, observed)
+    return PersonPlan(before, person, row, is_served, problem, tuple(warnings))
+
+
+def _may_end_keys(person: Person, row: Row | None, wanted: Wanted, observed: Observed) -> bool:
+    """Return whether a person has an order or a past date, which must not wait until deliveries are possible."""
+    has_left = row is not None and identities.has_left(row, observed.now.date())
+    return has_left or person.normalized_id in wanted.orders
+
+
+def _apply_row(person: Person, row: Row, wanted: Wanted, observed: Observed) -> Person:
+    earlier = dict.fromkeys([*person.former_addresses, *person.addresses])
+    has_left = identities.has_left(row, observed.now.date())
+    is_moving = person.station not in observed.other_stations or _was_last_served_here(person, observed)
+    return replace(
+        person,
+        name=row.name,
+        addresses=row.addresses,
+        written_addresses=() if row.written_addresses == row.addresses else row.written_addresses,
+        upn=person.upn if has_left else row.upn,
+        station=observed.host if is_moving else person.station,
+        entries=tuple(wanted.entries) if wanted.can_deliver else person.entries,
+        former_addresses=tuple(address for address in earlier if address not in row.addresses),
+        former_owners=row.former_owners,
+        left=(person.left or str(row.left)) if has_left else "",
+        current_from=person.next_number if has_left and person.deliveries else person.current_from,
+    )
+
+
+def _was_last_served_here(person: Person, observed: Observed) -> bool:
+    return bool(person.deliveries) and person.deliveries[-1].station == observed.host
+
+
+def _warn_of_foreign_paths(person: Person) -> list[str]:
+    """Return a warning for each waiting path in a note that no run can have put there."""
+    warnings = []
+    for delivery in person.deliveries:
+        for path in delivery.waiting:
+            if not file_names.is_named_for(person, path):
+                warnings.append(
+                    f"{person.id}: a note in the vault names {path!r}, which is not this person's file or page, and "
+                    "is ignored. Check who can write to the vault"
+                )
+    return warnings
+
+
+def _warn_of_lost_files(before: Person, after: Person, observed: Observed) -> list[str]:
+    """Return a warning if a file has disappeared together with the station's state, and so may not have been taken."""
+    ready = {delivery.number for delivery in before.deliveries if delivery.stage is Stage.READY}
+    for delivery in after.deliveries:
+        if delivery.number in ready and delivery.stage is Stage.TAKEN and observed.get_work(delivery) is None:
+            kind = Cause.ADD_DEVICE if delivery.is_history else Cause.RESEND
+            return [
+                f"{before.id}: the station was rebuilt, and the file counts as taken. If it never arrived, name the "
+                f"person in {orders.get_variable(kind)}"
+            ]
+    return []
+
+
+def _warn_of_unreadable_mail(person: Person, kind: Cause) -> list[str]:
+    """Return a warning if a key that never arrived has been in the address book."""
+    published = [key for _delivery, key in person.find_taken().values() if not key.signs]
+    if kind is not Cause.RESEND or not published:
+        return []
+    return [
+        f"{person.id}: if mail was encrypted to a key that never arrived, they get that key with "
+        f"{orders.get_variable(Cause.ADD_DEVICE)}"
+    ]
+
+
+def _warn_of_other_reason(person: Person, earlier_reason: str, kind: Cause, wanted: Wanted) -> list[str]:
+    """Return a warning if an order continues one with another reason, since the operator may mean a second device."""
+    if earlier_reason == wanted.reason:
+        return []
+    warning = f"{person.id}: this run continues the unfinished order with the reason {earlier_reason!r}"
+    key_ids = [key.key_id for _delivery, key in person.find_current().values()]
+    if kind is Cause.LOST_DEVICE and key_ids:
+        warning += f". If the new keys are lost too, run compromise with keyops_compromised_keys={','.join(key_ids)}"
+    return [warning]

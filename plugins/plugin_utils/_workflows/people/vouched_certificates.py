@@ -1,0 +1,118 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Read the certificates that unsigned notes propose for the address book, and keep those with other evidence.
+
+The station's receipt for that person suffices. Without one, a certificate needs an address of the person's row, and a
+signature under an issuer's CA or a trusted root. If no such CA is known, the address suffices, with a warning.
+"""
+
+from __future__ import annotations
+
+import itertools
+from collections.abc import Mapping
+from dataclasses import dataclass
+
+from ....module_utils._base.formats.names import join_first
+from ....module_utils._lifecycle.people import root_paths
+from ....module_utils._pki.keys import pem
+from ..._certificates import email_addresses
+from ..._state.ledger import delivered_certificates, records, unexpired_certificates
+from ..._state.ledger.person import DeliveredKey, Person
+from ..._state.ledger.unexpired_certificates import Certificate
+from . import ca_certificates, file_names
+from .people_run import PeopleRun
+
+_MAX_NAMED_FILES = 10
+_NOT_IN_VAULT = "missing from the address book, because the vault lacks that certificate"
+_NOT_LISTED = (
+    "not added to the address book, because the station has no receipt, and the person has no valid row with an "
+    "address of that certificate. Correct the row, or hand over the person's new file"
+)
+_NOT_VOUCHED = (
+    "not added to the address book, because no receipt, issuer or trusted root vouches for that certificate. If you "
+    "trust its CA, list its root in keyops_trusted_roots; otherwise name the person in keyops_people_resend"
+)
+_NOT_VERIFIED = (
+    "added to the address book unverified, because the station has no receipt, and no CA is known. To verify later "
+    "certificates, list their root in keyops_trusted_roots"
+)
+
+
+@dataclass(frozen=True)
+class Candidate:
+    """A key whose certificate belongs in the address book, according to a person's note."""
+
+    person: Person
+    key: DeliveredKey
+
+    def has_receipt(self, run: PeopleRun) -> bool:
+        """Return whether the station has released this very certificate in a file for this person."""
+        names = file_names.name_receipts(self.person, self.key.key_id)
+        return any(run.observed.station["receipts"].get(name) == self.key.digest for name in names)
+
+
+def read(run: PeopleRun, candidates: Mapping[str, Candidate]) -> dict[str, str]:
+    """Return the PEM certificates that may be published, under the same names. Warnings name the others."""
+    if not candidates:
+        return {}
+    certificates = _read_from_vault(run, candidates)
+    accepted = []
+    unlisted = []
+    to_verify = {}
+    for name, certificate in certificates.items():
+        row = run.plan.rows.get(candidates[name].person.normalized_id)
+        if candidates[name].has_receipt(run):
+            accepted.append(name)
+        elif row and not email_addresses.parse(certificate.der).isdisjoint(row.addresses):
+            to_verify[name] = certificate
+        else:
+            unlisted.append(name)
+    _warn(run, unlisted, _NOT_LISTED)
+    if to_verify:
+        accepted += _select_issued(run, to_verify)
+    return {name: pem.write("CERTIFICATE", certificates[name].der).decode() for name in accepted}
+
+
+def _read_from_vault(run: PeopleRun, candidates: Mapping[str, Candidate]) -> dict[str, Certificate]:
+    vault = run.host.vault
+    key_ids = {candidate.key.key_id for candidate in candidates.values()}
+    stored = unexpired_certificates.read(vault, records.read_valid(vault, key_ids), key_ids)
+    by_digest = {certificate.digest: certificate for certificate in stored}
+
+    found = {}
+    for name, candidate in candidates.items():
+        certificate = by_digest.get(candidate.key.digest)
+        if certificate and certificate.key_id == candidate.key.key_id:
+            found[name] = certificate
+        elif run.observed.clocks_agree:
+            run.warnings.append(f"{name} is {_NOT_IN_VAULT}")
+    return found
+
+
+def _select_issued(run: PeopleRun, certificates: Mapping[str, Certificate]) -> list[str]:
+    """Return the names of the certificates under a known CA; all of them if there is nothing to verify against."""
+    authentic = [pem.read_single_block(text, pem.CERTIFICATE) for text in ca_certificates.collect(run)]
+    # A run that cannot deliver may have failed to read its issuers.
+    if not authentic and run.wanted.can_deliver and not run.settings.trusted_roots:
+        _warn(run, list(certificates), _NOT_VERIFIED)
+        return list(certificates)
+
+    chains = delivered_certificates.find(run.host.vault, {certificate.key_id for certificate in certificates.values()})
+    noted = [pem.read_single_block(text, pem.CERTIFICATE) for text in itertools.chain.from_iterable(chains.values())]
+    cas = root_paths.list_vouched_cas(authentic, noted)
+    issued = []
+    refused = []
+    for name, certificate in certificates.items():
+        if any(root_paths.has_issued(ca, certificate.der) for ca in cas):
+            issued.append(name)
+        else:
+            refused.append(name)
+    _warn(run, refused, _NOT_VOUCHED)
+    return issued
+
+
+def _warn(run: PeopleRun, names: list[str], message: str) -> None:
+    if names:
+        run.warnings.append(f"{join_first(names, _MAX_NAMED_FILES)}: {message}")

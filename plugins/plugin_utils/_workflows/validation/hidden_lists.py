@@ -1,0 +1,104 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Warn of a list of keys that Ansible's precedence hides. These are never errors: a play may mean to do that."""
+
+from __future__ import annotations
+
+import os
+from collections import defaultdict
+from collections.abc import Iterable, Mapping
+from typing import Any
+
+from ..._ansible import ansible_internals, key_lists, role_files, role_lists, written_values
+from ..._ansible.ansible_internals import InventoryGroup
+from ..._ansible.variable_names import KEY_LIST_PREFIX, KEYS, list_key_lists
+
+#: The roles that work on a host's keys define it.
+_KEYS_OF_ROLE = "__keyops_keys"
+
+
+class GroupLists:
+    """The lists that the inventory's groups define. Each group's variables are read once."""
+
+    def __init__(self) -> None:
+        self._groups: dict[str, InventoryGroup] = {}
+
+    def list_warnings(self, variables: Mapping[str, Any]) -> list[str]:
+        """Return a warning for each list of a host's group that an unrelated group's list replaces."""
+        group_names = variables.get("group_names", ())
+        if len(group_names) < 2:
+            return []
+        definers = defaultdict(list)
+        for group in (self._read_group(name, variables) for name in group_names):
+            for name in group.variables:
+                definers[name].append(group)
+
+        warnings = []
+        for name, groups in definers.items():
+            winner = next((group for group in groups if group.variables[name] is variables.get(name)), None)
+            for group in groups:
+                if winner and _is_hidden_by_accident(name, group, winner, groups):
+                    warnings.append(
+                        f"{name} of the group {winner.name} hides that of the group {group.name}, whose keys are not "
+                        f"managed. Give each list a name of its own, such as {KEY_LIST_PREFIX}{group.name}"
+                    )
+        return warnings
+
+    def _read_group(self, name: str, variables: Mapping[str, Any]) -> InventoryGroup:
+        if name not in self._groups:
+            self._groups[name] = ansible_internals.read_group(name, KEYS, variables)
+        return self._groups[name]
+
+
+def _is_hidden_by_accident(
+    name: str, group: InventoryGroup, winner: InventoryGroup, definers: Iterable[InventoryGroup]
+) -> bool:
+    """Return whether a group's list loses, although neither a child group nor a priority overrides it."""
+    hidden = group.variables[name]
+    if not hidden or written_values.are_alike(hidden, winner.variables[name]):
+        return False
+    return group.priority >= winner.priority and not any(group.name in other.ancestors for other in definers)
+
+
+def warn_of_unpassed_list(task_variables: Mapping[str, Any]) -> list[str]:
+    """Return a warning if the calling role has a list of its own, and has not passed it."""
+    callers = role_files.list_callers(task_variables)
+    if not callers or _KEYS_OF_ROLE not in task_variables:
+        return []
+    name = role_lists.name_list(callers[0])
+    if not task_variables.get(name) or key_lists.is_set_by_caller(task_variables):
+        return []
+    if name in written_values.list_reached([task_variables.get(KEYS)], task_variables):
+        return []
+    return [
+        f"The role {os.path.basename(callers[0])} has {name}, but does not pass it to "
+        f"{task_variables.get('ansible_role_name')}. Add this to its include_role: "
+        f'vars: {{{KEYS}: "{{{{ {name} }}}}"}}'
+    ]
+
+
+def warn_of_role(task_variables: Mapping[str, Any], hosts: Iterable[str]) -> list[str]:
+    """Return a warning if the task got its keys from a role that has not called it, in place of the inventory's."""
+    if _KEYS_OF_ROLE not in task_variables:
+        return []
+    source = ansible_internals.find_source_file(task_variables.get(KEYS))
+    role = role_files.find_owner(source) if source else None
+    if role is None or role in role_files.list_callers(task_variables):
+        return []
+    role_name = os.path.basename(role)
+    if not any(str(name).endswith(role_name) for name in task_variables.get("ansible_play_role_names", ())):
+        return []  # the play's own vars_files
+
+    for host in hosts:
+        inventory = ansible_internals.read_host_variables(host, task_variables)
+        if key_lists.has_keys(inventory):
+            hidden = " and ".join(name for name in (KEYS, *list_key_lists(inventory)) if inventory.get(name))
+            return [
+                f"{KEYS} in vars/ of the role {role_name} applies to the whole play, and hides the inventory's "
+                f"{hidden} ({host}) from {task_variables.get('ansible_role_name')}. In that role, rename it to "
+                f"{role_lists.name_list(role)} and pass it in the vars of include_role. Then add this line to "
+                f"the inventory: {KEY_LIST_PREFIX}{role_name}: {{role: {role_name}}}"
+            ]
+    return []

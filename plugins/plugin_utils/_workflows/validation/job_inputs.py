@@ -1,0 +1,162 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Find what a scheduled job needs on the controller, but cannot read with its user and working directory.
+
+This runs in the job's own environment. It contacts no host, and evaluates a value that many hosts share once.
+
+- A variable is an obstacle if none of the hosts that need it can evaluate it.
+- A role is an obstacle unless its line is one host's own, and the job has other hosts to serve.
+- Any other failure is a warning: the job serves the other hosts, and reports that one itself.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Hashable, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+from ....module_utils._base.errors import FileError, OptionError
+from ..._ansible import ansible_internals, host_samples, key_lists, role_lists, variable_scope
+from ..._ansible.variable_names import KEYS, list_key_lists
+from ..._items import declarations
+from .findings import Findings, format_lines
+
+_COLLECTION = "keyops.lifecycle."
+_GROUPS = "keyops_recovery_groups"
+_POLICY = "keyops_policy"
+
+Variables = Mapping[str, Any]
+
+
+@dataclass(frozen=True)
+class Needs:
+    """What a playbook reads on the controller.
+
+    Attributes:
+        variables: Those that it evaluates, and that often read files. They have only public data.
+        reads_roles: Whether it reads the roles that the hosts' lines name.
+        reads_all_hosts: Whether it evaluates the variables also for hosts outside ``keyops_hosts`` and the limit.
+        only_to_archive: Whether it evaluates them only for a host with something to archive.
+        is_certain: Whether every run evaluates them.
+    """
+
+    variables: Sequence[str] = ()
+    reads_roles: bool = False
+    reads_all_hosts: bool = False
+    only_to_archive: bool = False
+    is_certain: bool = True
+
+
+_NEEDS = {
+    "archive": Needs((_GROUPS, _POLICY), reads_roles=True, only_to_archive=True),
+    "provision": Needs((_GROUPS, _POLICY), reads_roles=True),
+    "rotate": Needs((_GROUPS, _POLICY), reads_roles=True),
+    "audit": Needs((_GROUPS, _POLICY), reads_roles=True),
+    "people": Needs((_GROUPS, _POLICY), is_certain=False),
+    "status": Needs((_GROUPS,), reads_all_hosts=True),
+    "agents": Needs((_GROUPS,), reads_all_hosts=True),
+    "deposit": Needs((_GROUPS,), reads_all_hosts=True),
+}
+#: A user's playbook may not use these variables, or may set them itself.
+_NEEDS_OF_OWN_PLAYBOOK = Needs((_GROUPS, _POLICY), only_to_archive=True, is_certain=False)
+
+
+def get_needs(playbook: str) -> Needs:
+    """Return the needs of a job's playbook."""
+    if not playbook.startswith(_COLLECTION):
+        return _NEEDS_OF_OWN_PLAYBOOK
+    return _NEEDS.get(playbook.removeprefix(_COLLECTION), Needs())
+
+
+@dataclass(repr=False)
+class JobInputs:
+    """The check of one job.
+
+    Attributes:
+        hosts: The unevaluated variables of each host that the job reads.
+    """
+
+    templar: Any
+    needs: Needs
+    hosts: Mapping[str, Variables]
+    _failures: dict[Hashable, str | None] = field(default_factory=dict)
+
+    def check(self) -> dict[str, list[str]]:
+        """Return the ``obstacles`` to scheduling the job and the ``warnings``. Each names its first hosts."""
+        findings = {host: Findings() for host in self.hosts}
+        for name in self.needs.variables:
+            self._check_variable(name, findings)
+        if self.needs.reads_roles:
+            self._check_roles(findings)
+        return {
+            "obstacles": format_lines({host: found.mistakes for host, found in findings.items()}),
+            "warnings": format_lines({host: found.warnings for host, found in findings.items()}),
+        }
+
+    def _check_variable(self, name: str, findings: Mapping[str, Findings]) -> None:
+        working = []
+        failures = {}
+        for host, variables in self.hosts.items():
+            if name not in variables:
+                continue
+            failure = self._try_once(self._try_variable, host, name)
+            if failure is None:
+                working.append(host)
+            elif self._needs_variables(host):
+                failures[host] = failure
+        if not failures:
+            return
+
+        is_obstacle = self.needs.is_certain and not any(map(self._needs_variables, working))
+        for host, failure in failures.items():
+            messages = findings[host].mistakes if is_obstacle else findings[host].warnings
+            messages.append(failure)
+
+    def _check_roles(self, findings: Mapping[str, Findings]) -> None:
+        failures: dict[tuple[str, str], str] = {}
+        for host, variables in self.hosts.items():
+            lines = [name for name in list_key_lists(variables) if isinstance(variables[name], Mapping)]
+            for name in lines:
+                failure = self._try_once(self._try_role, host, name)
+                if failure:
+                    failures[host, name] = failure
+
+        others = self.hosts.keys() - {host for host, _name in failures}
+        serves_others = any(key_lists.has_keys(self.hosts[host]) for host in others)
+        for (host, name), failure in failures.items():
+            is_own_mistake = serves_others and ansible_internals.is_set_for_host(name, self.hosts[host])
+            messages = findings[host].warnings if is_own_mistake else findings[host].mistakes
+            messages.append(failure)
+
+    def _try_once(self, attempt: Callable[[Variables, str], str | None], host: str, name: str) -> str | None:
+        """Return why a host's variable cannot be read, or None. Hosts with the same value share one attempt."""
+        identity = (name, host_samples.identify(host, self.hosts[host], [name]))
+        if identity not in self._failures:
+            self._failures[identity] = attempt(self.hosts[host], name)
+        return self._failures[identity]
+
+    def _try_variable(self, variables: Variables, name: str) -> str | None:
+        # An undefined value is not a failure here, because the job's roles or facts may define it.
+        failure = variable_scope.find_public_failure(self.templar, variables, name)
+        return f"{name}: {failure}" if failure else None
+
+    def _try_role(self, variables: Variables, name: str) -> str | None:
+        try:
+            role_lists.read_role(self.templar, variables[name], variables)
+        except (FileError, OptionError) as error:
+            return f"{name}: {error}"
+        return None
+
+    def _needs_variables(self, host: str) -> bool:
+        """Return whether the playbook evaluates its variables for a host. No secret of an item is evaluated."""
+        variables = self.hosts[host]
+        if not self.needs.only_to_archive or variables.get("keyops_disks"):
+            return True
+        try:
+            scope = key_lists.open_scope(self.templar, variables)
+            items = scope.read_items(KEYS, ("key", "usage", "purpose", "algorithm", "state", "archive"))
+        except OptionError:  # the job fails this host for its list, before it evaluates anything else
+            return False
+        return any(item.is_archived for item in declarations.read_leniently(items))

@@ -1,0 +1,40 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Notice that the playbook people would skip every station, because Ansible takes their lists for undefined."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from typing import Any
+
+from ....module_utils._base.errors import InventoryMistake
+from ..._ansible.ansible_internals import evaluate
+from ..._ansible.variable_scope import VariableScope
+
+VARIABLE = "keyops_people"
+_ORDERS = ("keyops_people_resend", "keyops_people_new_device", "keyops_people_add_device", "keyops_people_lost_device")
+_MESSAGE = (
+    f"Nothing was done, because {VARIABLE} uses an undefined value on every host that has it. Define that value in the "
+    "inventory or with -e, or run the play of your own that defines it."
+)
+
+
+def require_any(templar: Any, hosts: Iterable[Mapping[str, Any]]) -> list[str]:
+    """Return a warning if no host's list is defined; raise InventoryMistake if an order would then be dropped.
+
+    ``hosts`` has each host's unevaluated variables. A template may leave a list undefined on some hosts on purpose.
+    """
+    skipped = None
+    for variables in hosts:
+        if VARIABLE not in variables:
+            continue
+        if not VariableScope(templar, variables).uses_undefined(VARIABLE):
+            return []
+        skipped = variables
+    if skipped is None:
+        return []
+    if any(evaluate(templar, skipped, order) for order in _ORDERS):
+        raise InventoryMistake(_MESSAGE)
+    return [_MESSAGE]

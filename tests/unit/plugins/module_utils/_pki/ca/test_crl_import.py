@@ -1,0 +1,142 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""A CA's earlier CRLs are imported before its first one. openssl writes them, and judges the result."""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+from pathlib import Path
+
+import pytest
+from issuers import authorities
+from issuers.authorities import CaFiles, authority, verify_with_openssl
+from plays import story
+from plays.story import openssl
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import IssuerRefused
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.host_task import FlowResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.ca import crl_search
+
+USAGE = "keyUsage=critical,digitalSignature"
+REVOKED_AT = "240102030405Z"
+KEY_OPTIONS = {"ed25519": ["-algorithm", "ed25519"], "rsa": authorities.RSA, "pss": authorities.RSA}
+SIGNATURE_OPTIONS = {"sha1": ["-md", "sha1"], "rsa": ["-md", "sha1"], "pss": ["-sigopt", "rsa_padding_mode:pss"]}
+
+
+@pytest.fixture(name="ca")
+def _ca(tmp_path: Path) -> CaFiles:
+    return authority(tmp_path / "ca", days=90)
+
+
+def write_crl(ca: CaFiles, entries: dict[str, str], *options: str, number: str = "") -> bytes:
+    """Return a PEM CRL by ``openssl ca``. ``entries`` has the date and reason by serial number."""
+    index = ca.folder.parent / "index.txt"
+    lines = [f"R\t490101000000Z\t{entry}\t{serial}\tunknown\t/CN={serial}\n" for serial, entry in entries.items()]
+    index.write_text("".join(lines))
+    settings = f"[ca]\ndefault_ca=c\n[c]\ndatabase={index}\ndefault_md=default\ndefault_crl_days=30\n"
+    if number:
+        index.with_name("number").write_text(number)
+        settings += f"crlnumber={index.with_name('number')}\n"
+    config = index.with_name("ca.cnf")
+    config.write_text(settings)
+    return openssl("ca", "-config", config, "-cert", ca.certificate, "-keyfile", ca.key, "-gencrl", *options)
+
+
+def run(module: str, ca: CaFiles, **options: object) -> FlowResult:
+    return story.run_flow(module, key=str(ca.key), certificate=str(ca.certificate), **options)
+
+
+def find_crl(ca: CaFiles) -> Path:
+    (path,) = ca.folder.glob("ca-records/*/crl.pem")
+    return path
+
+
+def show_entries(crl: bytes) -> list[str]:
+    text = openssl("crl", "-noout", "-text", stdin=crl).decode()
+    entries = text.rpartition("Signature Algorithm")[0].split("Serial Number: ")[1:]
+    return sorted(" ".join(entry.split()) for entry in entries)
+
+
+@pytest.mark.system(except_first=1)
+@pytest.mark.parametrize("form", ["pem", "der", "text", "bundle", "link", "sha1", "ed25519", "rsa", "pss"])
+def test_a_revoked_certificate_stays_revoked(ca: CaFiles, tmp_path: Path, form: str) -> None:
+    if form in KEY_OPTIONS:
+        openssl("genpkey", *KEY_OPTIONS[form], "-out", ca.key)
+        openssl("req", "-x509", "-key", ca.key, "-subj", "/CN=ca", "-out", ca.certificate)
+    csr = authorities.create_csr(tmp_path, "laptop", USAGE)
+    stolen = authorities.signed_by_openssl(ca, csr, "-set_serial", "0x1A")
+    crl = write_crl(ca, {"1A": REVOKED_AT}, *SIGNATURE_OPTIONS.get(form, []))
+    if form == "der":
+        crl = openssl("crl", "-outform", "DER", stdin=crl)
+    elif form == "text":
+        crl = openssl("crl", "-text", stdin=crl)
+    elif form == "bundle":
+        crl = ca.certificate.read_bytes() + crl.replace(b"\n", b"\r\n")
+    elif form == "link":
+        (ca.folder / "list").symlink_to(tmp_path / "target")
+    (ca.folder / "list").write_bytes(crl)
+    os.mkfifo(ca.folder / "fifo.crl")
+
+    done = run("signed_certificates", ca, requests=[csr])
+    assert done.warnings == [f"1 revocation(s) imported from the CA's CRL {ca.folder}/list"]
+    check = ("-crl_check", "-CRLfile", str(find_crl(ca)))
+    assert "certificate revoked" in verify_with_openssl(ca.certificate, stolen, *check)
+    assert "certificate revoked" not in verify_with_openssl(ca.certificate, done.results[0]["issued"], *check)
+
+
+def test_dates_reasons_and_the_number_are_kept(ca: CaFiles) -> None:
+    reasons = ["", ",keyCompromise", ",cessationOfOperation", ",superseded", ",CACompromise", ",certificateHold"]
+    earlier = write_crl(ca, {f"1{n}": REVOKED_AT + reason for n, reason in enumerate(reasons)}, number="7F" * 10)
+    (ca.folder / "crl.pem").write_bytes(earlier)
+    run("revoked_certificates", ca)
+    assert show_entries(find_crl(ca).read_bytes()) == show_entries(earlier) and len(show_entries(earlier)) == 6
+    assert b"7F" * 9 + b"80" in openssl("crl", "-in", find_crl(ca), "-noout", "-crlnumber")
+    formats = [json.loads(path.read_text())["format"] for path in sorted(ca.folder.glob("ca-records/*/revoked/*"))]
+    assert formats == [f"keyops-revoked/{version}" for version in (2, 1, 1, 2, 2, 2)]
+
+    (ca.folder / "crl.pem").unlink()
+    assert not run("revoked_certificates", ca).changed
+    assert run("revoked_certificates", ca, crl_days=7).changed
+    assert show_entries(find_crl(ca).read_bytes()) == show_entries(earlier)
+
+
+def test_entries_that_no_crl_may_have(ca: CaFiles) -> None:
+    entries = {"00": REVOKED_AT, "11": "480101000000Z", "12": f"{REVOKED_AT},removeFromCRL"}
+    (ca.folder / "crl.pem").write_bytes(write_crl(ca, entries))
+    assert "serial number(s) 0," in " ".join(run("revoked_certificates", ca).warnings)
+    (entry,) = show_entries(find_crl(ca).read_bytes())
+    assert entry.startswith("11 ") and "2048" not in entry
+
+
+def test_a_key_is_refused_once_its_imported_revocation_is_repeated(ca: CaFiles, tmp_path: Path) -> None:
+    csr = authorities.create_csr(tmp_path, "laptop", USAGE)
+    stolen = authorities.signed_by_openssl(ca, csr, "-set_serial", "0x1A")
+    earlier = write_crl(ca, {"1A": f"{REVOKED_AT},keyCompromise"})
+    (ca.folder / "crl.pem").write_bytes(earlier)
+    run("revoked_certificates", ca)
+    run("revoked_certificates", ca, certificates=[stolen])
+    assert show_entries(find_crl(ca).read_bytes()) == show_entries(earlier)
+    with pytest.raises(IssuerRefused):
+        run("signed_certificates", ca, requests=[csr])
+
+
+def test_only_a_crl_that_claims_to_be_the_cas_causes_a_warning(ca: CaFiles, tmp_path: Path) -> None:
+    (tmp_path / "other").mkdir()
+    entries = {"1A": REVOKED_AT}
+    (ca.folder / "forged.crl").write_bytes(write_crl(authority(tmp_path / "other" / "ca"), entries))
+    (ca.folder / "root.crl").write_bytes(write_crl(authority(tmp_path / "root"), entries))
+    (ca.folder / "cut.crl").write_bytes(openssl("crl", "-outform", "DER", stdin=write_crl(ca, entries))[:-9])
+    (ca.folder / "ca.der").write_bytes(openssl("x509", "-in", ca.certificate, "-outform", "DER"))
+    warnings = run("revoked_certificates", ca).warnings[1:]
+    assert re.findall(r"(\w+\.crl) names this CA", " ".join(warnings)) == ["cut.crl", "forged.crl"]
+    assert len(warnings) == 2 and not show_entries(find_crl(ca).read_bytes())
+
+
+@pytest.mark.parametrize("limit", ["_MAX_FILES", "_MAX_TOTAL_SIZE"])
+def test_an_incomplete_search_is_reported(ca: CaFiles, monkeypatch: pytest.MonkeyPatch, limit: str) -> None:
+    monkeypatch.setattr(crl_search, limit, 1)
+    assert "too large to search" in " ".join(run("revoked_certificates", ca).warnings)

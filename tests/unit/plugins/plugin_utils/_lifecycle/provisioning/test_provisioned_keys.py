@@ -1,0 +1,148 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Provisioning in one pass ends as the three modules do one after the other, with fewer calls of the host."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+from plays import story
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
+    KeyLost,
+    KeyUnreadable,
+    OptionError,
+    RecoveryGroupError,
+    SigningUsageRefused,
+)
+
+KEYS = {"mail": "key_agreement", "sign": "signature"}
+
+
+@pytest.fixture(name="scene", scope="module")
+def _scene(tmp_path_factory):
+    return story.create_scene(tmp_path_factory.mktemp("scene"))
+
+
+@pytest.fixture(name="host")
+def _host(scene, request):
+    return scene.machine(request.node.name.replace("[", "-").strip("]"))
+
+
+def options(scene, host, names=tuple(KEYS), archived=("mail",), **changed):
+    keys = {name: str(host.folder / f"{name}.key") for name in names}
+    wanted = {
+        "generate": [{"key": keys[name], "usage": KEYS[name], "algorithm": "ec-p256"} for name in names],
+        "archive": [{"key": keys[name], "usage": KEYS[name]} for name in names if name in archived],
+        "request": [
+            {"key": keys[name], "usage": KEYS[name], "path": keys[name][:-3] + "csr", "subject": f"CN={name}"}
+            for name in names
+        ],
+    }
+    return {**wanted, "key_owner": host.name, "recovery_groups": scene.groups(), **changed}
+
+
+def provision(scene, host, check_mode=False, **changed):
+    host.calls.clear()
+    return host.run("provisioned_keys", check_mode, **options(scene, host, **changed))
+
+
+def by_hand(host, check_mode=False, **wanted):
+    """The same by the three modules."""
+    groups = {name: wanted[name] for name in ("key_owner", "recovery_groups")}
+    return {
+        "generated": host.run("private_key", check_mode, keys=wanted["generate"]),
+        "archived": host.run("key_archive", check_mode, keys=wanted["archive"], **groups),
+        "requested": host.run("csr", check_mode, keys=wanted["request"]),
+    }
+
+
+def states(result):
+    """What became of each key, without what is different for each key that is made."""
+    parts = [result[name]["results"] for name in ("generated", "archived", "requested")]
+    return [[(row["changed"], row.get("state"), row.get("action"), row["usage"]) for row in rows] for rows in parts]
+
+
+def test_a_host_that_has_everything_is_called_once(scene, host):
+    first = provision(scene, host)
+    assert first["changed"] and 0 < len(host.calls) <= 3
+    again = provision(scene, host)
+    assert not again["changed"] and len(host.calls) == 1
+    separately = by_hand(host, **options(scene, host))
+    assert states(again) == states(separately)
+    assert again["requested"]["results"] == separately["requested"]["results"]
+    assert again["archived"]["results"] == separately["archived"]["results"]
+
+
+def test_it_ends_as_the_three_modules_do(scene, host):
+    other = scene.machine(f"{host.name}-by-hand")
+    assert states(provision(scene, host)) == states(by_hand(other, **options(scene, other)))
+
+
+def test_check_mode_predicts_what_is_done(scene, host):
+    predicted = provision(scene, host, check_mode=True)
+    assert not list(host.folder.glob("*.key"))
+    assert states(predicted) == states(provision(scene, host))
+    assert not provision(scene, host, check_mode=True)["changed"]
+    assert len(host.calls) == 1
+
+
+def test_a_changed_wish_is_carried_out(scene, host):
+    provision(scene, host)
+    changed = options(scene, host)["request"]
+    changed[1]["subject"] = "CN=another"
+    result = provision(scene, host, request=changed)
+    assert [row["changed"] for row in result["requested"]["results"]] == [False, True]
+    assert "another" in story.openssl("req", "-in", changed[1]["path"], "-noout", "-subject").decode()
+
+
+def test_a_lost_key_leaves_the_others_done(scene, host):
+    provision(scene, host, names=("mail",))
+    (host.folder / "mail.key").unlink()
+    with pytest.raises(KeyLost) as raised:
+        provision(scene, host)
+    result = raised.value.result
+    assert not (host.folder / "mail.key").exists()
+    assert [row["action"] for row in result["generated"]["results"]] == ["lost", "created"]
+    assert [row["key"] for row in result["requested"]["results"]] == [str(host.folder / "sign.key")]
+    assert result["changed"] and result["archived"]["error_class"] == "KeyLost"
+
+
+def test_a_signing_key_has_no_way_into_the_vault(scene, host):
+    with pytest.raises(SigningUsageRefused) as raised:
+        provision(scene, host, archived=("mail", "sign"))
+    result = raised.value.result
+    states = {Path(row["key"]).stem: row["state"] for row in result["archived"]["results"]}
+    assert states == {"mail": "archived", "sign": "refused"}
+    assert [path.name for path in host.folder.glob("*.csr")] == ["mail.csr"]
+
+
+def test_an_unreadable_key_takes_no_part_in_later_steps_and_the_other_does(scene, host):
+    (host.folder / "mail.key").write_text("something else")
+    with pytest.raises(KeyUnreadable) as raised:
+        provision(scene, host)
+    assert raised.value.result["archived"]["skipped"]
+    assert [path.name for path in host.folder.glob("*.csr")] == ["sign.csr"]
+
+
+def test_no_key_is_made_that_nobody_could_archive(scene, host):
+    with pytest.raises(RecoveryGroupError, match="threshold"):
+        provision(scene, host, recovery_groups=scene.groups(threshold=5))
+    assert not list(host.folder.glob("*.key"))
+
+
+def test_without_a_vault_there_is_no_archive(scene, host):
+    with pytest.raises(OptionError):
+        provision(scene, host, vault=None)
+    assert not list(host.folder.glob("*.key"))
+
+
+def test_without_keys_to_archive_it_needs_no_vault(scene, host):
+    result = provision(scene, host, names=("sign",), vault=None)
+    assert result["archived"] == {"changed": False, "skipped": True}
+    assert (host.folder / "sign.csr").exists()
+    assert not provision(scene, host, names=("sign",), vault=None)["changed"]
+    assert len(host.calls) == 1

@@ -1,0 +1,206 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The plan of one key, from facts alone (docs/reference/rotation.md)."""
+
+from __future__ import annotations
+
+import datetime
+from dataclasses import replace
+
+import pytest
+
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key_facts import (
+    Criteria,
+    HostFacts,
+    InstalledCertificate,
+    KeyOptions,
+    Successor,
+    VaultFacts,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.rotation.key_plans import NextStep, plan_key
+
+START = datetime.datetime(2030, 1, 1, tzinfo=datetime.timezone.utc)
+OPTIONS = KeyOptions("/k/www.key", algorithm="ec-p256", certificate="/k/www.pem", can_certify=True)
+
+
+def day(number):
+    return START + datetime.timedelta(days=number)
+
+
+def facts(lifetime=90, chain_days=None, **changed):
+    certificate = InstalledCertificate(START, day(lifetime), day(chain_days) if chain_days else None)
+    return replace(HostFacts("old", "ec-p256", "authentication", START, certificate), **changed)
+
+
+def plan(host, today, options=OPTIONS, vault=None, **criteria):
+    return plan_key(options, host, vault or VaultFacts(), Criteria(day(today), **criteria))
+
+
+@pytest.mark.parametrize(
+    ("lifetime", "due_from", "overdue_from"),
+    [(365, 335, 350), (90, 60, 75), (48, 32, 40), (12, 8, 10), (6, 3, 4.5)],
+)
+def test_due_at_the_shorter_of_ahead_and_a_third_or_half_of_the_lifetime(lifetime, due_from, overdue_from):
+    host = facts(lifetime)
+    assert plan(host, due_from - 0.01).state == "current"
+    assert plan(host, due_from).step is NextStep.PREPARE
+    assert [plan(host, today).reasons[0].is_overdue for today in (overdue_from - 0.01, overdue_from)] == [False, True]
+    assert [plan(host, today).is_urgent for today in (lifetime - 0.01, lifetime)] == [False, True]
+
+
+@pytest.mark.parametrize(("controller_day", "host_day", "is_due"), [(-1, -1, True), (-1, 1, False), (1, -1, False)])
+def test_certificate_is_due_if_it_is_not_valid_yet_on_both_clocks(controller_day, host_day, is_due):
+    certificate = InstalledCertificate(START, day(90), host_time=day(host_day))
+    planned = plan(facts(certificate=certificate), controller_day)
+    assert (planned.step is NextStep.PREPARE, planned.is_urgent) == (is_due, is_due)
+
+
+def test_successor_that_a_wrong_clock_has_dated_is_not_trusted_after_a_ban():
+    vault = VaultFacts(banned=day(1), successor_generated=day(365))
+    assert plan(facts(successor=Successor("new")), 2, vault=vault).step is NextStep.DISCARD
+
+
+def test_the_chain_makes_a_key_due_unless_the_issuer_has_no_better_one():
+    host = facts(chain_days=50)
+    assert plan(host, 19).state == "current"
+    assert "in its chain" in plan(host, 20).describe_reasons()
+
+    futile = replace(OPTIONS, issuer_not_after=day(50))
+    assert plan(host, 20, futile).step is NextStep.NONE
+    assert "Renew the CA's certificate" in plan(host, 20, futile).warnings[0]
+    assert "Renew the CA's certificate" in str(plan(host, 50, futile).problem)
+
+
+def test_a_chain_that_the_ca_has_just_sent_is_not_ordered_again_every_day():
+    host = facts(chain_days=24)
+    assert [plan(host, today).step for today in (1, 16)] == [NextStep.NONE, NextStep.PREPARE]
+
+
+def test_key_selected_by_id_is_renewed_and_named_but_never_replaced():
+    options = replace(OPTIONS, key="pkcs11:token=ops;object=tls;id=%01?module-path=/p.so")
+    assert plan(facts(), 1, options).warnings == ()
+    assert plan(facts(), 70, options).step is NextStep.CERTIFY
+
+    for today, step in ((2, NextStep.NONE), (70, NextStep.CERTIFY)):
+        due = plan(facts(), today, options, before=day(1))
+        assert (due.step, due.problem) == (step, None) and "Remove id= from its URI" in due.warnings[0]
+    banned = plan(facts(), 70, options, VaultFacts(banned=day(1)))
+    assert banned.step is NextStep.NONE and "Remove id= from its URI" in str(banned.problem)
+
+    without_issuer = replace(options, can_certify=False)
+    assert "Install a certificate" in plan(facts(), 70, without_issuer).warnings[0]
+    assert "Install a certificate" in str(plan(facts(), 90, without_issuer).problem)
+
+
+def test_postponed_switch_renews_only_a_due_certificate_of_a_key_that_is_not_banned():
+    assert plan(facts(), 70).postpone_switch().step is NextStep.CERTIFY
+    assert plan(facts(), 2, before=day(1)).postpone_switch().step is NextStep.NONE
+    assert plan(facts(), 70, vault=VaultFacts(banned=day(1))).postpone_switch().step is NextStep.NONE
+    assert plan(facts(), 70, replace(OPTIONS, can_certify=False)).postpone_switch().step is NextStep.NONE
+
+
+def test_the_ca_can_ask_for_renewal():
+    host = facts()
+    host = replace(host, certificate=replace(host.certificate, renew_after=day(5)))
+    assert [plan(host, today).state for today in (4, 5)] == ["current", "due"]
+
+
+def test_a_key_that_stays_gets_only_a_certificate():
+    assert plan(facts(certificate=None), 1).step is NextStep.CERTIFY
+    reusing = replace(OPTIONS, reuse_key=True)
+    assert plan(facts(), 60, reusing).step is NextStep.CERTIFY
+    assert plan(facts(), 60, reusing, key_ids=frozenset({"old"})).step is NextStep.PREPARE
+    assert "lacks request or issuer" in str(plan(facts(), 60, replace(reusing, can_certify=False)).problem)
+
+
+def test_a_key_may_wait_for_a_manual_certificate_but_not_beside_that_of_another_key():
+    manual = replace(OPTIONS, can_certify=False)
+    assert plan(facts(certificate=None), 1, manual).problem is None
+
+    mismatched = facts(certificate=None, has_other_certificate=True)
+    assert "Install a certificate of this key" in str(plan(mismatched, 1, manual).problem)
+    assert plan(mismatched, 1).step is NextStep.CERTIFY
+
+
+def test_records_decide_the_age_and_the_file_only_without_them():
+    touched = facts(file_time=day(20))
+    assert plan(touched, 21, before=day(10)).state == "current"
+    assert plan(touched, 21, vault=VaultFacts(generated=START), before=day(10)).state == "due"
+    assert plan(facts(), 21, vault=VaultFacts(generated=day(20)), before=day(10)).state == "current"
+
+
+@pytest.mark.parametrize(
+    ("generated", "fresh", "step"),
+    [
+        (4, False, NextStep.DISCARD),
+        (5, False, NextStep.DISCARD),
+        (5, True, NextStep.SWITCH),
+        (6, False, NextStep.SWITCH),
+    ],
+)
+def test_only_a_successor_from_after_the_ban_is_used(generated, fresh, step):
+    host = facts(successor=Successor("new", "ec-p256", file_time=day(7)))
+    vault = VaultFacts(banned=day(5), successor_generated=day(generated))
+    assert plan(host, 8, vault=vault, fresh_key_ids=frozenset({"new"} if fresh else ())).step is step
+
+
+def test_without_the_option_only_a_complete_successor_may_have_another_algorithm():
+    options = replace(OPTIONS, algorithm=None)
+    complete = facts(algorithm="ec-p256", successor=Successor("new", "rsa-2048"))
+    unfinished = facts(algorithm="ec-p256", successor=Successor("new", "rsa-2048", problem="it has no certificate"))
+
+    assert plan(complete, 1, options).step is NextStep.SWITCH
+    assert plan(unfinished, 1, options).step is NextStep.DISCARD
+
+
+def test_a_successor_that_is_banned_or_of_another_algorithm_is_discarded():
+    assert plan(facts(successor=Successor("new", "rsa-2048")), 1).step is NextStep.DISCARD
+    host = facts(successor=Successor("new", "ec-p256"))
+    assert plan(host, 1, vault=VaultFacts(is_successor_banned=True)).step is NextStep.DISCARD
+
+
+def test_a_started_rotation_is_finished_without_a_reason():
+    assert plan(facts(successor=Successor("new", problem="no certificate")), 1).step is NextStep.PREPARE
+    assert plan(facts(successor=Successor("new")), 1).step is NextStep.SWITCH
+    assert plan(facts(is_switched=True), 1).step is NextStep.FINISH
+
+
+@pytest.mark.parametrize("vault", [VaultFacts(using_hosts=("mail2",)), VaultFacts(former_hosts=("mail2",))])
+def test_a_shared_decryption_key_is_split_only_on_request_or_if_it_is_stolen(vault):
+    host = facts(usage="key_agreement")
+    refused = plan(host, 60, vault=vault)
+    assert (refused.state, refused.step) == ("shared", NextStep.NONE) and "mail2" in str(refused.problem)
+    assert plan(host, 60, replace(OPTIONS, split_shared=True), vault).step is NextStep.PREPARE
+    assert plan(host, 60, vault=replace(vault, banned=day(59))).step is NextStep.PREPARE
+    assert plan(facts(), 60, vault=vault).step is NextStep.PREPARE
+
+
+def test_nothing_is_spent_on_a_key_whose_switch_would_be_refused():
+    host = facts(obstacle="everyone can read it; set mode")
+    assert plan(host, 1).problem is None
+    refused = plan(host, 60)
+    assert refused.step is NextStep.NONE and "set mode" in str(refused.problem)
+
+
+def test_a_missing_key_is_never_generated():
+    assert plan(HostFacts(None), 1).state == "missing"
+    orphaned = plan(HostFacts(None, successor=Successor("new")), 1)
+    assert orphaned.step is NextStep.NONE and "there is no key to replace" in str(orphaned.problem)
+
+
+def test_key_with_a_fixed_name_is_renewed_with_a_warning_if_only_its_certificate_is_due():
+    host = facts(has_fixed_name=True, obstacle="Use a new label")
+    assert (plan(host, 1).state, plan(host, 1).warnings) == ("current", ())
+    assert plan(host, 70).step is NextStep.CERTIFY
+    assert "Use a new label" in plan(host, 70).warnings[0]
+    assert plan(host, 70, replace(OPTIONS, reuse_key=True)).warnings == ()
+
+
+@pytest.mark.parametrize("today", [2, 70])
+@pytest.mark.parametrize("criteria", [{"key_ids": ["old"]}, {"compromised": ["old"]}, {"before": day(1)}])
+def test_key_with_a_fixed_name_fails_for_any_other_reason(today, criteria):
+    refused = plan(facts(has_fixed_name=True, obstacle="Use a new label"), today, **criteria)
+    assert refused.step is NextStep.NONE
+    assert "Use a new label" in str(refused.problem)

@@ -1,0 +1,59 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""No task reads an object of the vault twice: what it needs is read once, and then decided from."""
+
+from __future__ import annotations
+
+from collections import Counter
+from pathlib import Path
+
+import pytest
+from plays import story
+from rotation import rotating
+
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.sqlite import SqliteVault
+
+
+@pytest.fixture(autouse=True)
+def _each_object_once(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Fail a task that reads an object again; but for the log, whose end moves while a task runs."""
+    reads: Counter[str] = Counter()
+    read, run = SqliteVault._read, story.Machine.run
+
+    def counting(vault: SqliteVault, paths: list[str]) -> dict[str, bytes]:
+        reads.update(path for path in paths if not path.startswith("events/"))
+        return read(vault, paths)
+
+    def checked(machine: story.Machine, module: str, **options: object) -> dict:
+        reads.clear()
+        result = run(machine, module, **options)
+        assert [path for path, number in reads.items() if number > 1] == [], module
+        return result
+
+    monkeypatch.setattr(SqliteVault, "_read", counting)
+    monkeypatch.setattr(story.Machine, "run", checked)
+
+
+def test_from_generation_to_recovery(scene: story.Scene) -> None:
+    host = scene.machine("mail1")
+    key_id = scene.generate(host)
+    scene.generate(host, "sign.key", "signature", "ed25519")
+    for dummy in ("new", "again"):
+        scene.archive(host)
+    request = {"path": str(host.folder / "mail.csr"), "subject": "CN=mail"}
+    host.run("csr", keys=[{"key": str(host.folder / "mail.key"), **request}])
+    host.run("recovery_request", key_owner=host.name, reason="all keys", **scene.requester(host))
+    request_id = scene.ask(host, [key_id])
+    for agent in scene.agents[:2]:
+        agent.approve(scene.vault_path, request_id, host.name)
+    (host.folder / "mail.key").unlink()
+    scene.recover(host, request_id, key_id)
+    host.run("private_key", keys=[{"key": str(host.folder / "mail.key"), "state": "absent"}])
+
+
+def test_a_rotation(scene: story.Scene, tmp_path: Path) -> None:
+    rotated = rotating.RotationHost(scene, scene.machine("mail1"), rotating.create_ca(tmp_path))
+    assert rotated.rotate()
+    rotated.check_finished()
