@@ -13,7 +13,6 @@ import os
 import re
 import subprocess
 import sys
-from collections.abc import Sequence
 from pathlib import Path
 
 import pytest
@@ -25,41 +24,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats imp
 PLUGINS = Path(__file__).parents[2] / "plugins"
 PREFIX = "ansible_collections.keyops.lifecycle.plugins."
 
-#: Rank of the layers in module_utils, by the first part of the name behind it; a file imports its own rank and lower
-#: ones.
-HOST_LAYERS = [
-    ["_protocol"],
-    ["_remedies", "_errors", "_algorithms", "_options", "_masking", "_importing", "_supported", "_mistaken_secrets"],
-    ["_predictions", "_platform", "_logins", "_fips", "_sync_points", "_step_server"],
-    ["_model", "_host_task"],
-    ["_formats"],
-    ["_fs"],
-    ["_tokens"],
-    ["_stores.capabilities", "_stores.location", "_stores.spellings", "_stores.batches"],
-    ["_receipts", "_exports"],
-    ["_keys", "_statements"],
-    ["_usage", "_sealing", "_disks"],
-    ["_discovery"],
-    ["_ca"],
-    ["_data"],
-    ["_recovery", "_delivery"],
-    ["_membership"],
-    ["_key_access"],
-    ["_certification"],
-    ["_generation"],
-    ["_rotation"],
-    ["_archiving"],
-    ["_key_recovery"],
-    ["_export"],
-    ["_people"],
-    ["_inspection"],
-    ["_stores"],
-    ["_inspection.proposals"],
-    ["_data_recovery", "_rehearsal"],
-    ["_vault_match", "_module"],
-    ["_tasks"],
-]
-RANK = {name: rank for rank, names in enumerate(HOST_LAYERS) for name in names}
+SIDES = (PLUGINS / "module_utils", PLUGINS / "plugin_utils")
+#: The row of a README's table for the files that no other row names.
+OTHER_FILES = "the other files"
 
 #: What each side may import of the collection.
 MAY_IMPORT = {
@@ -76,43 +43,6 @@ MAY_IMPORT = {
 MODULES_MAY = ("module_utils._tasks", "module_utils._module", "module_utils._base.option_specs")
 ANSIBLE_MAY = ("module_utils/_module.py", "plugin_utils/_ansible/", "callback/", "filter/", "lookup/", "test/")
 
-#: The subjects in plugin_utils. A file imports its own subject and earlier ones.
-SUBJECTS = [
-    "_vault",
-    "_log",
-    "_ledger",
-    "_items",
-    "_ansible",
-    "_policy",
-    "_certificates",
-    "_archive",
-    "_disks",
-    "_owners",
-    "_approvals",
-    "_membership",
-    "_retention",
-    "_escrow",
-    "_copies",
-    "_declaration",
-    "_batches",
-    "_recoverability",
-    "_removal",
-    "_operations",
-    "_provisioning",
-    "_trust",
-    "_rotation",
-    "_host_survey",
-    "_status",
-    "_audit",
-    "_report",
-    "_letters",
-    "_incidents",
-    "_people",
-    "_validation",
-    "_tasks",
-    "_errands",
-    "_routines",
-]
 MODULES = {path.stem for path in (PLUGINS / "modules").glob("*.py")}
 
 
@@ -150,22 +80,12 @@ def test_imports_point_one_way() -> None:
         check_imports(path)
 
 
-def find_layer(parts: Sequence[str]) -> str:
-    """Return the layer of a name below module_utils. Some files have another layer than their directory."""
-    file = ".".join(parts[:2])
-    return file if file in RANK else parts[0]
-
-
 def check_imports(path: Path) -> None:
     side = path.relative_to(PLUGINS).parts[0]
     for name in own(path):
         assert name.split(".")[0] in MAY_IMPORT[side], f"{path}: {side} may not import {name}"
         if side == "modules":
             assert name.startswith(MODULES_MAY), f"{path}: a module imports its flow only, not {name}"
-        if side == "module_utils":
-            here = find_layer(path.relative_to(PLUGINS / "module_utils").with_suffix("").parts)
-            layer = find_layer(name.split(".")[1:])
-            assert RANK[layer] <= RANK[here], f"{path}: {here} may not import {layer}"
 
 
 def imported_files(path: Path) -> set[Path]:
@@ -187,15 +107,64 @@ def test_entry_files_and_flows_are_named_after_their_modules() -> None:
         assert {path.stem for path in (PLUGINS / side / "_tasks").glob("*.py")} <= MODULES
 
 
-def test_subjects_import_earlier_subjects_and_no_entry_file() -> None:
-    root = PLUGINS / "plugin_utils"
-    assert {path.relative_to(root).parts[0] for path in root.rglob("*.py")} == set(SUBJECTS)
+@functools.cache
+def read_rows(directory: Path) -> dict[str, int]:
+    """Return the row of each name in the table of a directory's README. Without a table, it is one layer."""
+    cells = re.findall(r"^\| (.+?) \|", (directory / "README.md").read_text(), re.MULTILINE)
+    rows = {}
+    for number, cell in enumerate(cells[1:]):
+        for name in cell.split(", "):
+            rows[name.strip("`/")] = number
+    return rows
 
-    def rank(path: Path) -> int:
-        return SUBJECTS.index(path.relative_to(root).parts[0])
 
-    pairs = [(path, other) for path in below_entry_files() for other in imported_files(path) if root in other.parents]
-    assert [(one.name, other.name) for one, other in pairs if rank(other) > rank(one)] == []
+def find_rank(side: Path, path: Path) -> tuple[int, int]:
+    """Return the row of a file's group, and its row within that group."""
+    group, *below = path.relative_to(side).parts
+    group_row = read_rows(side)[group]
+    rows = read_rows(side / group) if below else {}
+    if not rows:
+        return group_row, 0
+    return group_row, rows[below[0] if below[0] in rows else OTHER_FILES]
+
+
+def list_children(directory: Path) -> set[str]:
+    return {path.relative_to(directory).parts[0] for path in directory.rglob("*.py")}
+
+
+@pytest.mark.parametrize("side", SIDES, ids=lambda side: side.name)
+def test_readmes_name_exactly_the_layers(side: Path) -> None:
+    assert set(read_rows(side)) == list_children(side)
+    groups = [side / name for name in read_rows(side) if not name.endswith(".py")]
+    for group in filter(read_rows, groups):
+        children = list_children(group)
+        if OTHER_FILES in read_rows(group):
+            children = {OTHER_FILES if name.endswith(".py") else name for name in children}
+        assert set(read_rows(group)) == children, group
+
+
+@pytest.mark.parametrize("side", SIDES, ids=lambda side: side.name)
+def test_no_file_imports_a_later_layer(side: Path) -> None:
+    for path in side.rglob("*.py"):
+        for other in imported_files(path):
+            if side in other.parents:
+                assert find_rank(side, other) <= find_rank(side, path), f"{path} may not import {other}"
+
+
+def list_files_below(*directories: str) -> set[Path]:
+    """Return the source files in these directories of plugins/. Each must have some."""
+    found = set()
+    for directory in directories:
+        sources = set((PLUGINS / directory).rglob("*.py"))
+        assert sources, f"{directory} has no source files"
+        found |= sources
+    return found
+
+
+def test_decryption_of_data_obtains_no_keys_itself() -> None:
+    key_sources = list_files_below("module_utils/_custody/release", "module_utils/_lifecycle", "module_utils/_stores")
+    for path in list_files_below("module_utils/_data_recovery/decryption"):
+        assert not imported_files(path) & key_sources, path
 
 
 def test_only_entry_files_see_the_task() -> None:
@@ -215,7 +184,10 @@ def test_only_the_codec_signs_statements() -> None:
 
 def test_only_the_thin_layers_see_ansible() -> None:
     seen = {path for path in files() if any(name.split(".")[0] == "ansible" for name in imported(path))}
-    assert not [path for path in seen if not str(path.relative_to(PLUGINS)).startswith(ANSIBLE_MAY)]
+    names = [str(path.relative_to(PLUGINS)) for path in seen]
+    assert not [name for name in names if not name.startswith(ANSIBLE_MAY)]
+    for allowed in ANSIBLE_MAY:
+        assert any(name.startswith(allowed) for name in names), allowed
 
 
 def list_run_time_imports(node: ast.AST) -> list[str]:
@@ -285,7 +257,7 @@ for name in sys.argv[1:]:
 
 def test_the_agent_imports_no_module_that_windows_lacks() -> None:
     for path, (chain, names) in list_agent_imports().items():
-        if path.name not in ("_base/portability.py", "posix_system.py"):
+        if path.name not in ("portability.py", "posix_system.py"):
             assert not POSIX_MODULES & {name.split(".")[0] for name in names}, chain
         assert path.name == "system.py" or "keyops_agent.posix_system" not in names, chain
 
@@ -295,15 +267,6 @@ def test_the_agents_shared_code_loads_without_posix() -> None:
     names = [PREFIX + ".".join(path.with_suffix("").parts) for path in shared]
     environment = {**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)}
     subprocess.run([sys.executable, "-c", IMPORT_WITHOUT_POSIX, *names], check=True, env=environment)
-
-
-def test_every_layer_is_named_here() -> None:
-    layers = {
-        path.name.removesuffix(".py")
-        for path in (PLUGINS / "module_utils").iterdir()
-        if path.name[0] == "_" and path.name != "__pycache__"
-    }
-    assert layers == {name.partition(".")[0] for name in RANK}
 
 
 def test_archiving_ships_no_opening_code() -> None:
@@ -318,6 +281,7 @@ def test_archiving_ships_no_opening_code() -> None:
             waiting += [candidate for module in own(path) for candidate in (module, module.rpartition(".")[0])]
     assert "module_utils._custody.sealing.seal_key" in reached
     opening = {"cms_open", "open_key", "shares_combine", "wrapped_key_open", "unwrapping"}
+    assert opening <= {path.stem for path in files()}
     assert not {name for name in reached if name.rsplit(".", 1)[1] in opening}
 
 
@@ -326,13 +290,15 @@ def test_hosts_load_what_their_keys_need() -> None:
     flows = ("provisioned_keys", "private_key", "key_archive", "csr", "key_certificate")
     used = [f"_tasks.{flow}" for flow in flows]
     used += [f"_stores.files.{part}" for part in ("generation", "sealing", "signing")]
-    unused = ("_tokens", "_sealing", "_statements", "_ca", "_discovery", "_disks", "_delivery")
-    prefixes = tuple(f"{PREFIX}module_utils.{subject}." for subject in unused)
+    unused = [f"_pki/{subject}" for subject in ("tokens", "statements", "ca", "discovery", "disks")]
+    unused += ["_custody/sealing", "_lifecycle/pkcs12"]
+    assert list_files_below(*(f"module_utils/{directory}" for directory in unused))
+    prefixes = tuple(f"{PREFIX}module_utils.{directory.replace('/', '.')}." for directory in unused)
     program = "".join(f"import {PREFIX}module_utils.{name}\n" for name in used)
     program += f"import sys; print(*(name for name in sys.modules if name.startswith({prefixes})))"
     path = {"PYTHONPATH": os.pathsep.join(sys.path)}
     done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True, env=path)
-    assert done.stdout.split() in ([], [f"{PREFIX}module_utils._base.locations.uri"])
+    assert done.stdout.split() == []
 
 
 def test_names_of_an_earlier_release_lead_to_modules() -> None:
@@ -378,17 +344,18 @@ NOTES_OF_STANDING = {
 
 
 def test_rules_ask_the_ledger_for_a_standing() -> None:
-    rules = [path for path in (PLUGINS / "plugin_utils").rglob("*.py") if "_ledger" not in path.parts]
+    rules = list_files_below("plugin_utils") - list_files_below("plugin_utils/_state/ledger")
     sources = {path: "\n".join([path.read_text(), *own(path)]) for path in rules}
     for names, allowed in NOTES_OF_STANDING.items():
         users = {path.stem for path, source in sources.items() if re.search(rf"({names})\b", source)}
         assert users == allowed, names
 
 
-def list_files_outside(*subjects: str) -> list[Path]:
-    """Return the collection's and the agent's source files for the controller, except those of these subjects."""
+def list_files_outside(directory: str) -> list[Path]:
+    """Return the collection's and the agent's source files for the controller, except those in one directory."""
     sources = [*files(), *(PLUGINS.parent / "agent" / "keyops_agent").glob("*.py")]
-    return [path for path in sources if not {"module_utils", *subjects} & set(path.relative_to(PLUGINS.parent).parts)]
+    excluded = list_files_below("module_utils", f"plugin_utils/{directory}")
+    return [path for path in sources if path not in excluded]
 
 
 def list_used_members(path: Path, package: str) -> set[str]:
@@ -428,20 +395,20 @@ OTHER_WRITERS = {
 #: The plain reads of one kind of note, and the directories that may use each. A read whose result is filtered, or is
 #: combined with other notes, belongs in a file of the ledger.
 PLAIN_READS = {
-    "ca_copies.read": {"_certificates", "_trust"},
-    "chosen_certificates.find_ends": {"_operations"},
-    "chosen_certificates.read_claims": {"_operations"},
-    "departures.list_unfinished": {"_people"},
+    "ca_copies.read": {"_certificates", "trust"},
+    "chosen_certificates.find_ends": {"operations"},
+    "chosen_certificates.read_claims": {"operations"},
+    "departures.list_unfinished": {"people"},
     "engine_mounts.read": {"_certificates"},
-    "entry_issuers.read": {"_status"},
-    "fresh_successors.find": {"_rotation"},
-    "handover_notes.read": {"_membership"},
-    "issuer_notes.read": {"_rotation", "issuer_kinds"},
+    "entry_issuers.read": {"status"},
+    "fresh_successors.find": {"rotation"},
+    "handover_notes.read": {"membership"},
+    "issuer_notes.read": {"rotation", "issuer_kinds"},
     "issuer_notes.read_by_digest": {"_certificates"},
-    "managed_keys.find_undeclared": {"_rotation"},
+    "managed_keys.find_undeclared": {"rotation"},
     # The status and the audit show the sightings.
-    "observed_cas.read_all": {"_status"},
-    "observed_keys.read_all": {"_audit", "_status"},
+    "observed_cas.read_all": {"status"},
+    "observed_keys.read_all": {"audit", "status"},
     # Agents see and sign the freezes as they are stored, and the audit must not add one twice.
     "freezes.read_contents": {"_tasks", "keyops_agent"},
     "freezes.read_evidence": {"_tasks"},
@@ -451,8 +418,8 @@ PLAIN_READS = {
 
 def test_only_the_ledger_evaluates_entries() -> None:
     readers: dict[str, set[str]] = {}
-    for path in list_files_outside("_ledger"):
-        if any("._ledger.entries" in name for name in own(path)):
+    for path in list_files_outside("_state/ledger"):
+        if any(".ledger.entries" in name for name in own(path)):
             for name in list_used_members(path, "plugin_utils._state.ledger.entries") - OTHER_WRITERS:
                 if not OPEN_MEMBER.fullmatch(name.partition(".")[2]):
                     readers.setdefault(name, set()).add(path.parent.name)
@@ -469,8 +436,8 @@ PATHS_WITHOUT_NOTES = {
 
 def test_only_the_ledger_and_copies_build_the_paths_of_notes() -> None:
     builders = set()
-    for path in list_files_outside("_vault", "_log", "_ledger", "_copies"):
-        if any("._formats.paths" in name for name in own(path)):
+    for path in list_files_outside("_state"):
+        if any(".formats.paths" in name for name in own(path)):
             members = list_used_members(path, "module_utils._base.formats")
             names = {name.removeprefix("paths.") for name in members if name.startswith("paths.")}
             if any(name.islower() for name in names - PATHS_WITHOUT_NOTES):

@@ -132,7 +132,7 @@ def test_every_module_role_and_playbook_has_its_row() -> None:
     names = [path.stem for path in FILES if path.parent in kinds and not path.stem.startswith("_")]
     names += {path.relative_to(CHECKOUT).parts[1] for path in FILES if path.is_relative_to(CHECKOUT / "roles")}
     assert [name for name in names if f"`{name}`" not in modules] == []
-    names = [path.stem for path in FILES if path.parent == CHECKOUT / "playbooks"]
+    names = [path.stem for path in FILES if path.parent == CHECKOUT / "playbooks" and path.suffix == ".yml"]
     assert [name for name in names if f"| `{name}` |" not in playbooks] == []
 
 

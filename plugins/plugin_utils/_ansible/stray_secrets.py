@@ -25,7 +25,7 @@ def list_warnings() -> list[str]:
     strays = []
     for directory, _subdirectories, names in os.walk(_PLAYBOOKS):
         for name in names:
-            if not name.endswith(".yml") and not name.startswith("."):
+            if not name.endswith(".yml") and not name.startswith(".") and name != "README.md":
                 strays.append(os.path.relpath(os.path.join(directory, name), _PLAYBOOKS))
     if not strays:
         return []
