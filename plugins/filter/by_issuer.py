@@ -13,6 +13,7 @@ version_added: 1.0.0
 description:
   - Returns an item for each issuer, with the certificates that M(keyops.lifecycle.key_certificate) manages.
   - Keys without C(request), with C(state=absent) or with C(issuer=false) are skipped.
+  - No role uses this filter. It remains for the plays that do.
 author: keyops.lifecycle maintainers (@keyops)
 positional: issuer, passphrases
 options:

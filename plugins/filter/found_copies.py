@@ -12,6 +12,7 @@ short_description: "Internal: Collect what the hosts have reported about stolen 
 version_added: 1.1.0
 description:
   - Reads the results of the playbook C(compromise).
+  - No role uses this filter. It remains for the plays that do.
 author: keyops.lifecycle maintainers (@keyops)
 positional: hostvars, key_ids
 options:

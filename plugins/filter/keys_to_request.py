@@ -12,6 +12,7 @@ short_description: "Internal: List lost keys for recovery_request"
 version_added: 1.0.0
 description:
   - Returns an item for each lost key, with its key ID and the options of its location.
+  - No role uses this filter. It remains for the plays that do.
 author: keyops.lifecycle maintainers (@keyops)
 positional: keys, key_ids
 options:

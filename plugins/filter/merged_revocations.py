@@ -13,6 +13,7 @@ version_added: 1.0.0
 description:
   - Returns one row for each distinct certificate. V(revoked) outranks V(failed), which outranks V(unknown).
   - A certificate that is missing from an issuer's C(results) counts as failed there.
+  - No role uses this filter. It remains for the plays that do.
 author: keyops.lifecycle maintainers (@keyops)
 options:
   _input:

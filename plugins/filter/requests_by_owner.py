@@ -12,6 +12,7 @@ short_description: "Internal: Divide the keys to request by their owners"
 version_added: 1.1.0
 description:
   - A recovery request names one owner. Returns an item for each request that is needed, and always at least one.
+  - No role uses this filter. It remains for the plays that do.
 author: keyops.lifecycle maintainers (@keyops)
 positional: keys, key_owner, other_keys, key_ids
 options:

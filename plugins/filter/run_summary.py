@@ -14,6 +14,7 @@ description:
   - Returns a line for each of up to ten keys, then the number of the others. Keys that need attention come first.
   - If there are more keys, those whose problem has the same cause count as one.
   - Every service that was not notified is named.
+  - No role uses this filter. It remains for the plays that do.
 author: keyops.lifecycle maintainers (@keyops)
 positional: hostvars, steps, check_mode
 options:

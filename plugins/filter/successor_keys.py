@@ -13,6 +13,7 @@ version_added: 1.0.0
 description:
   - Returns an item for each key that is due or whose rotation has begun, with the same options as the current key.
   - The successor, its CSR and its certificate have their own paths, next to those of the current key.
+  - No role uses this filter. It remains for the plays that do.
 author: keyops.lifecycle maintainers (@keyops)
 positional: rows, rotated
 options:

@@ -12,6 +12,7 @@ short_description: "Internal: List unknown names, each with its closest match"
 version_added: 1.0.0
 description:
   - Returns text for an error message about mistyped hosts, paths or IDs.
+  - No role uses this filter. It remains for the plays that do.
 author: keyops.lifecycle maintainers (@keyops)
 positional: known
 options:

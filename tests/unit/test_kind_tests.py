@@ -108,6 +108,7 @@ def test_each_way_to_test_a_kind_is_recognized(example: str) -> None:
 
 
 def test_only_the_listed_files_test_a_kind() -> None:
+    assert all((ROOT / directory).is_dir() for directory in (*SEARCHED, *STORES))
     found = set()
     for directory in SEARCHED:
         for path in (ROOT / directory).rglob("*"):

@@ -418,12 +418,16 @@ PLAIN_READS = {
 
 def test_only_the_ledger_evaluates_entries() -> None:
     readers: dict[str, set[str]] = {}
+    used = set()
     for path in list_files_outside("_state/ledger"):
         if any(".ledger.entries" in name for name in own(path)):
-            for name in list_used_members(path, "plugin_utils._state.ledger.entries") - OTHER_WRITERS:
+            members = list_used_members(path, "plugin_utils._state.ledger.entries")
+            used |= members
+            for name in members - OTHER_WRITERS:
                 if not OPEN_MEMBER.fullmatch(name.partition(".")[2]):
                     readers.setdefault(name, set()).add(path.parent.name)
     assert readers == PLAIN_READS
+    assert used >= OTHER_WRITERS
 
 
 #: The builders of the paths at which no notes are stored, but archives, events, signed statements and letters.
@@ -435,6 +439,7 @@ PATHS_WITHOUT_NOTES = {
 
 
 def test_only_the_ledger_and_copies_build_the_paths_of_notes() -> None:
+    assert vars(paths).keys() >= PATHS_WITHOUT_NOTES
     builders = set()
     for path in list_files_outside("_state"):
         if any(".formats.paths" in name for name in own(path)):

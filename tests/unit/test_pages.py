@@ -53,6 +53,16 @@ def test_exactly_the_internal_plugins_are_marked() -> None:
     assert set(re.findall(r"`(\w+)`", internal)) == marked
 
 
+def test_exactly_the_internal_filters_without_a_caller_are_marked() -> None:
+    task_files = [*CHECKOUT.glob("roles/**/*.yml"), *CHECKOUT.glob("playbooks/**/*.yml")]
+    tasks = "\n".join(path.read_text() for path in task_files)
+    called = set(re.findall(r"keyops\.lifecycle\.(\w+)", tasks))
+    filters = {path.stem: path.read_text() for path in CHECKOUT.glob("plugins/filter/*.py")}
+    internal = {name for name, source in filters.items() if "Internal: " in source}
+    marked = {name for name, source in filters.items() if "No role uses this filter." in source}
+    assert marked == internal - called
+
+
 @pytest.mark.parametrize("role", page_tables.ROLES)
 def test_the_example_of_a_role_sets_its_required_variables_and_no_unknown_ones(role: str) -> None:
     example = (CHECKOUT / "roles" / role / "README.md").read_text().split("```yaml\n")[1].split("```")[0]

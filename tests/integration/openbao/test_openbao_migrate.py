@@ -154,9 +154,8 @@ def _check_records(move: Move) -> int:
     """No record without its sealed key and shares; returns how many objects there are."""
     with _opened(move.server, "server") as vault:
         revisions = records.read_revisions(vault, [move.key_id])[move.key_id]
-        assert confirmed_archives.find_confirmed(vault, revisions) == {
-            (revision.key_id, revision.sealed_key) for revision in revisions
-        }
+        confirmed = confirmed_archives.read(vault, {revision.key_id for revision in revisions})
+        assert set(confirmed.revisions) == {(revision.key_id, revision.sealed_key) for revision in revisions}
         return sum(len(vault.list(f"{folder}/")) for folder in paths.PREFIXES)
 
 

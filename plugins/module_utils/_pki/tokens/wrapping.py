@@ -195,11 +195,6 @@ def _wrap(session_key: Any, handle: Any, mechanism: Any) -> bytes:
     return iv + bytes(session_key.wrap_key(handle, mechanism=mechanism, mechanism_param=iv or None))
 
 
-def require_wrappable(session: Any, label: str, handle: Any, name: str) -> None:
-    """Raise NotWrappable unless the token can wrap this key. ``label`` and ``name`` name token and key in messages."""
-    Wrapper(session, label).wrap(handle, name)
-
-
 def build_oaep_arguments(hash_name: str) -> dict[str, Any]:
     """Return the python-pkcs11 arguments for RSA-OAEP without a label, with this hash also in MGF1."""
     by_name = {"sha256": (Mechanism.SHA256, MGF.SHA256), "sha1": (Mechanism.SHA_1, MGF.SHA1)}

@@ -69,11 +69,6 @@ def read(
     return ConfirmedArchives(frozen, confirmed)
 
 
-def find_confirmed(vault: Vault, usable: Iterable[records.RevisionOrProblem]) -> set[tuple[str, str]]:
-    """Return (key ID, digest of the encrypted key) for each given archive record that is intact and recoverable."""
-    return {(revision.key_id, revision.sealed_key) for revision in _list_confirmed(vault, usable)}
-
-
 def _list_confirmed(vault: Vault, usable: Iterable[records.RevisionOrProblem]) -> list[Record]:
     """Return the valid archive records that could be recovered.
 

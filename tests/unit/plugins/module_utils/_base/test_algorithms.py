@@ -82,6 +82,7 @@ def test_a_new_algorithm_touches_five_files(word: str) -> None:
     files = [path for path in PLUGINS.rglob("*") if path.suffix in (".py", ".json", ".yml")]
     naming = {str(path.relative_to(PLUGINS)) for path in files if word in path.read_text(encoding="utf-8")}
     assert naming <= PLACES
+    assert [place for place in PLACES if not (PLUGINS / place).exists()] == []
 
 
 #: One RSA size stands for all, because they share a row.

@@ -26,7 +26,9 @@ MISSING: dict[str, Callable[[str], object]] = {
 
 
 @pytest.mark.parametrize("name", MISSING)
-def test_what_comes_later(name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_check_mode_only_warns_of_a_missing_prerequisite(
+    name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setitem(predictions._state, "warnings", None)
     monkeypatch.setattr(os, "geteuid", lambda: 0)
     with pytest.raises(KeyopsError, match="create it first"):
@@ -48,7 +50,7 @@ def test_the_directories_of_a_new_key_need_no_earlier_task(tmp_path: Path, monke
     assert safe_directories.list_missing_parents("/no-such-mount/tls/c.key") == []
 
 
-def test_what_is_in_the_way_stays_an_error(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_obstacle_is_an_error_in_check_mode_too(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(predictions._state, "warnings", None)
     predictions.enter_check_mode()
     (tmp_path / "file").write_text("")

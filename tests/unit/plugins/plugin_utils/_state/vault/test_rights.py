@@ -68,10 +68,13 @@ def test_an_archiver_that_may_not_compare_asks_whether_everything_is_there(tmp_p
     )
     revisions = [record_with(agents, story.openssl("x509", "-in", tmp_path / "certificate", "-outform", "DER"))]
     archiver = Restricted(filled(agents), reading=("sealed/", "shares/"))
-    assert confirmed_archives.find_confirmed(archiver, revisions) == {(KEY, revisions[0].sealed_key)}
-    assert confirmed_archives.find_confirmed(Restricted(MemoryVault(), reading=("sealed/",)), revisions) == set()
+    assert set(confirmed_archives.read(archiver, [KEY], {KEY: revisions}).revisions) == {(KEY, revisions[0].sealed_key)}
+    assert (
+        set(confirmed_archives.read(Restricted(MemoryVault(), reading=("sealed/",)), [KEY], {KEY: revisions}).revisions)
+        == set()
+    )
     # Who may read them compares: these are not what their names say.
-    assert confirmed_archives.find_confirmed(filled(agents), revisions) == set()
+    assert set(confirmed_archives.read(filled(agents), [KEY], {KEY: revisions}).revisions) == set()
 
 
 def test_an_agent_gets_its_own_shares_past_those_that_are_anothers():
