@@ -4,8 +4,8 @@
 
 """Answer whether a key is still fit to be current, with one list of named checks for hosts and people.
 
-The checks only give reasons. _lifecycle/rotation/key_plans.py decides what they mean for a host,
-_workflows/people/delivery_plans.py for a person, and _oversight/status/deliveries.py reports them for delivered keys.
+Each check states what it means for both. _lifecycle/rotation/key_plans.py acts on that for a host,
+_workflows/people/delivery_plans.py for a person, and _oversight/status/deliveries.py reports on delivered keys.
 due_dates.py has the rule for validity periods.
 """
 
@@ -26,38 +26,68 @@ from .ca_lineages import CaChange
 from .key_facts import Criteria, InstalledCertificate, KeyFacts, KeyOptions
 
 
+class ForHost(enum.Enum):
+    """What a failed check means for a host's key."""
+
+    #: The key is trustworthy, but the operator or the policy wants another.
+    OUTDATED = enum.auto()
+    #: The key may be stolen, so a new certificate for it is not enough.
+    EXPOSED = enum.auto()
+    #: Data that is encrypted to the key cannot be recovered from the vault. The key stays, with a warning.
+    UNRECOVERABLE = enum.auto()
+    #: A new certificate for the same key is enough.
+    CERTIFICATE_DUE = enum.auto()
+
+
+class ForPerson(enum.Enum):
+    """What a failed check means for a person's key. A person must import each file, so fewer checks replace it."""
+
+    #: The key is replaced at once, and its certificate is no longer published.
+    UNUSABLE = enum.auto()
+    #: The key is replaced, unless that would not help.
+    DUE = enum.auto()
+    #: The key is replaced only if it fails all such checks: its issuer has changed, and the operator has selected it.
+    MOVE_TO_ISSUER = enum.auto()
+    #: The check causes no delivery.
+    KEPT = enum.auto()
+
+
+@enum.unique
 class Check(enum.Enum):
-    """The name of a check that a key can fail."""
+    """A check that a key can fail, and what that means for a host and for a person.
 
-    NAMED = enum.auto()
-    GENERATED_BEFORE = enum.auto()
-    ALGORITHM = enum.auto()
-    USAGE_PERIOD = enum.auto()
-    BANNED = enum.auto()
-    REVOKED = enum.auto()
-    ARCHIVE_LOST = enum.auto()
-    ARCHIVE_SIGNS = enum.auto()
-    UNCERTIFIED = enum.auto()
-    POSTDATED = enum.auto()
-    EXPIRY = enum.auto()
-    CHAIN_EXPIRY = enum.auto()
-    CA_REVOKED = enum.auto()
-    CA_CHANGED = enum.auto()
-    CA_LIMITS = enum.auto()
-    ROLLED_BACK = enum.auto()
-    RENEWAL_REQUESTED = enum.auto()
-    ISSUER_CHANGED = enum.auto()
-    PLACEHOLDER = enum.auto()
+    The number only keeps checks with the same meanings apart, and is not stored.
+    """
+
+    NAMED = (1, ForHost.OUTDATED, ForPerson.KEPT)
+    GENERATED_BEFORE = (2, ForHost.OUTDATED, ForPerson.MOVE_TO_ISSUER)
+    ALGORITHM = (3, ForHost.OUTDATED, ForPerson.KEPT)
+    USAGE_PERIOD = (4, ForHost.OUTDATED, ForPerson.KEPT)
+    BANNED = (5, ForHost.EXPOSED, ForPerson.UNUSABLE)
+    REVOKED = (6, ForHost.EXPOSED, ForPerson.UNUSABLE)
+    ARCHIVE_LOST = (7, ForHost.UNRECOVERABLE, ForPerson.UNUSABLE)
+    ARCHIVE_SIGNS = (8, ForHost.UNRECOVERABLE, ForPerson.UNUSABLE)
+    UNCERTIFIED = (9, ForHost.CERTIFICATE_DUE, ForPerson.KEPT)
+    POSTDATED = (10, ForHost.CERTIFICATE_DUE, ForPerson.KEPT)
+    EXPIRY = (11, ForHost.CERTIFICATE_DUE, ForPerson.DUE)
+    CHAIN_EXPIRY = (12, ForHost.CERTIFICATE_DUE, ForPerson.KEPT)
+    CA_REVOKED = (13, ForHost.CERTIFICATE_DUE, ForPerson.KEPT)
+    CA_CHANGED = (14, ForHost.CERTIFICATE_DUE, ForPerson.KEPT)
+    CA_LIMITS = (15, ForHost.CERTIFICATE_DUE, ForPerson.KEPT)
+    ROLLED_BACK = (16, ForHost.CERTIFICATE_DUE, ForPerson.KEPT)
+    RENEWAL_REQUESTED = (17, ForHost.CERTIFICATE_DUE, ForPerson.KEPT)
+    ISSUER_CHANGED = (18, ForHost.CERTIFICATE_DUE, ForPerson.MOVE_TO_ISSUER)
+    PLACEHOLDER = (19, ForHost.CERTIFICATE_DUE, ForPerson.KEPT)
+
+    def __init__(self, _number: int, for_host: ForHost, for_person: ForPerson) -> None:
+        self.for_host = for_host
+        self.for_person = for_person
 
 
-#: The key is trustworthy, but the operator or the policy wants another.
-OUTDATED = frozenset({Check.NAMED, Check.GENERATED_BEFORE, Check.ALGORITHM, Check.USAGE_PERIOD})
-#: The key may be stolen, so a new certificate for it is not enough.
-EXPOSED = frozenset({Check.BANNED, Check.REVOKED})
-#: Data that is encrypted to the key cannot be recovered from the vault.
-UNRECOVERABLE = frozenset({Check.ARCHIVE_LOST, Check.ARCHIVE_SIGNS})
-#: A new certificate for the same key ends these.
-OF_CERTIFICATE = frozenset(Check) - OUTDATED - EXPOSED - UNRECOVERABLE
+OUTDATED = frozenset(check for check in Check if check.for_host is ForHost.OUTDATED)
+EXPOSED = frozenset(check for check in Check if check.for_host is ForHost.EXPOSED)
+UNRECOVERABLE = frozenset(check for check in Check if check.for_host is ForHost.UNRECOVERABLE)
+OF_CERTIFICATE = frozenset(check for check in Check if check.for_host is ForHost.CERTIFICATE_DUE)
 
 
 @dataclass(frozen=True)

@@ -52,7 +52,7 @@ def _ask_issuers(run: PeopleRun) -> list[str]:
     asked = []
     certificates = []
     for entry in run.settings.entries.values():
-        issuer = entry.options.get("issuer", run.settings.issuer)
+        issuer = entry.get_issuer(run.settings.issuer)
         if issuer in asked:
             continue
         asked.append(issuer)

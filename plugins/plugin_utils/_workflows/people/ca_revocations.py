@@ -56,7 +56,7 @@ def list_assumed_valid(run: PeopleRun) -> list[str]:
 def _list_issuers(settings: Settings) -> list[Issuer]:
     distinct = []
     for entry in settings.entries.values():
-        issuer = entry.options.get("issuer", settings.issuer)
+        issuer = entry.get_issuer(settings.issuer)
         if issuer not in distinct:
             distinct.append(issuer)
     return [registry.load(issuer) for issuer in distinct]

@@ -10,35 +10,35 @@ The certificate stays in the delivery's working directory, so later runs order n
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping
-from typing import Any
 
 from ....module_utils._base.errors import CertificateRefused
 from ....module_utils._base.remedy_rows import offer
 from ....module_utils._pki.discovery import describe
 from ....module_utils._protocol.common import ErrorRow
 from ..._certificates import email_addresses, issued
+from .key_entries import KeyPaths
 
 
 def list_errors(
-    items: Mapping[str, Mapping[str, Any]], installed: Mapping[str, str], addresses: Collection[str]
+    paths_by_entry: Mapping[str, KeyPaths], installed: Mapping[str, str], addresses: Collection[str]
 ) -> list[ErrorRow]:
     """Return an error for each certificate of a delivery that has none of the person's normalized addresses.
 
     Args:
-        items: The delivery's items of ``keyops_keys``, by entry.
+        paths_by_entry: The files of the delivery's keys.
         installed: By location, each key's certificate as PEM.
     """
     errors: list[ErrorRow] = []
-    for entry, item in items.items():
-        if item["key"] not in installed:
+    for entry, paths in paths_by_entry.items():
+        if paths.key not in installed:
             continue
-        certificate = issued.read(installed[item["key"]])
+        certificate = issued.read(installed[paths.key])
         certified = email_addresses.parse(certificate.facts.der)
         if not certified.isdisjoint(addresses):
             continue
 
         found = describe.escape_for_display(", ".join(sorted(certified))) or "no address"
-        path = item["certificate"]
+        path = paths.certificate
         remedy = offer(f"remove {path} on the station to order another", "remove_file", path=path)
         message = (
             f"{entry}: the CA has certified {found} instead of {', '.join(addresses)}, so no file is delivered. "

@@ -88,7 +88,7 @@ def predict(run: PeopleRun) -> list[protocol.HistoryRequest]:
             for entry in sorted(refusals.keys() & delivery.entries):
                 run.record_problem(person.id, refusals[entry])
             for entry in delivery.entries:
-                issuer = run.settings.entries[entry].options.get("issuer", run.settings.issuer)
+                issuer = run.settings.entries[entry].get_issuer(run.settings.issuer)
                 run.warnings += issuer_warnings.predict(issuer)
         if has_new_keys or delivery.stage is Stage.WRITTEN:
             run.changed = True
@@ -112,7 +112,7 @@ def _find_policy_refusals(run: PeopleRun) -> dict[str, ErrorRow]:
     """Return, by entry, why the policy would refuse its recovery groups or the key of its CA."""
     refusals = {}
     for name, entry in run.settings.entries.items():
-        issuer = entry.options.get("issuer", run.settings.issuer)
+        issuer = entry.get_issuer(run.settings.issuer)
         refusal = first_certificates.find_policy_refusal(issuer, run.host.policy, run.host.playbook_dir)
         if run.host.policy is not None and entry.usage not in SIGNING:
             try:

@@ -12,7 +12,7 @@ from dataclasses import replace
 
 from ....module_utils._base.formats import canonical, times
 from ..._certificates import due_reasons
-from ..._certificates.due_reasons import Check, Reason
+from ..._certificates.due_reasons import Check, ForPerson, Reason
 from ..._certificates.key_facts import Criteria
 from ..._state.ledger import history_requests
 from ..._state.ledger.archive_defects import ArchiveDefect
@@ -26,8 +26,9 @@ from .row_changes import has_same_names
 _SAME_RENEWAL = datetime.timedelta(days=1)
 #: For this long after a delivery's start, another run may still create its working directory, which must stay known.
 _LONGEST_RUN = datetime.timedelta(days=1)
-#: A key that fails one of these checks is replaced at once, and its certificate is no longer published.
-_UNUSABLE = due_reasons.EXPOSED | due_reasons.UNRECOVERABLE
+_UNUSABLE = frozenset(check for check in Check if check.for_person is ForPerson.UNUSABLE)
+_DUE = frozenset(check for check in Check if check.for_person is ForPerson.DUE)
+_MOVE_TO_ISSUER = frozenset(check for check in Check if check.for_person is ForPerson.MOVE_TO_ISSUER)
 
 
 def observe(person: Person, observed: Observed) -> Person:
@@ -341,7 +342,7 @@ def _is_due(key: DeliveredKey, reasons: Sequence[Reason], observed: Observed) ->
     """Return whether a usable key is replaced. A person must import each file, so a new issuer alone is no cause."""
     helpful = {reason.check for reason in reasons if not reason.futility}
     has_expired = key.not_after <= observed.timestamp
-    return has_expired or Check.EXPIRY in helpful or helpful >= {Check.ISSUER_CHANGED, Check.GENERATED_BEFORE}
+    return has_expired or not helpful.isdisjoint(_DUE) or helpful >= _MOVE_TO_ISSUER
 
 
 def _explain_missing_key(person: Person) -> Cause:

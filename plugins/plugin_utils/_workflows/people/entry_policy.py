@@ -7,15 +7,24 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
 
 from ....module_utils._base.algorithms import SIGNING
 from ....module_utils._pki.usage import usages
-from ....module_utils._protocol.provisioned_keys import ItemsByModule
+from ....module_utils._protocol import csr, private_key
 from ..._policy import policy_enforcement, policy_evaluation, policy_loading
 from ..._policy.policy_rules import Policy, Violation
 
 
-def check(option: object, samples: Mapping[str, ItemsByModule]) -> list[str]:
+@dataclass(frozen=True)
+class Sample:
+    """An entry's item for a sample person, as the modules private_key and csr have validated it."""
+
+    key: private_key.KeyItem
+    request: csr.KeyItem
+
+
+def check(option: object, samples: Mapping[str, Sample]) -> list[str]:
     """Return warnings, or raise PolicyRefused with all violations of enforced rules.
 
     Args:
@@ -26,19 +35,17 @@ def check(option: object, samples: Mapping[str, ItemsByModule]) -> list[str]:
         return []
     policy = policy_loading.load_policy(option)
     violations: policy_enforcement.LocatedViolations = []
-    for label, items in samples.items():
-        violations += [(label, violation) for violation in _evaluate(policy, items)]
+    for label, sample in samples.items():
+        violations += [(label, violation) for violation in _evaluate(policy, sample)]
     return policy_enforcement.refuse_violations(violations)
 
 
-def _evaluate(policy: Policy, items: ItemsByModule) -> Iterator[Violation]:
-    [key] = items["private_key"]
-    [request] = items["csr"]
-    usage = str(key["usage"])
-    key_usage = usages.list_key_usage_bits(usage, str(key["algorithm"]))
-    yield from policy_enforcement.evaluate_key_options(policy, key)
+def _evaluate(policy: Policy, sample: Sample) -> Iterator[Violation]:
+    usage = str(sample.key["usage"])
+    key_usage = usages.list_key_usage_bits(usage, str(sample.key["algorithm"]))
+    yield from policy_enforcement.evaluate_key_options(policy, sample.key)
     yield from policy_evaluation.evaluate_certificate(
-        policy, usage, key_usage=key_usage, extended_key_usage=request["extended_key_usage"]
+        policy, usage, key_usage=key_usage, extended_key_usage=sample.request["extended_key_usage"]
     )
     yield from policy_evaluation.evaluate_delivery(policy, usage)
     if usage not in SIGNING:

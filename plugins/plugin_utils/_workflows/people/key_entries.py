@@ -23,13 +23,13 @@ from ....module_utils._base.formats import canonical
 from ....module_utils._base.masking import format_option_name
 from ....module_utils._pki.usage import subjects, usages
 from ....module_utils._pki.usage.purpose_profiles import PROFILES
-from ....module_utils._protocol.provisioned_keys import ItemsByModule
 from ..._ansible import validation
 from ..._certificates import issuers
 from ..._items.declarations import Declaration
 from ..._lifecycle.declaration import declared_keys
 from ..._lifecycle.provisioning import item_mistakes
 from . import entry_policy
+from .entry_policy import Sample
 from .staff_cells import MAX_COMMON_NAME_BYTES
 from .staff_list import Row
 
@@ -46,6 +46,20 @@ _PURPOSE_NAMES = {oid: name for name, oid in usages.EXTENDED_KEY_USAGES.items()}
 _MAX_NAME_LENGTH = 64
 _SAMPLE_PERSON = Row("sample", "Sample Person", ("sample@example.com",))
 _SAMPLE_STEM = "/sample/entry"
+
+
+@dataclass(frozen=True)
+class KeyPaths:
+    """The files of one key in a working directory."""
+
+    key: str
+    csr: str
+    certificate: str
+
+    @classmethod
+    def from_stem(cls, stem: str) -> KeyPaths:
+        """Return the paths that differ from ``stem`` only in their extensions."""
+        return cls(f"{stem}.key", f"{stem}.csr", f"{stem}.pem")
 
 
 @dataclass(frozen=True)
@@ -74,15 +88,13 @@ class KeyEntry:
         """Whether its certificates have the person's UPN. Those of an archived key never do."""
         return self.usage in SIGNING and not _LOGIN_OIDS.isdisjoint(self.extended_key_usage)
 
-    def build_item(self, row: Row, directory: str, file_name: str = "") -> dict[str, Any]:
-        """Return the item of ``keyops_keys`` for a person's key in a working directory.
+    def get_issuer(self, default: object) -> object:
+        """Return the entry's own issuer as it is written, or else ``default``."""
+        return self.options.get("issuer", default)
 
-        Its files are named after the entry, unless ``file_name`` is given.
-        """
-        item = _build_item(self.options, row, f"{directory}/{file_name or self.name}")
-        if row.upn and self.is_for_login:
-            item["request"]["subject_alt_name"].append(f"UPN:{row.upn}")
-        return item
+    def build_item(self, row: Row, paths: KeyPaths) -> dict[str, Any]:
+        """Return the item of ``keyops_keys`` for a person's key."""
+        return _build_item(self.options, row, paths, upn=row.upn if self.is_for_login else "")
 
 
 def read(entries: object, issuer: object, policy: object) -> tuple[list[KeyEntry], list[str]]:
@@ -104,15 +116,16 @@ def read(entries: object, issuer: object, policy: object) -> tuple[list[KeyEntry
         )
 
     valid: list[KeyEntry] = []
-    samples: dict[str, ItemsByModule] = {}
+    samples: dict[str, Sample] = {}
     mistakes: list[str] = []
     warnings: list[str] = []
     for position, written in enumerate(entries):
         label = f"{_VARIABLE}[{position}]"
         check = _EntryCheck(written)
-        entry = check.run(position, issuer)
-        if entry:
-            samples[label] = check.items
+        result = check.run(position, issuer)
+        if result:
+            entry, sample = result
+            samples[label] = sample
             if any(entry.name == other.name for other in valid):
                 check.mistakes.append(f"an earlier entry is also for {entry.name}; remove one of them")
             valid.append(entry)
@@ -131,16 +144,15 @@ def read(entries: object, issuer: object, policy: object) -> tuple[list[KeyEntry
 
 
 class _EntryCheck:
-    """The checks of one entry. ``items`` is the sample person's item, as each module validates it."""
+    """The checks of one entry."""
 
     def __init__(self, written: object) -> None:
         self._written = written
         self.mistakes: list[str] = []
         self.warnings: list[str] = []
-        self.items: dict[str, list[Any]] = {}
 
-    def run(self, position: int, default_issuer: object) -> KeyEntry | None:
-        """Record the entry's mistakes, and return the entry unless one of them leaves its key unknown."""
+    def run(self, position: int, default_issuer: object) -> tuple[KeyEntry, Sample] | None:
+        """Record the entry's mistakes, and return it with its sample unless one of them leaves its key unknown."""
         if not isinstance(self._written, Mapping):
             self.mistakes.append("it must be a dictionary, like {purpose: smime_encryption}")
             return None
@@ -151,8 +163,8 @@ class _EntryCheck:
             self.mistakes.append(str(error))
         try:
             options = self._select_options(given)
-            self._validate_sample(options)
-            return _build_entry(options, self.items, position)
+            sample = self._validate_sample(options)
+            return _build_entry(options, sample, position), sample
         except OptionError as error:
             self.mistakes.append(str(error))
             return None
@@ -178,23 +190,28 @@ class _EntryCheck:
         options = {name: given[name] for name in OPTIONS if name in given}
         return {**options, "request": request}
 
-    def _validate_sample(self, options: Mapping[str, Any]) -> None:
-        declaration = Declaration({**_build_item(options, _SAMPLE_PERSON, _SAMPLE_STEM), "issuer": False})
+    def _validate_sample(self, options: Mapping[str, Any]) -> Sample:
+        item = _build_item(options, _SAMPLE_PERSON, KeyPaths.from_stem(_SAMPLE_STEM))
+        declaration = Declaration({**item, "issuer": False})
         declaration.require_parsed()
         if declaration.usage == "certificate_signing":
             raise OptionError("a CA's key is not delivered to people; declare it in keyops_keys")
+        items = {}
         for module in ("private_key", "csr"):
             spec = option_specs.PROVISIONED_KEYS[option_specs.KEYS_OPTION_BY_MODULE[module]]
             selected = declared_keys.select([declaration], module, None, False, self.warnings.append)
             params, warnings = validation.read({_VARIABLE: spec}, {_VARIABLE: selected})
-            self.items[module] = params[_VARIABLE]
+            items[module] = params[_VARIABLE]
             self.warnings += warnings
 
-        [key] = self.items["private_key"]
-        key["algorithm"] = key["algorithm"] or algorithms.DEFAULT_BY_USAGE[key["usage"]]
-        _check_algorithm(key["algorithm"], key["usage"])
-        for error in item_mistakes.find(self.items, None).values():
+        sample = Sample(key=items["private_key"][0], request=items["csr"][0])
+        usage = str(sample.key["usage"])
+        algorithm = sample.key["algorithm"] or algorithms.DEFAULT_BY_USAGE[usage]
+        _check_algorithm(algorithm, usage)
+        sample.key["algorithm"] = algorithm
+        for error in item_mistakes.find(items, None).values():
             raise OptionError(error["message"])
+        return sample
 
 
 def _check_issuer(issuer: object) -> None:
@@ -217,10 +234,9 @@ def _check_algorithm(algorithm: str, usage: str) -> None:
         raise OptionError(f"algorithm: few programs can import {algorithm} from PKCS#12; choose another, like ec-p256")
 
 
-def _build_entry(options: Mapping[str, Any], items: ItemsByModule, position: int) -> KeyEntry:
-    [key] = items["private_key"]
-    [request] = items["csr"]
-    usage = str(key["usage"])
+def _build_entry(options: Mapping[str, Any], sample: Sample, position: int) -> KeyEntry:
+    request = sample.request
+    usage = str(sample.key["usage"])
     oids = usages.list_extended_key_usages(usage, request["extended_key_usage"])
     for name in _SERVER_PURPOSES:
         if usages.EXTENDED_KEY_USAGES[name] in oids:
@@ -231,7 +247,8 @@ def _build_entry(options: Mapping[str, Any], items: ItemsByModule, position: int
         shape = [usage, algorithm, sorted(oids), request["extensions"], request["subject"]]
         fingerprints[algorithm] = canonical.hash_bytes(json.dumps(shape, sort_keys=True, default=str).encode())
     name = _choose_name(usage, oids, "purpose" in options)
-    return KeyEntry(name, usage, oids, fingerprints[key["algorithm"]], position, options, tuple(fingerprints.values()))
+    fingerprint = fingerprints[str(sample.key["algorithm"])]
+    return KeyEntry(name, usage, oids, fingerprint, position, options, tuple(fingerprints.values()))
 
 
 def _choose_name(usage: str, oids: Sequence[str], has_purpose: bool) -> str:
@@ -249,13 +266,15 @@ def _choose_name(usage: str, oids: Sequence[str], has_purpose: bool) -> str:
     return name
 
 
-def _build_item(options: Mapping[str, Any], row: Row, stem: str) -> dict[str, Any]:
+def _build_item(options: Mapping[str, Any], row: Row, paths: KeyPaths, upn: str = "") -> dict[str, Any]:
     """Return a person's item. Its subject is a dictionary, in which no character of a name has a meaning."""
-    request = copy.deepcopy(options["request"])
-    request["path"] = f"{stem}.csr"
-    request["subject"] = {**request.get("subject", {}), **_build_personal_subject(row)}
-    request["subject_alt_name"] = [f"email:{address}" for address in row.written_addresses or row.addresses]
-    return {**options, "key": f"{stem}.key", "certificate": f"{stem}.pem", "key_owner": row.id, "request": request}
+    shared = copy.deepcopy(options["request"])
+    subject = {**shared.get("subject", {}), **_build_personal_subject(row)}
+    names = [f"email:{address}" for address in row.written_addresses or row.addresses]
+    if upn:
+        names.append(f"UPN:{upn}")
+    request = {**shared, "path": paths.csr, "subject": subject, "subject_alt_name": names}
+    return {**options, "key": paths.key, "certificate": paths.certificate, "key_owner": row.id, "request": request}
 
 
 def _build_personal_subject(row: Row) -> dict[str, str]:

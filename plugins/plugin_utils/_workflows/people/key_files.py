@@ -49,7 +49,7 @@ def remove(
         return generation.generate(generation.Generation(host, batch, groups, Placement(), derived=derived))
 
     isolated = isolation.run_isolated(Outcome, params["keys"], remove_some)
-    outcome = isolated.outcome
+    outcome: Outcome[private_key.Row] = isolated.outcome
     run.warnings += outcome.warnings
     removed = {row["key"] for row in outcome.rows if row["state"] == "absent"}
     if isolated.is_fatal and outcome.failure:

@@ -37,6 +37,7 @@ from ..._state.ledger.held_request import HeldRequest
 from ..._state.ledger.key_evidence import KeyEvidence
 from ..._state.ledger.person import Delivery, Person
 from . import archived_keys, certified_addresses, issuer_warnings
+from .key_entries import KeyPaths
 from .packing import Parcel
 from .people_run import PeopleRun
 from .staff_list import Row
@@ -44,10 +45,11 @@ from .staff_list import Row
 
 @dataclass(frozen=True)
 class Job:
-    """A started delivery. ``items`` has its items of ``keyops_keys``, by entry."""
+    """A started delivery. By entry, it has each key's files and its item of ``keyops_keys``."""
 
     person: Person
     delivery: Delivery
+    paths: Mapping[str, KeyPaths]
     items: Mapping[str, dict[str, Any]] = field(repr=False)
 
 
@@ -72,11 +74,13 @@ def build_job(run: PeopleRun, person: Person, delivery: Delivery) -> Job:
     row = Row(
         person.id, delivery.name, delivery.addresses, written_addresses=delivery.written_addresses, upn=delivery.upn
     )
+    paths = {}
     items = {}
     for entry in delivery.entries:
-        item = run.settings.entries[entry].build_item(row, run.locate_work(delivery), delivery.name_key(entry))
+        paths[entry] = KeyPaths.from_stem(f"{run.locate_work(delivery)}/{delivery.name_key(entry)}")
+        item = run.settings.entries[entry].build_item(row, paths[entry])
         items[entry] = {**item, "lost": "replace"}  # nobody has had such a key yet
-    return Job(person, delivery, items)
+    return Job(person, delivery, paths, items)
 
 
 def provision(
@@ -123,7 +127,7 @@ def provision(
         problem = _find_error(job, outcome, unanswered, issuer_problems)
         if problem:
             run.record_problem(job.person.id, problem)
-        elif any(item["key"] in unanswered for item in job.items.values()):
+        elif any(paths.key in unanswered for paths in job.paths.values()):
             _add_waiting(run, job, waiting, csrs)
         elif held:
             csrs.people.add(job.person.id)
@@ -161,23 +165,23 @@ def _record_owners(run: PeopleRun, jobs: Sequence[Job], key_ids: Mapping[str, st
     """Record the signing keys' owners, so that a departure finds them. An archive record already names its owner."""
     owners = {}
     for job in jobs:
-        for entry, item in job.items.items():
+        for entry, paths in job.paths.items():
             if run.settings.entries[entry].usage in SIGNING:
-                owners[item["key"]] = job.person.id
+                owners[paths.key] = job.person.id
     locations = {key_id: location for location, key_id in key_ids.items()}
     owner_notes.record(run.host.vault, run.host.name, locations, owners)
 
 
 def _list_held(job: Job, outcome: PassOutcome) -> tuple[HeldRequest, ...]:
     """Return the requests for a delivery's keys that the CA holds for approval, or has denied."""
-    keys = {item["key"] for item in job.items.values()}
+    keys = {paths.key for paths in job.paths.values()}
     return tuple(HeldRequest.of(row["held"]) for row in outcome.certificate_rows if row["held"] and row["key"] in keys)
 
 
 def _is_certified(job: Job, outcome: PassOutcome) -> bool:
     """Return whether all keys of a delivery have their certificates."""
     installed = outcome.certified.installed if outcome.certified else {}
-    return all(item["key"] in installed for item in job.items.values())
+    return all(paths.key in installed for paths in job.paths.values())
 
 
 def _find_error(
@@ -186,24 +190,24 @@ def _find_error(
     """Return the first problem of a delivery's keys, with entry names for paths so that equal errors are grouped."""
     if outcome.fatal and outcome.fatal.failure:
         return outcome.fatal.failure.build_row()
-    for entry, item in job.items.items():
-        location = item["key"]
+    for entry, paths in job.paths.items():
+        location = paths.key
         error = outcome.errors.get(location)
         if not error and location in waiting and issuer_problems is not None:
             cause = issuer_problems.get(location) or f"it has no certificate yet; {offer('run this again', 'repeat')}"
             error = {"class": IssuerRefused.__name__, "message": cause}
         if error:
-            message = error["message"].replace(f"{item['certificate']}: ", "").replace(f"{location}: ", "")
+            message = error["message"].replace(f"{paths.certificate}: ", "").replace(f"{location}: ", "")
             return {"class": error["class"], "message": f"{entry}: {message}"}
     return None
 
 
 def _add_waiting(run: PeopleRun, job: Job, waiting: Mapping[Any, WaitingRow], csrs: WaitingCsrs) -> None:
     csrs.people.add(job.person.id)
-    for entry, item in job.items.items():
-        if item["key"] in waiting:
-            csrs.rows.append(waiting[item["key"]])
-            csrs.items.append({name: value for name, value in item.items() if name != "issuer"})
+    for entry, paths in job.paths.items():
+        if paths.key in waiting:
+            csrs.rows.append(waiting[paths.key])
+            csrs.items.append({name: value for name, value in job.items[entry].items() if name != "issuer"})
             csrs.entries.append(run.settings.entries[entry].position)
 
 
@@ -217,10 +221,10 @@ def _build_parcel(
         known: By key ID, the certificates that the vault has. Only those of decryption keys come with their CAs'.
     """
     more: list[str] = []
-    for item in job.items.values():
-        key_id = key_ids.get(item["key"], "")
+    for paths in job.paths.values():
+        key_id = key_ids.get(paths.key, "")
         more += certified_addresses.select_deliverable(known.get(key_id, []), key_id, job.delivery.addresses)
-    errors = certified_addresses.list_errors(job.items, installed, job.delivery.addresses)
+    errors = certified_addresses.list_errors(job.paths, installed, job.delivery.addresses)
     for error in errors:
         run.record_problem(job.person.id, error)
     if errors:
@@ -228,22 +232,20 @@ def _build_parcel(
 
     delivered = []
     packed = []
-    for entry, item in job.items.items():
-        key_id = key_ids.get(item["key"], "")
-        certificate = observed_certificates.read_certificate(installed.get(item["key"], ""), key_id)
+    for entry, paths in job.paths.items():
+        key_id = key_ids.get(paths.key, "")
+        certificate = observed_certificates.read_certificate(installed.get(paths.key, ""), key_id)
         if certificate is None:
-            message = f"{item['certificate']} has no certificate of its key; {offer('run this again', 'repeat')}"
+            message = f"{paths.certificate} has no certificate of its key; {offer('run this again', 'repeat')}"
             run.record_problem(job.person.id, {"class": IssuerRefused.__name__, "message": message})
             return None
 
-        issuer = item.get("issuer", run.settings.issuer)
-        run.warnings += issuer_warnings.inspect(issuer, installed[item["key"]])
+        issuer = run.settings.entries[entry].get_issuer(run.settings.issuer)
+        run.warnings += issuer_warnings.inspect(issuer, installed[paths.key])
         usage = run.settings.entries[entry].usage
         delivered.append(archived_keys.describe_key(certificate, entry, usage))
         packed.append(
-            PackedKey(
-                key=item["key"], key_id=key_id, usage=usage, certificate=item["certificate"], more_certificates=more
-            )
+            PackedKey(key=paths.key, key_id=key_id, usage=usage, certificate=paths.certificate, more_certificates=more)
         )
     keys = delivered_keys.add_issuers(run.host.vault, delivered)
     return Parcel(job.person.normalized_id, replace(job.delivery, keys=keys), packed)

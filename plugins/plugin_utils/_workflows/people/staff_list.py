@@ -188,24 +188,32 @@ def _parse_record(
     if record.flaw:
         return None, [record.flaw]
     values, problems = _read_cells(record, readers, today)
-    has_left = values.get("left") is not None and values["left"] < today
+    left: datetime.date | None = values.get("left")
+    has_left = left is not None and left < today
     may_have_left = has_left or not problems.keys().isdisjoint(staff_columns.DEPARTURES)
 
+    outside: tuple[str, ...] = ()
     if "email" in values:
         addresses: staff_cells.Addresses = values["email"]
         if has_domains and not addresses.own and not (may_have_left and record.written_id):
             return None, []
         values["email"] = addresses.valid if may_have_left else addresses.own
-        values["outside_addresses"] = () if may_have_left else addresses.outside
+        outside = () if may_have_left else addresses.outside
 
     for column in ("name", "email"):
         if column in values and not values[column] and not has_left:
             problems[column] = f"{column}: it is empty, but certificates need it; fill it in, or remove the row"
     if problems:
         return None, list(problems.values())
-    values["written_addresses"] = values.pop("email")
-    values["addresses"] = tuple(address.lower() for address in values["written_addresses"])
-    return Row(**values, is_cut_off=record.is_cut_off), []
+    written: tuple[str, ...] = values.pop("email")
+    row = Row(
+        **values,
+        addresses=tuple(address.lower() for address in written),
+        written_addresses=written,
+        outside_addresses=outside,
+        is_cut_off=record.is_cut_off,
+    )
+    return row, []
 
 
 def _read_cells(record: Record, readers: _Readers, today: datetime.date) -> tuple[dict[str, Any], dict[str, str]]:

@@ -38,7 +38,7 @@ def add_facts(host: ManagedHost, settings: Settings, observed: Observed) -> Obse
     issuers = {}
     expiries = {}
     for name, entry in settings.entries.items():
-        issuer = registry.load(entry.options.get("issuer", settings.issuer))
+        issuer = registry.load(entry.get_issuer(settings.issuer))
         ca = issuer.find_present_ca(host.playbook_dir, host.vault)
         issuers[name] = EntryIssuer(issuer.identify(), ca.ca_id if ca else "")
         if ca:

@@ -21,9 +21,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats imp
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.declaration import declared_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._workflows.people import help_desk, key_entries
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._workflows.people.key_entries import KeyEntry
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._workflows.people.key_entries import KeyEntry, KeyPaths
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._workflows.people.staff_list import Row
 
+PATHS = KeyPaths.from_stem("/work/entry")
 MAIL = {"purpose": "smime_encryption"}
 SIGNING = {"purpose": "smime_signing"}
 EFS = {"usage": "key_transport", "request": {"extended_key_usage": ["msEFS"]}}
@@ -48,7 +49,7 @@ def test_entries_are_named_after_what_they_are_for() -> None:
     ]
 
 
-def test_the_algorithm_changes_the_fingerprint_and_the_spelling_nothing() -> None:
+def test_the_fingerprint_depends_on_the_algorithm_but_not_on_the_spelling() -> None:
     [default] = read(MAIL)
     [elliptic] = read({**MAIL, "algorithm": "ec-p256"})
     assert elliptic.name == default.name
@@ -68,7 +69,7 @@ def test_the_algorithm_changes_the_fingerprint_and_the_spelling_nothing() -> Non
 def test_a_name_stays_text_in_the_csr(scene: story.Scene, name: str, common_name: str) -> None:
     host = scene.machine("station")
     [entry] = read({**SIGNING, "request": {"subject": {"O": "Example"}}})
-    item = entry.build_item(Row("007", name, ADDRESSES), str(host.folder))
+    item = entry.build_item(Row("007", name, ADDRESSES), KeyPaths.from_stem(f"{host.folder}/{entry.name}"))
     for module in ("private_key", "csr"):
         host.run(module, keys=declared_keys.select([Declaration(item)], module, None, False, pytest.fail))
 
@@ -81,7 +82,7 @@ def test_a_name_stays_text_in_the_csr(scene: story.Scene, name: str, common_name
 
 def test_an_address_that_is_too_long_for_a_common_name_is_the_subject() -> None:
     address = "a" * 60 + "@example.com"
-    item = read(MAIL)[0].build_item(Row("1", "a" * 65, (address,)), "/work")
+    item = read(MAIL)[0].build_item(Row("1", "a" * 65, (address,)), PATHS)
     assert item["request"]["subject"] == {"emailAddress": address}
 
 
@@ -134,7 +135,7 @@ def test_a_policy_refuses_an_entry(entry: dict, policy: object, message: str) ->
         read(entry, policy=policy)
 
 
-def test_once_allows_a_signing_entry_and_an_unenforced_rule_warns() -> None:
+def test_export_once_allows_a_signing_entry_and_an_unenforced_rule_warns() -> None:
     policy = {"extends": "cabf-smime", **build_policy("signature", "Once")}
     assert key_entries.read([MAIL, SIGNING], "self_signed", policy)[1] == []
     policy = build_policy("signature", {"value": "never", "enforce": False})
@@ -143,7 +144,7 @@ def test_once_allows_a_signing_entry_and_an_unenforced_rule_warns() -> None:
 
 
 @pytest.mark.parametrize("policy", [build_policy("key_transport", "once"), {"all_usages": {"export": "once"}}])
-def test_once_is_only_for_signing_usages(policy: dict) -> None:
+def test_export_once_is_only_for_signing_usages(policy: dict) -> None:
     with pytest.raises(PolicyError, match="export"):
         read(MAIL, policy=policy)
 
@@ -179,4 +180,4 @@ def test_an_expired_help_desk_is_refused(scene: story.Scene, monkeypatch: pytest
 def test_addresses_are_as_written_and_only_a_client_has_the_upn(purpose, logins):
     row = Row("1", "Anna", ("z@x.org", "a@x.org"), written_addresses=("Z@x.org", "a@x.org"), upn="aberg@corp")
     (entry,) = read({"purpose": purpose})
-    assert entry.build_item(row, "/work")["request"]["subject_alt_name"] == ["email:Z@x.org", "email:a@x.org", *logins]
+    assert entry.build_item(row, PATHS)["request"]["subject_alt_name"] == ["email:Z@x.org", "email:a@x.org", *logins]
