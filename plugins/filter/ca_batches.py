@@ -59,6 +59,7 @@ _value:
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
+from ..module_utils._protocol.key_certificate import WaitingRow
 from ..plugin_utils._certificates import issuer_replies
 
 
@@ -67,7 +68,7 @@ def ca_batches(
     hostvars: Mapping[str, Any],
     host: str,
     submitted: Sequence[Mapping[str, Any]] | None = None,
-    rows: Sequence[Mapping[str, Any]] = (),
+    rows: Sequence[WaitingRow] = (),
 ) -> Sequence[Mapping[str, Any]]:
     """Return the batches of a host, or the replies to its ``rows`` once they are ``submitted``."""
     if submitted is None:

@@ -64,6 +64,8 @@ _value:
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
+from ..module_utils._protocol.issuer_types import IssuedRow
+from ..module_utils._protocol.key_certificate import WaitingRow, get_declared_key
 from ..plugin_utils._certificates import ca_dependants, issuer_replies
 from ..plugin_utils._items.declarations import Declaration
 from ..plugin_utils._lifecycle.declaration.derived_items import build_waiting_item
@@ -71,11 +73,11 @@ from ..plugin_utils._lifecycle.declaration.derived_items import build_waiting_it
 
 def waiting_keys(
     keys: Sequence[Mapping[str, Any]],
-    rows: Sequence[Mapping[str, Any]],
+    rows: Sequence[WaitingRow],
     issuer: object = None,
     progress: Mapping[str, Any] | None = None,
     *,
-    orders: Sequence[Mapping[str, Any]] | None = None,
+    orders: Sequence[IssuedRow] | None = None,
     failed_keys: Sequence[str] | None = None,
 ) -> Sequence[Mapping[str, Any]]:
     """Return the item of each key whose CSR waits, with its row's paths, and the keys that wait for their CA.
@@ -88,7 +90,7 @@ def waiting_keys(
         return issuer_replies.match_files(rows, set(failed_keys))
 
     declared = {item.key: item for item in map(Declaration, keys)}
-    items = [build_waiting_item(declared[row.get("declared_key", row["key"])], row, issuer) for row in rows]
+    items = [build_waiting_item(declared[get_declared_key(row)], row, issuer) for row in rows]
     if progress:
         items += [{"key": key} for key in ca_dependants.list_waiting(progress["dependants"], progress["ca_level"])]
     return items

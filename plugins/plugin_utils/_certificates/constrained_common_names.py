@@ -67,7 +67,7 @@ def _list_checking_verifiers(certificate: issued.IssuedCertificate, common_name:
     verifiers = []
     if _JAVA_HOST_NAME.fullmatch(common_name) and not _NUMBERS.fullmatch(common_name):
         verifiers.append("Java")
-    is_server = usages.EXTENDED_KEY_USAGES["serverAuth"] in (certificate.facts.extended_key_usage or ())
+    is_server = usages.SERVER_AUTH in (certificate.facts.extended_key_usage or ())
     if is_server and not certificate.facts.is_authority:
         verifiers.append("GnuTLS")
     return verifiers

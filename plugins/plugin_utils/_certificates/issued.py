@@ -437,7 +437,7 @@ def _omit_host_names(subject: x509.Name, host_names: Iterable[str]) -> x509.Name
 
 def _list_expected_bits(csr: Content, facts: CertificateFacts) -> tuple[str, ...]:
     """Return the requested key usage bits, without those that the CA has omitted, and that mail does not need."""
-    if set(csr.purposes) != {usages.EXTENDED_KEY_USAGES["emailProtection"]}:
+    if set(csr.purposes) != {usages.EMAIL_PROTECTION}:
         return csr.key_usage
     omitted = _OPTIONAL_FOR_MAIL.difference(facts.key_usage or ())
     return tuple(bit for bit in csr.key_usage if bit not in omitted) or csr.key_usage

@@ -9,11 +9,14 @@ from __future__ import annotations
 from collections.abc import Container, Mapping, Sequence
 from typing import Any, TypedDict
 
+from ...module_utils._protocol.issuer_types import IssuedRow
+from ...module_utils._protocol.key_certificate import WaitingRow
+
 
 class Reply(TypedDict):
     """An issuer's reply to one CSR. It contains no secret, so it may be a fact."""
 
-    key: str
+    key: str | None
     #: The path of the certificate.
     certificate: str
     #: The issuer's result row, which is added to the item of key_certificate.
@@ -21,22 +24,23 @@ class Reply(TypedDict):
     is_issued: bool
 
 
-def match_batch(row: Mapping[str, Any], leader: str, results: Mapping[str, Mapping[str, Any]]) -> Reply:
+def match_batch(row: WaitingRow, leader: str, results: Mapping[str | None, IssuedRow]) -> Reply:
     """Return a CA's reply from the leader's results by CSR, or a refusal if the leader has stopped without one."""
     result = results.get(row["request"])
     if result is None:
         message = f"{leader} was to submit the CSR to the CA, but has failed. Correct its error, or run without it"
-        result = {"issued": None, "error_class": "HostError", "error": message}
+        refusal = {"issued": None, "error_class": "HostError", "error": message}
+        return _build_reply(row, refusal, is_issued=False)
     return _build_reply(row, result, is_issued=result["issued"] is not None)
 
 
-def match_orders(rows: Sequence[Mapping[str, Any]], results: Sequence[Mapping[str, Any]]) -> list[Reply]:
+def match_orders(rows: Sequence[WaitingRow], results: Sequence[IssuedRow]) -> list[Reply]:
     """Return the replies to the ACME orders that have succeeded. A failed task may have no results."""
     pairs = zip(rows, results, strict=False)
     return [_build_reply(row, result, is_issued=True) for row, result in pairs if result.get("issued")]
 
 
-def match_files(rows: Sequence[Mapping[str, Any]], failed_keys: Container[str]) -> list[Reply]:
+def match_files(rows: Sequence[WaitingRow], failed_keys: Container[str]) -> list[Reply]:
     """Return an empty reply for each CSR for which the user's tasks have left a certificate in a file."""
     return [_build_reply(row, {}, is_issued=True) for row in rows if row["key"] not in failed_keys]
 
@@ -47,5 +51,5 @@ def add_to_items(items: Sequence[Mapping[str, Any]], replies: Sequence[Reply]) -
     return [{**item, **issued[item["certificate"]]} for item in items if item["certificate"] in issued]
 
 
-def _build_reply(row: Mapping[str, Any], result: Mapping[str, Any], *, is_issued: bool) -> Reply:
+def _build_reply(row: WaitingRow, result: Mapping[str, Any], *, is_issued: bool) -> Reply:
     return Reply(key=row["key"], certificate=row["certificate"], reply=result, is_issued=is_issued)

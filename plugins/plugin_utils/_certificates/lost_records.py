@@ -8,10 +8,13 @@ The vault gets the dates of a CA's first CRL. So if it has any, new records are 
 
 from __future__ import annotations
 
+from typing import cast
+
 from ...module_utils._base.errors import VaultError
 from ...module_utils._base.formats import canonical
 from ...module_utils._base.formats.names import escape_controls
 from ...module_utils._base.remedy_rows import offer
+from ...module_utils._protocol.revoked_certificates import StartedRecords
 from .._ansible import run_notes
 from .._ansible.host_reply import explain_malformed_reply
 from .._state.ledger import known_cas
@@ -26,9 +29,10 @@ def check(vault: Vault | None, reported: object, check_mode: bool) -> list[str]:
     if vault is None or not isinstance(reported, list):
         return []
     warnings = []
-    for started in reported:
+    for item in reported:
         with explain_malformed_reply("its CA's records"):
-            canonical.check_fields(started, {"path": str, "dates": dict}, "started_records")
+            canonical.check_fields(item, {"path": str, "dates": dict}, "started_records")
+        started = cast(StartedRecords, item)
         try:
             has_had_crl = known_cas.has_had_crl(vault, str(started["dates"].get("id")))
         except VaultError as error:

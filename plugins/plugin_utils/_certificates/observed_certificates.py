@@ -48,7 +48,7 @@ def _read_recipients(installed: issued.IssuedCertificate) -> str:
     facts = installed.facts
     if usages.NONSIGNING_BITS.isdisjoint(facts.key_usage or ()):
         return ""
-    is_for_mail = usages.EXTENDED_KEY_USAGES["emailProtection"] in (facts.extended_key_usage or ())
+    is_for_mail = usages.EMAIL_PROTECTION in (facts.extended_key_usage or ())
     only_encrypts = usages.NONSIGNING_BITS.issuperset(facts.key_usage or ())
     if not is_for_mail and (facts.extended_key_usage or not only_encrypts):
         return ""  # as in a TLS certificate with its administrator's address

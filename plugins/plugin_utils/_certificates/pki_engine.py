@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
-from typing import Any
+from typing import TypedDict, cast
 from urllib.parse import quote
 
 from ...module_utils._base.errors import (
@@ -32,6 +32,21 @@ from .._state.vault.servers.server import Server
 from .._state.vault.servers.server_connection import ServerResponse
 
 _PATH_SEGMENT = r"[A-Za-z0-9_-][A-Za-z0-9_.-]*"
+
+
+class _SignedData(TypedDict, total=False):
+    """A new certificate and those of its CAs, in PEM."""
+
+    certificate: str
+    ca_chain: list[object] | None
+    issuing_ca: str | None
+
+
+class _SignResponse(TypedDict, total=False):
+    """The body of the engine's response to a CSR that it has signed."""
+
+    data: _SignedData
+    warnings: list[object] | None
 
 
 def sign(server: Server, params: Options, check_mode: bool = False) -> TaskResult:
@@ -66,7 +81,7 @@ def sign(server: Server, params: Options, check_mode: bool = False) -> TaskResul
     path = f"{mount}/sign/{role}"
     outages: list[KeyopsError] = []
 
-    def submit(index: int) -> Mapping[str, Any] | KeyopsError:
+    def submit(index: int) -> _SignResponse | KeyopsError:
         """Send the CSR with this index to the PKI secrets engine, and return the response body or the error."""
         if outages:  # each remaining CSR would wait for the whole timeout
             return outages[0]
@@ -98,7 +113,7 @@ def _read_list(response: ServerResponse, member: str) -> list[str]:
     return [str(item) for item in data[member]]
 
 
-def _build_result(outcomes: list[Mapping[str, Any] | KeyopsError]) -> TaskResult:
+def _build_result(outcomes: list[_SignResponse | KeyopsError]) -> TaskResult:
     """Combine the response or error of each CSR into a module result. If no CSR was signed, raise the first error."""
     errors = []
     rows = []
@@ -124,7 +139,7 @@ def _build_result(outcomes: list[Mapping[str, Any] | KeyopsError]) -> TaskResult
     return {**result, "failed": True, "msg": message, "error_class": type(errors[0]).__name__}
 
 
-def _read_sign_response(response: ServerResponse, path: str, index: int) -> Mapping[str, Any]:
+def _read_sign_response(response: ServerResponse, path: str, index: int) -> _SignResponse:
     """Return the body of the PKI secrets engine's response to one CSR, or raise an error if it has no certificate.
 
     ``path``, the API path, and ``index``, the CSR's position in the option ``requests``, are for error messages.
@@ -143,7 +158,7 @@ def _read_sign_response(response: ServerResponse, path: str, index: int) -> Mapp
             f"{path} has not signed requests[{index}] ({response.status} {response.errors}); check mount and role, "
             "and that the engine has an issuer"
         )
-    return response.body
+    return cast(_SignResponse, response.body)
 
 
 def _explain_key_type(path: str, errors: str) -> str:
@@ -157,7 +172,7 @@ def _explain_key_type(path: str, errors: str) -> str:
     )
 
 
-def _build_row(data: Mapping[str, Any]) -> IssuedRow:
+def _build_row(data: _SignedData) -> IssuedRow:
     """Convert the PKI secrets engine's response to the PEM certificate chain and the issuing CA's certificate.
 
     The chain omits the root, because verifiers already have it.

@@ -13,7 +13,7 @@ from __future__ import annotations
 import functools
 import re
 from collections.abc import Callable, Mapping, Sequence
-from typing import Any
+from typing import Any, TypedDict
 from urllib.parse import quote
 
 from ...module_utils._base.errors import FormatError, OptionError, VaultError, VaultForbidden, record_missing_library
@@ -22,7 +22,7 @@ from ...module_utils._pki.keys.certificate_signature import is_signed_by
 from ...module_utils._protocol.common import TaskResult
 from .._ansible.host_reply import add_warnings
 from .._state.vault.servers.server import Server
-from . import revocation_outcomes
+from . import json_objects, revocation_outcomes
 from .revocation_outcomes import Outcome
 
 try:
@@ -35,6 +35,13 @@ except ImportError as error:
 _PATH_SEGMENT = r"[A-Za-z0-9_-][A-Za-z0-9_.-]*"
 #: The engine's answer for an expired certificate, which it keeps off its CRL.
 _EXPIRED_WARNING = re.compile(r"certificate with serial \S+ already expired")
+
+
+class _Entry(TypedDict, total=False):
+    """What the engine reports about a certificate, an issuer or its CRL."""
+
+    certificate: object
+    revocation_time: object
 
 
 def revoke(server: Server, mount: str, certificates: Sequence[str], check_mode: bool) -> TaskResult:
@@ -53,7 +60,7 @@ def revoke(server: Server, mount: str, certificates: Sequence[str], check_mode: 
 
         The outcome is ``unknown`` if the vault server's PKI secrets engine did not issue the certificate.
         """
-        stored = _read_engine_data(server, "get", f"{mount}/cert/{_format_serial(certificate.serial_number)}")
+        stored = _read_entry(server, f"{mount}/cert/{_format_serial(certificate.serial_number)}")
         if not _is_issued_by_engine(certificate, stored, get_issuer_keys):
             return Outcome("unknown")
         if stored.get("revocation_time"):
@@ -82,7 +89,7 @@ def revoke(server: Server, mount: str, certificates: Sequence[str], check_mode: 
 
 def _publish(server: Server, mount: str, revoked: Sequence[x509.Certificate]) -> None:
     """Have the CRL rebuilt unless it lists these certificates. With ``auto_rebuild``, the engine waits for days."""
-    stored = _read_engine_data(server, "get", f"{mount}/cert/crl")
+    stored = _read_entry(server, f"{mount}/cert/crl")
     try:
         listed = {entry.serial_number for entry in x509.load_pem_x509_crl(str(stored.get("certificate")).encode())}
     except ValueError:  # the default issuer has no CRL
@@ -95,7 +102,7 @@ def _publish(server: Server, mount: str, revoked: Sequence[x509.Certificate]) ->
 
 
 def _is_issued_by_engine(
-    certificate: x509.Certificate, stored: Mapping[str, Any], get_issuer_keys: Callable[[], list[Any]]
+    certificate: x509.Certificate, stored: _Entry, get_issuer_keys: Callable[[], list[Any]]
 ) -> bool:
     """Return whether the PKI secrets engine of an OpenBao or HashiCorp Vault server issued the certificate.
 
@@ -119,7 +126,7 @@ def _read_issuer_keys(server: Server, mount: str) -> list[Any]:
     names = _read_engine_data(server, "list", f"{mount}/issuers").get("keys") or []
     certificates = []
     for name in names:
-        issuer = _read_engine_data(server, "get", f"{mount}/issuer/{quote(str(name), safe='')}/json")
+        issuer = _read_entry(server, f"{mount}/issuer/{quote(str(name), safe='')}/json")
         certificates.append(str(issuer.get("certificate")))
 
     try:
@@ -136,6 +143,10 @@ def _read_issuer_keys(server: Server, mount: str) -> list[Any]:
             f"the PKI engine at {mount} has a malformed CA certificate; check its issuers. If one has an ML-DSA key, "
             "upgrade cryptography on the controller instead"
         ) from error
+
+
+def _read_entry(server: Server, path: str) -> _Entry:
+    return json_objects.read(_read_engine_data(server, "get", path), _Entry)
 
 
 def _read_engine_data(server: Server, method: str, path: str) -> Mapping[str, Any]:
@@ -166,8 +177,8 @@ def _revoke(server: Server, mount: str, certificate: x509.Certificate) -> Outcom
             f"vault: this credential may not revoke at {mount}/revoke; use that of the duty issuer, and run the "
             "playbook vault with a role of this engine in keyops_vault_pki_roles"
         )
-    data = response.body.get("data")
-    if response.status == 200 and isinstance(data, Mapping) and data.get("revocation_time"):
+    entry = json_objects.read(response.body.get("data"), _Entry)
+    if response.status == 200 and entry.get("revocation_time"):
         return Outcome("revoked", changed=True)
 
     warnings = [str(warning) for warning in response.body.get("warnings") or []]

@@ -7,13 +7,20 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping
-from typing import Any, NamedTuple
+from typing import NamedTuple, TypedDict
 
 from .._ansible import run_notes
 from .._state.ledger.entries.ca_copies import CaCopy
 from .._state.vault.contract import Vault
 from . import absent_cas, ca_lineages, reported_chains
+
+
+class CaLocation(TypedDict, total=False):
+    """The settings of the issuer ``authority`` that locate a CA. Their values are not validated yet."""
+
+    host: object
+    key: object
+    certificate: object
 
 
 class PresentCa(NamedTuple):
@@ -31,7 +38,7 @@ def announce(host: str, copy: CaCopy) -> None:
     reported_chains.add(ca_lineages.name_ca(host, copy.path), copy.certificate)
 
 
-def read_announced(settings: Mapping[str, Any]) -> PresentCa | None:
+def read_announced(settings: CaLocation) -> PresentCa | None:
     """Return the last report in this run of the CA with these settings of ``authority``."""
     topic = _name_topic(_get_host(settings), str(settings["certificate"]))
     notes = [json.loads(note) for note in run_notes.read(topic)]
@@ -41,7 +48,7 @@ def read_announced(settings: Mapping[str, Any]) -> PresentCa | None:
     return PresentCa(ca_id, not_after)
 
 
-def read(vault: Vault, settings: Mapping[str, Any]) -> PresentCa | None:
+def read(vault: Vault, settings: CaLocation) -> PresentCa | None:
     """Return the latest that is known of that CA."""
     announced = read_announced(settings)
     if announced:
@@ -57,7 +64,7 @@ def announce_revoked_keys(host: str, certificate: str, reported: object) -> None
         run_notes.add(f"revoked by {_name_topic(host, certificate)}", json.dumps(revoked))
 
 
-def read_revoked_keys(settings: Mapping[str, Any]) -> dict[str, str]:
+def read_revoked_keys(settings: CaLocation) -> dict[str, str]:
     """Return, by serial number, the key IDs of the certificates that this CA has reported as revoked in this run."""
     topic = _name_topic(_get_host(settings), str(settings["certificate"]))
     revoked: dict[str, str] = {}
@@ -66,7 +73,7 @@ def read_revoked_keys(settings: Mapping[str, Any]) -> dict[str, str]:
     return revoked
 
 
-def _get_host(settings: Mapping[str, Any]) -> str:
+def _get_host(settings: CaLocation) -> str:
     return str(settings.get("host") or "localhost")
 
 

@@ -20,12 +20,10 @@ try:
 except ImportError as error:
     record_missing_library(error)
 
-_SERVER_AUTH = usages.EXTENDED_KEY_USAGES["serverAuth"]
-
 
 def warn_of_omitted_common_names(item: KeyItem) -> list[str]:
     """Return a warning for each host name in a server's subject that its option ``subject_alt_name`` does not cover."""
-    is_server = not {"serverAuth", _SERVER_AUTH}.isdisjoint(item["extended_key_usage"])
+    is_server = not {"serverAuth", usages.SERVER_AUTH}.isdisjoint(item["extended_key_usage"])
     if not is_server or not item["subject_alt_name"] or item["certificate_authority"]:
         return []
 
@@ -72,7 +70,7 @@ def restore_verbatim_names(content: Content) -> Content:
     """
     common_names = _list_common_names(content.subject)
     derived = {csr_profiles.derive_host_name(name) for name in common_names} - {None}
-    if _SERVER_AUTH not in content.purposes or derived != set(content.alt_names):
+    if usages.SERVER_AUTH not in content.purposes or derived != set(content.alt_names):
         return content
     verbatim = [_copy_host_name(name) for name in common_names]
     return replace(content, alt_names=tuple(sorted(set(filter(None, verbatim)))))

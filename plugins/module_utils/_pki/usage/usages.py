@@ -53,6 +53,8 @@ EXTENDED_KEY_USAGES = {
     "msBitLocker": "1.3.6.1.4.1.311.67.1.1",
     "msDocumentEncryption": "1.3.6.1.4.1.311.80.1",
 }
+SERVER_AUTH = EXTENDED_KEY_USAGES["serverAuth"]
+EMAIL_PROTECTION = EXTENDED_KEY_USAGES["emailProtection"]
 
 _ENCRYPTION = ("emailProtection", "msEFS", "msEFSRecovery", "msBitLocker", "msDocumentEncryption")
 _AUTHENTICATION = (

@@ -14,7 +14,7 @@ import contextlib
 import json
 import re
 from collections.abc import Callable, Iterator, Mapping
-from typing import Any
+from typing import TypedDict
 
 from ....module_utils._base.errors import FormatError, KeyopsError, OptionError
 from ....module_utils._base.formats.names import escape_controls
@@ -35,6 +35,14 @@ _REPLICATION_DELAYS = (0.5, 1.0, 2.0, 4.0, 8.0)
 _BASE64URL = re.compile(r"(?:[A-Za-z0-9_-]{4})*(?:[A-Za-z0-9_-]{2,4})")
 #: A server behind a load balancer may reject several nonces in a row.
 _NONCE_ATTEMPTS = 30
+
+
+class _NewAccount(TypedDict, total=False):
+    """The payload that creates an account (RFC 8555 section 7.3)."""
+
+    contact: list[str]
+    externalAccountBinding: Mapping[str, object]
+    termsOfServiceAgreed: bool
 
 
 def encode_base64url(data: bytes) -> str:
@@ -85,7 +93,7 @@ class Account:
             return True
 
         details = self._build_details()
-        payloads = [{"onlyReturnExisting": True, **details}]
+        payloads: list[Mapping[str, object]] = [{"onlyReturnExisting": True, **details}]
         if details:
             payloads.append({"onlyReturnExisting": True})
         refusals = []
@@ -121,10 +129,10 @@ class Account:
         if not self._store_account_url(response):
             raise self._build_account_error([response])
 
-    def _build_details(self) -> dict[str, object]:
+    def _build_details(self) -> _NewAccount:
         """Return the members of a newAccount message for the contact and the external account binding, if any."""
         settings = self._settings
-        details: dict[str, object] = {}
+        details: _NewAccount = {}
         if settings["contact"]:
             details["contact"] = settings["contact"]
         if settings["eab_key_id"] and settings["eab_hmac_key"]:
@@ -147,13 +155,15 @@ class Account:
             "and the external account binding"
         )
 
-    def fetch(self, url: Any, description: str) -> Mapping[str, Any]:
+    def fetch(self, url: object, description: str) -> Mapping[str, object]:
         """Fetch the ACME order or authorization at ``url``. An error names it as ``description``."""
         response = self.post_to_resource(url)
         response.require_success(description)
         return response.body
 
-    def poll(self, url: str, description: str, describe_wait: Callable[[Mapping[str, Any]], str]) -> Mapping[str, Any]:
+    def poll(
+        self, url: str, description: str, describe_wait: Callable[[Mapping[str, object]], str]
+    ) -> Mapping[str, object]:
         """Fetch an ACME order or authorization until it needs no more waiting, and return it.
 
         Args:
@@ -170,7 +180,7 @@ class Account:
             self.server.wait_to_poll(response, delay, awaited)
             delay = min(2 * delay, _MAX_POLL_DELAY)
 
-    def post_to_resource(self, url: Any, payload: Mapping[str, object] | None = None) -> AcmeResponse:
+    def post_to_resource(self, url: object, payload: Mapping[str, object] | None = None) -> AcmeResponse:
         """Send a signed POST to an order, authorization, challenge or certificate that the CA has named.
 
         Let's Encrypt reads from database replicas, which may not have it yet, so HTTP 404 is retried.
@@ -183,7 +193,7 @@ class Account:
             response = self.post(url, payload)
         return response
 
-    def post(self, url: Any, payload: Mapping[str, object] | None = None) -> AcmeResponse:
+    def post(self, url: object, payload: Mapping[str, object] | None = None) -> AcmeResponse:
         """Send a signed POST, retrying bad nonces and temporary failures. Without a payload, it is a POST-as-GET."""
         content = b"" if payload is None else json.dumps(payload).encode()
         for _attempt in range(_NONCE_ATTEMPTS):
@@ -192,7 +202,7 @@ class Account:
                 break
         return response
 
-    def _post_once(self, url: Any, content: bytes) -> AcmeResponse:
+    def _post_once(self, url: object, content: bytes) -> AcmeResponse:
         """Sign and send one POST, after fetching a nonce if none is left from the last response."""
         if not self._nonce:
             response = self.server.send("HEAD", self.server.directory.get("newNonce"))

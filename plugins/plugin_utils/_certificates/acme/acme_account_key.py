@@ -10,12 +10,13 @@ key or its passphrase.
 from __future__ import annotations
 
 import json
-from typing import Any
+from typing import Any, TypedDict
 
 from ....module_utils._base.algorithms import NONSIGNING
 from ....module_utils._base.errors import FileMissing, KeyNotFound, KeyUnreadable, OptionError
 from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._lifecycle.key_access import key_files
+from .. import json_objects
 
 try:
     import josepy
@@ -23,6 +24,13 @@ except ImportError:  # open_account reports it
     josepy = None
 
 _JWS_ALGORITHMS_BY_CURVE = {"ec-p256": "ES256", "ec-p384": "ES384", "ec-p521": "ES512"}
+
+
+class _JsonWebKey(TypedDict, total=False):
+    """The type and the purpose of a JSON Web Key (RFC 7517 section 4)."""
+
+    kty: object
+    use: object
 
 
 def read(path: str, passphrase: str | None) -> tuple[Any, Any]:
@@ -63,7 +71,7 @@ def _parse_json_web_key(content: bytes, path: str) -> tuple[Any, Any]:
         "private_key.json"
     )
     try:
-        members = json.loads(content)
+        members = json_objects.read(json.loads(content), _JsonWebKey)
         if members.get("kty") not in ("RSA", "EC") or "d" not in members:
             raise unreadable
         key = josepy.JWK.from_json(members)

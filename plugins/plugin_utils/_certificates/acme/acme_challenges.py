@@ -14,14 +14,15 @@ import hashlib
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any
 
 from ....module_utils._base.errors import FormatError, IssuerRefused, OptionError
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._protocol.acme_order import Challenge
 from ....module_utils._protocol.issuer_types import AcmeSettings
+from .. import json_objects
 from .acme_account import Account, encode_base64url
 from .acme_connection import describe_problem
+from .acme_objects import AcmeOrder, Authorization, Identifier, OfferedChallenge
 
 _TOKEN = re.compile(r"[A-Za-z0-9_-]{22,200}")
 _REMEDIES = {
@@ -37,7 +38,7 @@ class PendingAuthorization:
     url: str
     name: str
     challenge_type: str
-    challenge: Mapping[str, Any]
+    challenge: OfferedChallenge
 
 
 def choose_type(settings: AcmeSettings) -> str | None:
@@ -58,25 +59,26 @@ def list_pending(
         FormatError: The server asks for a name that was not ordered.
         OptionError: A challenge is pending, and there is no challenge type.
     """
-    order = account.fetch(order_url, "the order")
+    order = json_objects.read(account.fetch(order_url, "the order"), AcmeOrder)
     if order.get("status") in ("ready", "processing", "valid"):
         return []
     urls = order.get("authorizations")
     if not isinstance(urls, list) or len(urls) > len(identifiers):
         raise FormatError("the order's authorizations do not match its names; tell the CA's operator")
 
-    ordered_identifiers = []
+    ordered_identifiers: list[Identifier] = []
     for identifier_type, value in identifiers:
         ordered_identifiers.append({"type": identifier_type, "value": value.removeprefix("*.")})
 
     pending = []
     for url in urls:
-        authorization = account.fetch(url, "an authorization")
+        authorization = _fetch_authorization(account, url)
         if authorization.get("status") == "valid":
             continue
-        if authorization.get("identifier") not in ordered_identifiers:
+        identifier = json_objects.read(authorization.get("identifier"), Identifier)
+        if identifier not in ordered_identifiers:
             raise FormatError("the server asks to validate a name that was not ordered; tell the CA's operator")
-        name = authorization["identifier"]["value"]
+        name = str(identifier["value"])
         if challenge_type is None:
             raise OptionError(
                 f"acme.webroot, acme.dns_tasks: the CA has not authorized {name} for this account; set one of them to "
@@ -112,13 +114,17 @@ def validate(account: Account, authorizations: Sequence[PendingAuthorization]) -
         _await_validation(account, pending)
 
 
+def _fetch_authorization(account: Account, url: object) -> Authorization:
+    return json_objects.read(account.fetch(url, "an authorization"), Authorization)
+
+
 def _start_validation(account: Account, pending: PendingAuthorization) -> None:
     """Notify the ACME server that a challenge is published and can be validated."""
     response = account.post_to_resource(pending.challenge.get("url"), {})
     if response.ok:
         return
     # Another host with the same name may have answered first.
-    authorization = account.fetch(pending.url, "an authorization")
+    authorization = _fetch_authorization(account, pending.url)
     if _find_challenge(authorization, pending.challenge_type).get("status") == "pending":
         response.require_success(f"the challenge for {pending.name}")
 
@@ -128,14 +134,15 @@ def _await_validation(account: Account, pending: PendingAuthorization) -> None:
     description = f"the validation of {pending.name}"
     remedy = _REMEDIES[pending.challenge_type]
 
-    def describe_wait(authorization: Mapping[str, Any]) -> str:
+    def describe_wait(body: Mapping[str, object]) -> str:
+        authorization = json_objects.read(body, Authorization)
         challenge = _find_challenge(authorization, pending.challenge_type)
         if authorization.get("status") != "pending" or _has_failed(challenge):
             return ""
         cause = describe_problem(challenge.get("error"))
         return f"{description} (the last attempt failed with {cause}; {remedy})" if cause else description
 
-    authorization = account.poll(pending.url, description, describe_wait)
+    authorization = json_objects.read(account.poll(pending.url, description, describe_wait), Authorization)
     if authorization.get("status") == "valid":
         return
     cause = describe_problem(_find_challenge(authorization, pending.challenge_type).get("error"))
@@ -143,7 +150,7 @@ def _await_validation(account: Account, pending: PendingAuthorization) -> None:
     raise IssuerRefused(f"the CA could not validate {pending.name} ({cause or status}); {remedy}")
 
 
-def _has_failed(challenge: Mapping[str, Any]) -> bool:
+def _has_failed(challenge: OfferedChallenge) -> bool:
     """Return whether the server has given up on a challenge that it was asked to validate.
 
     A server that will try again reports ``processing`` (section 8.2). step-ca tries once, and leaves the challenge
@@ -153,11 +160,12 @@ def _has_failed(challenge: Mapping[str, Any]) -> bool:
     return status == "invalid" or (status == "pending" and bool(challenge.get("error")))
 
 
-def _find_challenge(authorization: Mapping[str, Any], challenge_type: str) -> Mapping[str, Any]:
+def _find_challenge(authorization: Authorization, challenge_type: str) -> OfferedChallenge:
     """Return an ACME authorization's challenge of this type, or an empty mapping if it has none."""
     offered = authorization.get("challenges")
     if isinstance(offered, list):
-        for challenge in offered:
-            if isinstance(challenge, Mapping) and challenge.get("type") == challenge_type:
+        for item in offered:
+            challenge = json_objects.read(item, OfferedChallenge)
+            if challenge.get("type") == challenge_type:
                 return challenge
     return {}

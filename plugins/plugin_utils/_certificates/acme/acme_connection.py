@@ -32,6 +32,8 @@ from ....module_utils._base.errors import FormatError, IssuerRefused, IssuerUnav
 from ....module_utils._base.formats import times
 from ....module_utils._base.formats.names import escape_controls
 from ..._state.vault.servers.server_options import is_loopback
+from .. import json_objects
+from .acme_objects import Directory, Metadata, Problem
 
 try:
     import requests
@@ -79,7 +81,7 @@ class AcmeResponse:
         return self.status in (200, 201, 204)
 
     @functools.cached_property
-    def body(self) -> Mapping[str, Any]:
+    def body(self) -> Mapping[str, object]:
         """The JSON object in the response, or an empty one if there is none."""
         try:
             value = json.loads(self.content)
@@ -92,7 +94,8 @@ class AcmeResponse:
         """The ACME error type without its URN prefix, such as ``badNonce``; empty on success."""
         if self.ok:
             return ""
-        return str(self.body.get("type", "")).removeprefix("urn:ietf:params:acme:error:")
+        problem = json_objects.read(self.body, Problem)
+        return str(problem.get("type", "")).removeprefix("urn:ietf:params:acme:error:")
 
     @property
     def problem(self) -> str:
@@ -138,10 +141,11 @@ def describe_problem(document: object) -> str:
     """Describe a problem document (RFC 7807) and its subproblems in one printable line."""
     if not isinstance(document, Mapping):
         return ""
-    problems = [document]
-    subproblems = document.get("subproblems")
+    main_problem = json_objects.read(document, Problem)
+    problems = [main_problem]
+    subproblems = main_problem.get("subproblems")
     if isinstance(subproblems, list):
-        problems.extend(problem for problem in subproblems if isinstance(problem, Mapping))
+        problems.extend(json_objects.read(problem, Problem) for problem in subproblems if isinstance(problem, Mapping))
 
     descriptions = []
     for problem in problems:
@@ -182,7 +186,7 @@ class AcmeConnection:
         if not 1 <= timeout <= 86400:
             raise OptionError("acme.timeout: it must be 1 to 86400 seconds")
         self.url = url
-        self._directory: Mapping[str, Any] | None = None
+        self._directory: Directory | None = None
         self._outage: IssuerUnavailable | None = None
         self._timeout = timeout
         self._deadline = time.monotonic() + timeout
@@ -201,7 +205,7 @@ class AcmeConnection:
         self._deadline = time.monotonic() + self._timeout
 
     @property
-    def directory(self) -> Mapping[str, Any]:
+    def directory(self) -> Directory:
         """The server's ACME directory object (RFC 8555 section 7.1.1), which is fetched on first use."""
         if self._outage is not None:  # each remaining certificate would wait for the whole timeout
             raise self._outage
@@ -214,12 +218,11 @@ class AcmeConnection:
         return self._directory
 
     @property
-    def metadata(self) -> Mapping[str, Any]:
+    def metadata(self) -> Metadata:
         """The member ``meta`` of the directory, or an empty mapping if there is none."""
-        meta = self.directory.get("meta")
-        return meta if isinstance(meta, Mapping) else {}
+        return json_objects.read(self.directory.get("meta"), Metadata)
 
-    def _fetch_directory(self) -> Mapping[str, Any]:
+    def _fetch_directory(self) -> Directory:
         response = self.get(self.url)
         if response.status >= 500:
             raise self._build_unavailable_error(response)
@@ -228,7 +231,7 @@ class AcmeConnection:
                 f"acme.directory: {self.url} is not an ACME directory ({response.problem}); check the URL. Redirects "
                 "are not followed"
             )
-        return response.body
+        return json_objects.read(response.body, Directory)
 
     def get(self, url: object) -> AcmeResponse:
         """Send an unauthenticated GET, retrying temporary failures."""

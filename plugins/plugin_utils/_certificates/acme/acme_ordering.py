@@ -14,13 +14,14 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Any
 
 from ....module_utils._base.errors import IssuerRefused, OptionError, record_missing_library
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._pki.usage import certificate_reading
+from .. import json_objects
 from .acme_account import MIN_POLL_DELAY, Account, encode_base64url
 from .acme_connection import AcmeResponse, describe_problem
+from .acme_objects import AcmeOrder
 
 try:
     from cryptography import x509
@@ -142,7 +143,7 @@ def finalize_order(account: Account, csr: Csr, order_url: str, profile: str | No
             if response.error_type != "orderNotReady":  # finalized by another host, or by a retry
                 response.require_success("the CSR")
                 unfinished = ("pending", "ready", "processing")  # a replica may still have an earlier status
-            if response.body.get("status") == "processing":
+            if _read_status(response.body) == "processing":
                 account.server.wait_to_poll(response, 0, "the certificate")
 
         order = _poll_order(account, order_url, unfinished, "the certificate")
@@ -165,11 +166,16 @@ def _replace_used_order(account: Account, csr: Csr, used_url: str, profile: str 
     """
     account.server.wait(MIN_POLL_DELAY, "an order that no other key uses")
     url = create_order(account, csr, profile)
-    if url == used_url or account.fetch(url, "the order").get("status") == "pending":
+    if url == used_url or _read_status(account.fetch(url, "the order")) == "pending":
         raise IssuerRefused("the order was used for another key with the same names; run again")
     return url
 
 
-def _poll_order(account: Account, url: str, statuses: tuple[str, ...], awaited: str) -> Mapping[str, Any]:
+def _poll_order(account: Account, url: str, statuses: tuple[str, ...], awaited: str) -> AcmeOrder:
     """Poll an ACME order until it has none of these statuses, and return it. ``awaited`` is for a timeout's message."""
-    return account.poll(url, "the order", lambda order: awaited if order.get("status") in statuses else "")
+    order = account.poll(url, "the order", lambda body: awaited if _read_status(body) in statuses else "")
+    return json_objects.read(order, AcmeOrder)
+
+
+def _read_status(order: Mapping[str, object]) -> object:
+    return json_objects.read(order, AcmeOrder).get("status")

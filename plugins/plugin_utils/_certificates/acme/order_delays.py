@@ -14,6 +14,7 @@ import json
 from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
+from typing import TypedDict, cast
 
 from ....module_utils._base.errors import FileError, FormatError, IssuerUnavailable
 from ....module_utils._base.formats import canonical, times
@@ -25,6 +26,15 @@ from .acme_connection import MAX_RETRY_DELAY, RetryLater
 
 _FORMAT = "keyops-acme-delay/1"
 _MEMBERS = {"directory": str, "names": list, "until": str, "problem": str, "renewals": bool}
+
+
+class _DelayFile(TypedDict):
+    format: str
+    directory: str
+    names: list[str]
+    until: str
+    problem: str
+    renewals: bool
 
 
 @dataclass(frozen=True)
@@ -67,7 +77,7 @@ class OrderDelays:
         Args:
             renewals: Whether it applies to renewals too. Let's Encrypt exempts those that name the old certificate.
         """
-        members = {
+        members: _DelayFile = {
             "format": _FORMAT,
             "directory": self._directory_url,
             "names": self._names,
@@ -101,7 +111,7 @@ def _read(path: Path) -> _Delay | None:
     existing = safe_files.read_existing(str(path))
     if existing is None:
         return None
-    members = canonical.load_object(existing.content, _FORMAT, _MEMBERS)
+    members = cast(_DelayFile, canonical.load_object(existing.content, _FORMAT, _MEMBERS))
     return _Delay(times.parse(members["until"]), escape_controls(members["problem"]), members["renewals"])
 
 

@@ -14,14 +14,16 @@ from __future__ import annotations
 import contextlib
 import datetime
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from typing import TypedDict
 
 from ....module_utils._base.errors import FormatError, IssuerUnavailable, KeyopsError, record_missing_library
 from ....module_utils._base.formats import times, x509_loading
 from ....module_utils._protocol.key_rotation import InspectionRow, KeyItem
+from .. import json_objects
 from .acme_account import encode_base64url
 from .acme_connection import AcmeConnection, AcmeResponse
+from .acme_objects import RenewalInfo, RenewalWindow
 
 try:
     from cryptography import x509
@@ -170,8 +172,9 @@ def _fetch_advice(server: AcmeConnection, row: InspectionRow, now: datetime.date
 
 def _read_window_start(response: AcmeResponse) -> datetime.datetime:
     """Return the start of the suggested renewal window, or raise FormatError if there is no valid window."""
-    window = response.body.get("suggestedWindow")
-    if response.ok and isinstance(window, Mapping):
+    information = json_objects.read(response.body, RenewalInfo)
+    window = json_objects.read(information.get("suggestedWindow"), RenewalWindow)
+    if response.ok:
         start = _parse_timestamp(window.get("start"))
         end = _parse_timestamp(window.get("end"))
         if start and end and start < end:
