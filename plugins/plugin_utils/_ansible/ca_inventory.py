@@ -23,7 +23,7 @@ from .._items import typed
 from .._items.declarations import Declaration
 from . import controller_paths, key_lists, named_hosts, run_logins, run_notes
 from .ansible_internals import iterate_host_variables
-from .declared_cas import DeclaredCas, build_address
+from .declared_cas import DeclaredCas, build_address, expand_settings
 from .variable_scope import VariableScope
 
 _KEYS = "keyops_keys"
@@ -262,8 +262,7 @@ def _read_items(scope: VariableScope, variable: str) -> list[Mapping[str, object
 def _read_authority(scope: VariableScope, item: Mapping[str, object]) -> Mapping[str, object]:
     """Return the unevaluated settings of an item's issuer, or none if it is of another kind."""
     issuer = scope.expand(item["issuer"], "issuer") if "issuer" in item else scope.read("keyops_issuer")
-    settings = scope.expand(issuer.get("authority"), "issuer") if isinstance(issuer, Mapping) else None
-    return settings if isinstance(settings, Mapping) else {}
+    return expand_settings(scope, issuer) or {}
 
 
 def _evaluate(scope: VariableScope, written: Mapping[str, object], names: tuple[str, ...]) -> dict[str, object]:

@@ -50,10 +50,27 @@ class DeclaredCa:
     role: str | None = None
 
 
+def read_settings(issuer: object) -> Mapping[str, Any] | None:
+    """Return the settings of the CA that an unvalidated issuer names, or None if it is of another kind."""
+    settings = issuer.get("authority") if isinstance(issuer, Mapping) else None
+    return settings if isinstance(settings, Mapping) else None
+
+
+def expand_settings(scope: VariableScope, issuer: object) -> Mapping[str, object] | None:
+    """Like ``read_settings``, for settings that may be a template. Their values stay unevaluated."""
+    settings = scope.expand(issuer.get("authority"), "issuer") if isinstance(issuer, Mapping) else None
+    return settings if isinstance(settings, Mapping) else None
+
+
+def build_issuer(settings: Mapping[str, object]) -> dict[str, Any]:
+    """Return the option ``issuer`` that names the CA with these settings."""
+    return {"authority": settings}
+
+
 def read_address(issuer: object) -> CaAddress | None:
     """Return the CA that an unvalidated issuer names, or None if it is of another kind."""
-    settings = issuer.get("authority") if isinstance(issuer, Mapping) else None
-    if not isinstance(settings, Mapping):
+    settings = read_settings(issuer)
+    if settings is None:
         return None
     return build_address(settings.get("host"), settings.get("key"))
 

@@ -22,7 +22,7 @@ from ...module_utils._base.formats import canonical
 from ...module_utils._base.locations.location import KeyLocation
 from . import fact_names, key_lists, run_logins, run_notes
 from .ansible_internals import iterate_host_variables
-from .declared_cas import CaAddress, build_address
+from .declared_cas import CaAddress, build_address, expand_settings
 from .variable_scope import VariableScope
 
 #: A CA, and whether the issuer that names it declares it offline.
@@ -116,8 +116,8 @@ class DeclaredIssuers:
 def _read_address(scope: VariableScope, written: object) -> _NamedCa | None:
     """Return the CA that an unevaluated issuer names, or None if it is of another kind."""
     issuer = scope.expand(written, "issuer")
-    settings = scope.expand(issuer.get("authority"), "issuer") if isinstance(issuer, Mapping) else None
-    if not isinstance(settings, Mapping):
+    settings = expand_settings(scope, issuer)
+    if settings is None:
         return None
     address = build_address(scope.expand(settings.get("host"), "issuer"), scope.expand(settings.get("key"), "issuer"))
     return address, boolean(str(scope.expand(settings.get("offline"), "issuer")), strict=False)

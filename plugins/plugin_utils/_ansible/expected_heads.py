@@ -84,7 +84,7 @@ def _read(
 
 
 def _is_deposit(vault: Vault) -> bool:
-    return vault.address.startswith("sqlite ") and bool(vault.exists([paths.MANIFEST]))
+    return vault.is_local_database and bool(vault.exists([paths.MANIFEST]))
 
 
 def _read_heads(scope: VariableScope, excuse: _Excuse) -> set[Head]:

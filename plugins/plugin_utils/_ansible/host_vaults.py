@@ -11,12 +11,12 @@ its variables show otherwise, so a doubt never disables a check.
 from __future__ import annotations
 
 import functools
-import os
 from collections.abc import Mapping, Sequence
 from typing import Any
 
 from ...module_utils._base.errors import OptionError
-from .._state.vault.servers.server_options import locate_server
+from .._state.vault import backends
+from .._state.vault.backends import Location
 from . import duty_logins, host_samples, named_hosts, run_notes
 from .ansible_internals import evaluate, read_host_variables
 from .variable_scope import VariableScope
@@ -25,16 +25,10 @@ from .variable_scope import VariableScope
 SELECTOR = "keyops_vault_of"
 _LOCATING_OPTIONS = ("backend", "path", "url", "mount", "namespace")
 
-#: Equal for all spellings of a vault's path or URL.
-Location = tuple[str, ...]
-
 
 def locate(options: Mapping[str, object]) -> Location:
     """Return the location of the vault that these options describe. They need not be valid."""
-    if options.get("backend") == "openbao":
-        return locate_server(options, os.environ)
-    path = os.path.expanduser(os.path.expandvars(str(options.get("path"))))
-    return (os.path.realpath(path),)
+    return backends.select(options).locate(options)
 
 
 def read_location(scope: VariableScope, variable: str = duty_logins.VARIABLE) -> Location | None:

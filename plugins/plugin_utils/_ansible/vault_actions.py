@@ -10,6 +10,7 @@ import os
 from typing import Any
 
 from ...module_utils._base.errors import OptionError
+from .._state.vault import backends
 from .._state.vault.servers.server import Server
 from .._state.vault.servers.server_options import read_server_options
 from .lifecycle_action import LifecycleAction
@@ -22,7 +23,7 @@ class VaultServerAction(LifecycleAction):
 
     def _open_vault(self, _name: str, options: dict[str, Any] | None) -> Server:
         """Return a client for the OpenBao server in the option ``vault``; raise OptionError for other backends."""
-        if not options or options.get("backend") != "openbao":
+        if not options or not backends.select(options).has_server_api:
             raise OptionError(
                 "vault.backend: this module requires a vault server; set vault: {backend: openbao, url: ...}"
             )

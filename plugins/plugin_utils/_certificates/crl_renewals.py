@@ -12,10 +12,6 @@ from ...module_utils._base import option_specs
 from .._items.declarations import Declaration
 from . import issuers
 from .issuer_kinds import registry
-from .issuer_kinds.authority_issuer import AuthorityIssuer
-
-#: The settings that select a CRL. Issuers that differ only in others share one.
-_CRL_SETTINGS = ("host", "key", "certificate", "records", "crl_days", "offline")
 
 
 class Renewal(TypedDict):
@@ -45,13 +41,12 @@ def list_issuers(keys: Iterable[Declaration], default: object) -> dict[int, Mapp
 def select(issuers_by_index: Mapping[int, Mapping[str, Any]]) -> list[Renewal]:
     """Return each distinct CA among these issuers whose CRL only a task can renew."""
     renewals: dict[str, Renewal] = {}
-    for index, issuer in issuers_by_index.items():
-        if not registry.load(issuer).needs_crl_task():
+    for index, option in issuers_by_index.items():
+        issuer = registry.load(option)
+        if not issuer.needs_crl_task():
             continue
-        settings = issuer["authority"]
-        crl_settings = {name: settings[name] for name in _CRL_SETTINGS if name in settings}
-        ca = AuthorityIssuer(crl_settings).compute_batch_id("")
-        days = settings.get("days") or option_specs.SIGNING_CA["days"]["default"]
+        ca = issuer.compute_crl_id()
+        days = issuer.settings.get("days") or option_specs.SIGNING_CA["days"]["default"]
         if ca not in renewals or _count_days(days) > _count_days(renewals[ca]["days"]):
             renewals[ca] = Renewal(ca=ca, key_index=index, days=days, leader=None)
     return list(renewals.values())

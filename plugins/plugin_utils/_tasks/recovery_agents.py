@@ -400,7 +400,7 @@ class _Round:
 
         In check mode, return the copy in memory instead.
         """
-        is_server = not self._task.vault.address.startswith("sqlite ")
+        is_server = not self._task.vault.is_local_database
         vault = self._task.vaults.get("destroyer_vault") if is_server else self._task.vault
         if vault is not None and vault.address == self._task.vault.address:
             return self._task.vault if self._task.check_mode else vault

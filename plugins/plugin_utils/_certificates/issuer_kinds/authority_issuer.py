@@ -37,6 +37,8 @@ from . import authority_checks, authority_crls
 from .issuer import CheckContext, CrlContext, Issuer, IssuerContext, IssuerStatus
 
 _SECRET_SETTINGS = ("key_passphrase", "key_pin")
+#: The settings that select a CRL. Issuers that differ only in others share one.
+_CRL_SETTINGS = ("host", "key", "certificate", "records", "crl_days", "offline")
 _SIGNING_OPTIONS = {
     name: spec for name, spec in option_specs.SIGNING_CA.items() if name not in ("requests", "on_refusal")
 }
@@ -142,6 +144,9 @@ class AuthorityIssuer(Issuer):
 
     def needs_crl_task(self) -> bool:
         return self.needs_tasks()
+
+    def compute_crl_id(self) -> str:
+        return AuthorityIssuer(issuer_settings.select(self.settings, _CRL_SETTINGS)).compute_batch_id("")
 
     def compute_batch_id(self, scope: str) -> str:
         public_settings = {name: str(value) for name, value in self.settings.items() if name not in _SECRET_SETTINGS}

@@ -147,6 +147,8 @@ class Issuer(ABC):
     kind: ClassVar[str]
     #: Whether a CA's certificate is known to get the path length and name constraints of its CSR.
     copies_ca_limits: ClassVar[bool] = False
+    #: Whether each key signs its own certificate, so that there is no CA.
+    signs_with_subject_key: ClassVar[bool] = False
     #: Whether a CSR's common name may be an IP address.
     accepts_address_as_common_name: ClassVar[bool] = True
     #: The settings, as an Ansible argument spec.
@@ -259,6 +261,10 @@ class Issuer(ABC):
     def needs_crl_task(self) -> bool:
         """Return whether only an Ansible task can renew the CA's CRL, instead of ``renew_crl``."""
         return False
+
+    def compute_crl_id(self) -> str:
+        """Return a digest that is equal for all issuers that share a CRL. See ``needs_crl_task``."""
+        return ""
 
     def compute_batch_id(self, scope: str) -> str:
         """Return a digest that is equal for all CSRs that one task can sign together, or "" if there is no such task.

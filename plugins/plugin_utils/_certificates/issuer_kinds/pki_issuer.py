@@ -19,6 +19,7 @@ from ....module_utils._base.errors import OptionError
 from ....module_utils._protocol.acme_order import OrderItem
 from ....module_utils._protocol.common import ArgumentSpec, TaskResult
 from ....module_utils._protocol.vault_certificates import Options
+from ..._state.vault import backends
 from .. import issuer_settings
 from .issuer import CheckContext, Issuer, IssuerContext
 
@@ -87,7 +88,7 @@ def _connect(vault_options: dict[str, Any] | None, context: IssuerContext) -> It
     if vault_options is None and hasattr(context.vault, "server"):
         yield context.vault.server
         return
-    if vault_options is None or vault_options["backend"] != "openbao":
+    if vault_options is None or not backends.select(vault_options).has_server_api:
         raise OptionError(
             "issuer.pki.vault: the PKI engine runs on a vault server; set vault: {backend: openbao, url: ...} in the "
             "issuer"

@@ -55,3 +55,8 @@ def relies_on_notes(issuer_id: str) -> bool:
     """Return whether the vault must note every certificate of the issuer with this identifier."""
     kind = issuer_id.partition(" ")[0]
     return kind in KINDS and KINDS[kind].relies_on_notes
+
+
+def signs_with_subject_key(option: Mapping[str, object] | None) -> bool:
+    """Return whether a key with this unvalidated option ``issuer`` signs its own certificate."""
+    return any(KINDS[kind].signs_with_subject_key for kind in option or () if kind in KINDS)

@@ -39,6 +39,7 @@ class SelfSignedIssuer(Issuer):
 
     kind = SELF_SIGNED
     copies_ca_limits = True
+    signs_with_subject_key = True
     revocation_source_remedy = "Use a CA, such as the issuer authority with crl_url"
     lifetime_remedy = "Set issuer.self_signed.days to 365 or more"
     options: ClassVar[ArgumentSpec] = {"days": {"type": "int"}}

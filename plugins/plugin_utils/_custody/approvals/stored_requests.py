@@ -123,7 +123,7 @@ def _explain_missing(vault: Vault) -> str:
 
     A recovery agent may use a file with a single request in place of the vault. The message then names that request.
     """
-    if not vault.address.startswith("request_file "):
+    if not vault.holds_one_request:
         return "the vault has no such request"
     names = [path.split("/")[1] for path in vault.list(paths.REQUESTS)]
     return f"the file is for another request, {', '.join(names)}"

@@ -263,7 +263,7 @@ class _ArchiveReader:
         itself, and a vault server does not let an auditor read ciphertext. A share with post-quantum encryption is
         never compared, because only the recovery agent who holds it can verify it.
         """
-        if not self._vault.address.startswith("sqlite "):
+        if not self._vault.is_local_database:
             return stored_shares.find(self._vault, parts)
         contents = self._vault.read(parts)
         intact = {path for path, content in contents.items() if path.endswith(canonical.hash_bytes(content))}

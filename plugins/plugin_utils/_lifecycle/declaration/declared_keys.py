@@ -349,7 +349,7 @@ def is_ca(item: Declaration, issuer: Mapping[str, Any] | None) -> bool:
 
     Released plays rely on a new key for any other missing key file.
     """
-    is_self_signed = issuer is not None and option_specs.SELF_SIGNED in issuer
+    is_self_signed = registry.signs_with_subject_key(issuer)
     return item.usage == "certificate_signing" and (item.has_purpose or is_self_signed)
 
 

@@ -17,10 +17,10 @@ from dataclasses import dataclass, field
 from ....module_utils._base.errors import OptionError, record_missing_library
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.locations.location import KeyLocation
-from ....module_utils._base.option_specs import SELF_SIGNED
 from ....module_utils._base.remedy_rows import offer
 from ....module_utils._pki.usage import subjects
 from ....module_utils._protocol.provisioned_keys import ItemsByModule
+from ..._certificates.issuer_kinds import registry
 from ..._custody.archive import lost_keys
 from ..._state.ledger import known_roots, standing
 from ..._state.ledger.known_roots import KnownRoot
@@ -47,7 +47,9 @@ class DeclaredRoots:
         """Return the CAs that are to exist, and that sign their own certificates."""
         present = [item for item in items["private_key"] if item["state"] == "present"]
         cas = {item["key"] for item in present if item["certificate_authority"]}
-        self_signed = {item["key"] for item in items["key_certificate"] if SELF_SIGNED in (item["issuer"] or {})}
+        self_signed = {
+            item["key"] for item in items["key_certificate"] if registry.signs_with_subject_key(item["issuer"])
+        }
         roots = cas.intersection(self_signed)
         return cls({item["key"]: item["subject"] for item in items["csr"] if item["key"] in roots}, may_declare)
 

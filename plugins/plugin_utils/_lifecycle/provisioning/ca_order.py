@@ -54,9 +54,9 @@ def plan_new_cas(items: Sequence[KeyItem], cas: DeclaredCas, playbook_dir: str) 
     for item in items:
         plan.items.append(item)
         address = declared_cas.read_address(item["issuer"])
-        if item["issuer"] is None or address is None or "host" in item["issuer"]["authority"]:
+        settings = declared_cas.read_settings(item["issuer"])
+        if settings is None or address is None or "host" in settings:
             continue
-        settings = item["issuer"]["authority"]
         certificate = str(settings.get("certificate"))
         if os.path.lexists(controller_paths.resolve_near_playbook(certificate, playbook_dir)):
             continue
@@ -67,7 +67,7 @@ def plan_new_cas(items: Sequence[KeyItem], cas: DeclaredCas, playbook_dir: str) 
         if obstacle:
             plan.obstacles[certificate] = obstacle
         else:
-            plan.items[-1] = {**item, "issuer": {"authority": {**settings, "host": ca.host}}}
+            plan.items[-1] = {**item, "issuer": declared_cas.build_issuer({**settings, "host": ca.host})}
     return plan
 
 
@@ -85,9 +85,9 @@ def list_unchecked_cas(rows: Sequence[Row], items: Sequence[KeyItem], cas: Decla
     unchecked: dict[tuple[str, str], UncheckedCa] = {}
     for item in items:
         address = declared_cas.read_address(item["issuer"])
-        if item["key"] not in predicted or item["issuer"] is None or address is None:
+        settings = declared_cas.read_settings(item["issuer"])
+        if item["key"] not in predicted or settings is None or address is None:
             continue
-        settings = item["issuer"]["authority"]
         obstacle = cas.find_obstacle(address) if "host" in settings else None
         if obstacle is None:
             continue

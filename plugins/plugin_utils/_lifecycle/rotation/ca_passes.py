@@ -18,6 +18,7 @@ from typing import Any
 
 from ....module_utils._base.formats import times
 from ....module_utils._pki.keys import certificate_parts
+from ..._ansible import declared_cas
 from ..._ansible.host_reply import explain_malformed_reply
 from ..._certificates import ca_dependants, ca_lineages, new_ca_keys
 from ..._certificates.ca_dependants import Dependant
@@ -94,8 +95,8 @@ def _has_passes(state: RotationState) -> bool:
 
 def _get_ca(state: RotationState, key: PlannedKey) -> Mapping[str, Any] | None:
     """Return the settings of a key's issuer, if that is a CA on a host."""
-    issuer = state.items.get_issuer(key.key) or {}
-    settings = issuer.get("authority") or {}
+    issuer = state.items.get_issuer(key.key)
+    settings = declared_cas.read_settings(issuer) or {}
     return settings if "host" in settings else None
 
 

@@ -26,7 +26,7 @@ from ....module_utils._pki.ca.ca_records import Records
 from ....module_utils._pki.discovery import describe
 from ....module_utils._pki.usage import certificate_reading
 from ....module_utils._protocol.revoked_certificates import CaDates
-from ..._ansible import controller_paths
+from ..._ansible import controller_paths, declared_cas
 from ..._items.declarations import Declaration
 from ..host_survey.survey import ObservedCertificate, ObservedKey
 
@@ -64,8 +64,8 @@ def _list_own_cas(items: Sequence[Declaration]) -> Iterator[Mapping[str, Any]]:
     """Yield the settings of each issuer ``authority`` in a host's items."""
     for item in items:
         issuer = item.choose_issuer(None)
-        settings = issuer.get("authority") if isinstance(issuer, Mapping) else None
-        if isinstance(settings, Mapping):
+        settings = declared_cas.read_settings(issuer)
+        if settings is not None:
             yield settings
 
 

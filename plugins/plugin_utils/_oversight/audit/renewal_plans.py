@@ -23,7 +23,7 @@ from ....module_utils._lifecycle.generation import key_file_warnings
 from ....module_utils._pki.ca.authority import CertificateAuthority
 from ....module_utils._pki.ca.ca_records import Records
 from ....module_utils._pki.usage.usages import NONSIGNING
-from ..._ansible import controller_paths
+from ..._ansible import controller_paths, declared_cas
 from ..._certificates import due_dates, known_revocations
 from ..._certificates.key_facts import Criteria, HostFacts, InstalledCertificate, KeyOptions, VaultFacts
 from ..._custody.owners import declared_owners
@@ -320,8 +320,8 @@ def _find_default_certificate_path(item: Declaration) -> str | None:
 
 def _get_ca_certificate_path(issuer: object) -> str:
     """Return the path of an unvalidated issuer's certificate if it is a CA on the controller, or else ""."""
-    settings = issuer.get("authority") if isinstance(issuer, Mapping) else None
-    if not isinstance(settings, Mapping) or "host" in settings:
+    settings = declared_cas.read_settings(issuer)
+    if settings is None or "host" in settings:
         return ""
     return str(settings.get("certificate") or "")
 

@@ -15,6 +15,7 @@ from ....module_utils._base.errors import HostError
 from ..._ansible.ca_inventory import InventoryCa
 from ..._ansible.failures import Failure
 from ..._certificates import ca_dependants, crl_renewals
+from ..._certificates.issuer_kinds import registry
 from ..._lifecycle.trust import delivered_crls
 from ..._tasks import key_services
 from ..errands import calls, kinds
@@ -33,7 +34,7 @@ def ask_issuers(
     """Send an errand to each CA on a host or a token."""
     sent: list[Renewal] = []
     for renewal in crl_renewals.select(issuers):
-        settings: calls.CaSettings = issuers[renewal["key_index"]]["authority"]
+        settings: calls.CaSettings = registry.load(issuers[renewal["key_index"]]).settings
         host = str(settings.get("host") or "")
         certificate = settings.get("certificate")
         errand = kinds.RenewCrl(

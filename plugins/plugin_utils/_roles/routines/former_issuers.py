@@ -17,7 +17,7 @@ from ....module_utils._base.errors import OptionError
 from ....module_utils._base.formats import canonical
 from ....module_utils._protocol.issuer_types import RevocationRow
 from ..._ansible.ca_inventory import CaInventory, InventoryCa
-from ..._ansible.declared_cas import build_address
+from ..._ansible.declared_cas import build_address, read_address
 from ..._certificates import revocation_outcomes
 from ..._certificates.revocation_offers import Offer
 from ..._certificates.revocation_outcomes import Attempt
@@ -72,9 +72,9 @@ def _list_other_cas(run: Run, offers: Sequence[Offer]) -> list[dict[str, Any]]:
     """Return the fields of each CA of the inventory that has not been asked."""
     asked = set()
     for offer in offers:
-        settings = offer["issuer"].get("authority") if isinstance(offer["issuer"], Mapping) else None
-        if isinstance(settings, Mapping):
-            asked.add(build_address(settings.get("host"), settings.get("key")))
+        address = read_address(offer["issuer"])
+        if address is not None:
+            asked.add(address)
     try:
         inventory = CaInventory(run.play.templar, run.play.variables, is_local=False)
         declared = inventory.list_all(run.scope)

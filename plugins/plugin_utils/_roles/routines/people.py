@@ -8,11 +8,12 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING, TypedDict
+from typing import TYPE_CHECKING, TypedDict, cast
 
 from ....module_utils._base.errors import OptionError
 from ....module_utils._protocol._people_keys import OpenRevocations
 from ....module_utils._protocol.issuer_types import RevocationRow
+from ..._ansible import declared_cas
 from ..._ansible.failures import Failure
 from ..._ansible.module_calls import CallResult
 from ..._ansible.variable_scope import VariableScope
@@ -129,10 +130,14 @@ class People(Routine[Inputs]):
             return False
         for entry in self._entries or [calls.PeopleEntry()]:
             issuer = entry.get("issuer") or self._options["issuer"]
-            ca = present_cas.read_announced(issuer["authority"]) if "authority" in issuer else None
+            settings = declared_cas.read_settings(issuer)
+            if settings is None:
+                continue
+            location = cast(present_cas.CaLocation, settings)  # its members are optional, and of any type
+            ca = present_cas.read_announced(location)
             if ca and assumed_cas.get(ca.ca_id) != ca.not_after:
                 return True
-            revoked = present_cas.read_revoked_keys(issuer["authority"]) if ca else {}
+            revoked = present_cas.read_revoked_keys(location) if ca else {}
             if not set(revoked.values()).isdisjoint(self._result.values["assumed_valid"]):
                 return True
         return False

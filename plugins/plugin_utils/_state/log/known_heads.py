@@ -194,7 +194,7 @@ def _find_heads_directory(vault: Vault) -> Path | None:
 
     Return None if the vault has no events, or is only a file with the data for one recovery request.
     """
-    if not vault.address or vault.address.startswith("request_file "):
+    if not vault.address or vault.holds_one_request:
         return None
 
     first_event = vault.read([paths.event(1)]).get(paths.event(1))

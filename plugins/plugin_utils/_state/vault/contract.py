@@ -30,6 +30,7 @@ from types import TracebackType
 
 from ....module_utils._base import sync_points
 from ....module_utils._base.errors import ObjectNameError, VaultForbidden
+from . import backends
 from .evidence import RollbackEvidence
 from .read_cache import ReadCache
 
@@ -58,13 +59,25 @@ class Vault(ABC):
     Backends implement the abstract methods, which receive validated, unique and sorted paths.
 
     Attributes:
-        address: The vault's backend and location, without any credential (see named.py). It is empty if unknown.
+        address: The vault's backend and location, without any credential (see backends.py). It is empty if unknown.
     """
 
     address = ""
     #: Whether each operation waits for the network, so that ``prefetch`` saves time.
     is_remote = False
     _cache: ReadCache | None = None
+
+    @property
+    def is_local_database(self) -> bool:
+        """See ``Backend``. It follows from the address, so a wrapper answers like the vault that it wraps."""
+        backend = backends.find_by_address(self.address)
+        return backend is not None and backend.is_local_database
+
+    @property
+    def holds_one_request(self) -> bool:
+        """See ``Backend``. It also follows from the address."""
+        backend = backends.find_by_address(self.address)
+        return backend is not None and backend.holds_one_request
 
     @cached_property
     def evidence(self) -> RollbackEvidence:

@@ -9,15 +9,14 @@ Backends always call the option ``vault`` in their messages. If it has another n
 
 from __future__ import annotations
 
-import os
 import re
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 
 from ....module_utils._base import option_specs
 from ....module_utils._base.errors import KeyopsError
+from . import backends
 from .contract import Paths, Vault
-from .servers.server_options import read_server_options
 
 _SUBOPTIONS = "|".join(option_specs.VAULT["vault"]["options"])
 #: Matches "vault" in ``vault.path`` and the like, and in a leading ``vault:``, but not in vault.example.com.
@@ -47,16 +46,8 @@ def describe_address(options: Mapping[str, object]) -> str:
     Raises:
         OptionError: The options are invalid.
     """
-    if options.get("backend") != "openbao":
-        backend = options.get("backend") or "sqlite"
-        path = os.path.realpath(str(options.get("path")))
-        return f"{backend} {path}"
-
-    server = read_server_options(options, os.environ)
-    address = f"openbao {server.url} mount {server.mount}"
-    if server.namespace:
-        address += f" namespace {server.namespace}"
-    return address
+    backend = backends.select(options)
+    return f"{backend.name} {backend.describe_location(options)}"
 
 
 class NamedVault(Vault):

@@ -13,8 +13,7 @@ from collections.abc import Mapping
 from ....module_utils._base import portability
 from ....module_utils._base.errors import OptionError, VaultReadOnly, VaultUnavailable
 from ....module_utils._base.remedy_rows import offer
-from . import sqlite_file
-from .carried import open_request
+from . import backends, sqlite_file
 from .contract import Paths, Vault
 from .named import describe_address
 from .servers.server_options import read_server_options
@@ -45,9 +44,10 @@ def open_vault(
     """
     if not options:
         raise OptionError("vault: this needs a vault; set for example vault: {backend: sqlite, path: /absolute/path}")
-    if options.get("backend") == "openbao":
+    backend = backends.select(options)
+    if backend is backends.OPENBAO:
         vault = _open_openbao(options, check_mode)
-    elif options.get("backend") == "request_file":
+    elif backend is backends.REQUEST_FILE:
         vault = _open_request_file(options, check_mode)
     elif options.get("url"):
         raise OptionError("vault.url: it is for a vault server; set vault.backend to openbao, or remove it")
@@ -61,6 +61,8 @@ def open_vault(
 
 def _open_request_file(options: Mapping[str, object], check_mode: bool) -> Vault:
     """Open a file that carries a recovery request to an offline recovery agent, as an in-memory vault."""
+    from .carried import open_request  # not at the top: only agents need it
+
     return open_request(options.get("path"), writable=not check_mode)
 
 

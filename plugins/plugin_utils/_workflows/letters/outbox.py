@@ -57,8 +57,8 @@ def choose_directory(vault: Vault, letters_dir: str | None) -> str | None:
         if not os.path.isabs(letters_dir):
             raise OptionError("letters_dir: is not an absolute path")
         return letters_dir
-    backend, _space, address = vault.address.partition(" ")
-    return os.path.join(os.path.dirname(address), "letters") if backend == "sqlite" else None
+    _backend, _space, path = vault.address.partition(" ")
+    return os.path.join(os.path.dirname(path), "letters") if vault.is_local_database else None
 
 
 def create_directories(directory: str) -> None:

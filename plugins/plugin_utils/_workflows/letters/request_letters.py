@@ -223,7 +223,7 @@ def withdraw_unneeded(vault: Vault, needed: history_requests.Needed, letters_dir
 
 
 def _choose_directory(vault: Vault, letters_dir: str | None) -> str | None:
-    return outbox.choose_directory(vault, letters_dir) if vault.address.startswith("sqlite ") else None
+    return outbox.choose_directory(vault, letters_dir) if vault.is_local_database else None
 
 
 def _describe_sending(letters: Sequence[tuple[str, list[str]]], directory: str | None, check_mode: bool) -> list[str]:

@@ -66,7 +66,8 @@ class CaChecks:
         address = declared_cas.read_address(issuer)
         if address is None:
             return None
-        if isinstance(issuer["authority"].get("host"), str):
+        settings = declared_cas.read_settings(issuer) or {}
+        if isinstance(settings.get("host"), str):
             findings.warnings += registry.load(issuer).warn_of_unknown_host(self._hosts)
         obstacle = self._find_obstacle(address)
         if obstacle:

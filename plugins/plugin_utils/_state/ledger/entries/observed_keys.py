@@ -200,7 +200,7 @@ def _date_missing_keys(vault: Vault, keys: ObservedKeys) -> None:
     missed = [observed for observed in keys.values() if observed.is_missed_now]
     if not missed:
         return
-    number = 0 if vault.address.startswith("sqlite ") else event_log.read_head(vault).number
+    number = 0 if vault.is_local_database else event_log.read_head(vault).number
     for observed in missed:
         observed.missing_after = number
 
