@@ -9,9 +9,8 @@ from __future__ import annotations
 import importlib.util
 import os
 import re
-from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import Any
+from typing import TypedDict
 
 from ....module_utils._base.errors import MissingLibrary, OptionError
 from ....module_utils._base.remedy_rows import offer
@@ -28,6 +27,16 @@ OPTIONS: ArgumentSpec = {
 _URL = re.compile(r"https://([A-Za-z0-9_.-]+|\[[0-9A-Fa-f:]+\])(:[0-9]{1,5})?(/[A-Za-z0-9_.~%-]+)+/?")
 #: The name is sent as one line of a list of attributes. Another line could request any alternative name.
 _TEMPLATE = re.compile(r"\w[\w .()-]{0,199}")
+
+
+class Options(TypedDict):
+    """Settings that match ``OPTIONS``."""
+
+    url: str
+    template: str
+    username: str | None
+    password: str | None
+    ca_cert: str | None
 
 
 @dataclass(frozen=True)
@@ -56,7 +65,7 @@ def check_template(value: object) -> None:
         raise OptionError(f"issuer.adcs.template: it may have only letters, digits, spaces and _.()-; {remedy}")
 
 
-def read(params: Mapping[str, Any]) -> AdcsSettings:
+def read(params: Options) -> AdcsSettings:
     """Convert options that match ``OPTIONS``. Raise OptionError or MissingLibrary if no login can work with them."""
     url = read_url(params["url"])
     username = params["username"]

@@ -75,11 +75,11 @@ class AcmeIssuer(Issuer):
         acme = self._read_settings(context)
         order_result = acme_steps.create_orders(acme, orders)
         context.warnings.extend(order_result.pop("warnings", ()))
+        rows: list[acme_order.Row] = order_result["results"]
         if not order_result["changed"]:
-            failures = [IssuedRow(issued=None, error=row["error"]) for row in order_result["results"]]
+            failures = [IssuedRow(issued=None, error=row["error"]) for row in rows]
             return {**order_result, "results": failures}
 
-        rows: list[acme_order.Row] = order_result["results"]
         challenges = {}
         for row in rows:
             for challenge in row["challenges"]:

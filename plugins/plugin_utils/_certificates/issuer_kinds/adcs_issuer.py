@@ -10,7 +10,7 @@ The code that talks to the server is imported only after ``adcs_settings.read`` 
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import ClassVar
+from typing import ClassVar, TypedDict, cast
 
 from ....module_utils._protocol.common import ArgumentSpec, TaskResult
 from .. import issuer_settings, reported_chains
@@ -18,8 +18,17 @@ from ..adcs import adcs_settings
 from .issuer import CheckContext, Issuer, IssuerContext, Order
 
 
+class _Settings(TypedDict, total=False):
+    """The settings that this class reads before their values are validated."""
+
+    url: object
+    template: object
+
+
 class AdcsIssuer(Issuer):
     """The controller logs in to AD CS with `username` and `password`, or else with its Kerberos ticket."""
+
+    settings: _Settings
 
     kind = "adcs"
     revocation_source_remedy = "Include a CRL distribution point in issued certificates, on the CA's tab Extensions"
@@ -36,10 +45,10 @@ class AdcsIssuer(Issuer):
 
     def check(self, context: CheckContext) -> None:
         params, _warnings = issuer_settings.read_options(self.options, dict(self.settings))
-        adcs_settings.read(params)
+        adcs_settings.read(cast(adcs_settings.Options, params))
 
     def issue(self, orders: Sequence[Order], context: IssuerContext) -> TaskResult:
-        settings = adcs_settings.read(context.read_options(self.options, dict(self.settings)))
+        settings = self._read_settings(dict(self.settings), context)
         adcs_settings.check_template(settings.template)
 
         from ..adcs import adcs_enrolment
@@ -52,8 +61,12 @@ class AdcsIssuer(Issuer):
     def revoke(self, certificates: Sequence[str], reason: str, context: IssuerContext) -> TaskResult:
         """Revoke nothing, and report the command for each certificate of this CA. The template need not be valid."""
         given = issuer_settings.select(self.settings, self.options)
-        settings = adcs_settings.read(context.read_options(self.options, {**given, "template": ""}))
+        settings = self._read_settings({**given, "template": ""}, context)
 
         from ..adcs import adcs_revocation
 
         return adcs_revocation.report_commands(settings, certificates, reason)
+
+    def _read_settings(self, given: dict[str, object], context: IssuerContext) -> adcs_settings.AdcsSettings:
+        params = cast(adcs_settings.Options, context.read_options(self.options, given))
+        return adcs_settings.read(params)

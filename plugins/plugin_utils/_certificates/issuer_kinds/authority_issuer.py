@@ -44,8 +44,17 @@ _SIGNING_OPTIONS = {
 }
 
 
+class _Settings(present_cas.CaLocation, total=False):
+    """The settings that this class reads before their values are validated."""
+
+    crl_url: object
+    ocsp_url: object
+
+
 class AuthorityIssuer(Issuer):
     """Its settings are those of the module signed_certificates, and the CA's ``host``."""
+
+    settings: _Settings
 
     kind = "authority"
     copies_ca_limits = True
@@ -158,7 +167,7 @@ class AuthorityIssuer(Issuer):
         host = self.settings.get("host")
         if host is None or not hosts or host in hosts or named_hosts.is_controller(host):
             return []
-        return [f"issuer.authority.host: {named_hosts.describe_absent(host)}"]
+        return [f"issuer.authority.host: {named_hosts.describe_absent(str(host))}"]
 
     def inspect(self, playbook_dir: str, now: datetime.datetime) -> IssuerStatus:
         if "host" in self.settings:

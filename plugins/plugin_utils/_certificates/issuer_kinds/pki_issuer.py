@@ -12,7 +12,7 @@ from __future__ import annotations
 import contextlib
 import os
 from collections.abc import Iterator, Sequence
-from typing import TYPE_CHECKING, Any, ClassVar, cast
+from typing import TYPE_CHECKING, ClassVar, TypedDict, cast
 
 from ....module_utils._base import mistaken_secrets, option_specs
 from ....module_utils._base.errors import OptionError
@@ -27,8 +27,37 @@ if TYPE_CHECKING:
     from ..._state.vault.servers.server import Server
 
 
+class _Settings(TypedDict, total=False):
+    """The settings that this class reads before their values are validated."""
+
+    mount: object
+    role: object
+
+
+class _ServerOptions(TypedDict):
+    """The members of the validated setting ``vault`` that select the backend and log in."""
+
+    backend: str
+    token: str | None
+
+
+class _Engine(TypedDict):
+    """The validated settings that locate the engine."""
+
+    vault: _ServerOptions | None
+    mount: str
+
+
+class _SigningOptions(Options):
+    """The validated settings, and the CSRs."""
+
+    vault: _ServerOptions | None
+
+
 class PkiIssuer(Issuer):
     """The server is the one in the setting ``vault``, or else the one in the task's own option ``vault``."""
+
+    settings: _Settings
 
     kind = "pki"
     revocation_source_remedy = "Set ocsp_servers and crl_distribution_points in the engine's config/urls"
@@ -53,23 +82,24 @@ class PkiIssuer(Issuer):
         from .. import pki_engine
 
         csrs = [order["request"] for order in orders]
-        params = context.read_options(option_specs.PKI_ENGINE, {**self.settings, "requests": csrs})
+        given = {**self.settings, "requests": csrs}
+        params = cast(_SigningOptions, context.read_options(option_specs.PKI_ENGINE, given))
         with _connect(params["vault"], context) as server:
-            return pki_engine.sign(server, cast(Options, params))
+            return pki_engine.sign(server, params)
 
     def revoke(self, certificates: Sequence[str], reason: str, context: IssuerContext) -> TaskResult:
         """Revoke without a reason, which the engine does not record. Only ``vault`` and ``mount`` must be valid."""
         from .. import pki_revocation
 
         spec = {name: self.options[name] for name in ("vault", "mount")}
-        params = context.read_options(spec, issuer_settings.select(self.settings, spec))
+        params = cast(_Engine, context.read_options(spec, issuer_settings.select(self.settings, spec)))
         with _connect(params["vault"], context) as server:
             return pki_revocation.revoke(server, params["mount"], certificates, context.check_mode)
 
     def fetch_ca_certificates(self, context: IssuerContext) -> list[str]:
         from .. import pki_engine
 
-        params = context.read_options(self.options, dict(self.settings))
+        params = cast(_Engine, context.read_options(self.options, dict(self.settings)))
         with _connect(params["vault"], context) as server:
             return pki_engine.fetch_ca_certificates(server, self.get_mount())
 
@@ -80,7 +110,7 @@ class PkiIssuer(Issuer):
 
 
 @contextlib.contextmanager
-def _connect(vault_options: dict[str, Any] | None, context: IssuerContext) -> Iterator[Server]:
+def _connect(vault_options: _ServerOptions | None, context: IssuerContext) -> Iterator[Server]:
     """Yield a client for the issuer's own server, or else for the task's. Raise OptionError if there is neither."""
     from ..._state.vault.servers.server import Server
     from ..._state.vault.servers.server_options import read_server_options
