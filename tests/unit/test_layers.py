@@ -80,6 +80,12 @@ def test_imports_point_one_way() -> None:
         check_imports(path)
 
 
+def test_each_allowed_import_of_modules_is_used() -> None:
+    used = {name for path in PLUGINS.glob("modules/*.py") for name in own(path)}
+    for allowed in MODULES_MAY:
+        assert any(name.startswith(allowed) for name in used), allowed
+
+
 def check_imports(path: Path) -> None:
     side = path.relative_to(PLUGINS).parts[0]
     for name in own(path):
