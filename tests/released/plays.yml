@@ -24,6 +24,12 @@ differences:
     - test: "tests/unit/roles/test_schedule_duty.py::test_check_vault_gets_the_duty[/srv/own.yml-variables3-auditor]"
       fails_with: "__keyops_scheduled"
       adds: The runner passes its time limit in a private variable.
+    - test: "tests/unit/roles/test_closing_summary.py::test_the_summary_starts_with_totals_and_ends_with_the_next_step"
+      fails_with: "No key was changed"
+      reads: The private variable __keyops_provisioned, with the release's own summary in its own process.
+    - test: "tests/unit/roles/test_validate.py::test_a_station_alone_is_checked_with_its_list_entries_and_help_desk"
+      fails_with: "line 2 (id 1): left"
+      corrects: An ambiguous date held up a departure, although both of its readings had passed.
   "6be15c1":
     - test: "tests/unit/roles/test_audit_folder.py::test_beside_a_folder_of_inventories"
       fails_with: "'junit.xml'"
