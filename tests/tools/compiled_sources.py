@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Compile each source only once for all plays of the tests. Ansible's loader of collections has no bytecode cache."""
+"""Compile each file of a packed module only once for all plays of the tests (ansible/kept_modules.py)."""
 
 from __future__ import annotations
 
@@ -16,14 +16,6 @@ from pathlib import Path
 from typing import Any
 
 _CACHE = Path(__file__).resolve().parents[2] / ".build/cache/compiled"
-
-
-def use_for_collections() -> None:
-    """Make Ansible load collections through the cache, if this user may write to it."""
-    from ansible.utils.collection_loader import _collection_finder
-
-    if os.access(_CACHE.parent, os.W_OK):
-        _collection_finder.compile = compile_once
 
 
 def compile_once(source: bytes | str, filename: str, **options: Any) -> types.CodeType:

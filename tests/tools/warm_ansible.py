@@ -14,8 +14,6 @@ import sys
 import tempfile
 from pathlib import Path
 
-import compiled_sources
-
 _PLUGINS = "ansible_collections.keyops.lifecycle.plugins"
 #: The collection's code that plain imports load. Its plugins are left to Ansible's loaders.
 _LIBRARIES = re.compile(rf"{_PLUGINS}\.(module_utils|plugin_utils|modules)\.")
@@ -26,7 +24,6 @@ def load() -> None:
     importlib.import_module("ansible.cli.playbook")
     from ansible.plugins import loader
 
-    compiled_sources.use_for_collections()
     loader.init_plugin_loader()
     loader._configure_collection_loader = lambda *dummy: None  # a second call would only print a warning
 

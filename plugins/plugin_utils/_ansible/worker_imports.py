@@ -4,9 +4,9 @@
 
 """Let Ansible's main process import the files that its workers turn out to need.
 
-Ansible forks a worker for each task and host, and keeps no bytecode of a collection. Code that is imported inside a
-function, such as that for policies, tokens or ACME, would therefore be compiled again for every host. Only the workers
-know which of it a run uses, so they count their imports in shared memory.
+Ansible forks a worker for each task and host. Code that is imported inside a function, such as that for policies,
+tokens or ACME, would therefore be loaded again for every host. Only the workers know which of it a run uses, so they
+count their imports in shared memory.
 
 - The main process imports only listed files that workers have imported successfully. A missing library therefore
   remains the error of a task.

@@ -115,7 +115,6 @@ class CallbackModule(CallbackBase):
         # A worker that looks for garbage copies all the memory that it has inherited.
         gc.freeze()
         gc.set_threshold(100_000, 50, 100)
-        compiled_sources.use_for_collections()
         keep_bytecode()
         kept = _KEPT / state_of_sources()
         kept.mkdir(parents=True, exist_ok=True)

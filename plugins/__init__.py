@@ -1,0 +1,65 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Let Python keep the bytecode of this collection in ``__pycache__``, which Ansible's loader does not (ADR 0027).
+
+- Bytecode is used only if it has the hash of its source (PEP 552). Python's default, the source's size and time, misses
+  an edit within one second, and an installation that gives all files the same time.
+- Where nothing can be written, the sources are compiled in each run.
+- Only the controller runs this file. Ansible sends hosts an empty one, and the wheel of keyops-agent lacks it.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import importlib.util
+import os
+import sys
+from collections.abc import Sequence
+from importlib.machinery import ModuleSpec, SourceFileLoader
+from types import ModuleType
+
+#: How bytecode begins if Python compares it with the hash of its source.
+_CHECKED_HEADER = importlib.util.MAGIC_NUMBER + (0b11).to_bytes(4, "little")
+#: Bytecode whose hash matches no source. Python replaces it with bytecode of the same kind.
+_OUTDATED_BYTECODE = _CHECKED_HEADER + bytes(8)
+
+
+class _CheckedLoader(SourceFileLoader):
+    """Python's loader, to which missing bytecode, and bytecode without a checked hash, look outdated."""
+
+    def get_data(self, path: str) -> bytes:
+        if not path.endswith(".pyc"):
+            return super().get_data(path)
+        with contextlib.suppress(OSError):
+            bytecode = super().get_data(path)
+            if bytecode.startswith(_CHECKED_HEADER):
+                return bytecode
+        return _OUTDATED_BYTECODE
+
+
+class _SourceFinder:
+    """Finds the source files below this package, and leaves its directories to the next finder."""
+
+    def find_spec(self, name: str, path: Sequence[str] | None, _target: ModuleType | None = None) -> ModuleSpec | None:
+        if not name.startswith(f"{__name__}."):
+            return None
+        file_name = name.rpartition(".")[2] + ".py"
+        for directory in path or ():
+            source = os.path.join(directory, file_name)
+            if os.path.isfile(source):
+                return importlib.util.spec_from_file_location(name, source, loader=_CheckedLoader(name, source))
+        return None
+
+
+def _install_finder() -> None:
+    """Insert the finder directly before the one that has found this package, so that earlier ones keep their say."""
+    parent = sys.modules[__name__.rpartition(".")[0]]
+    for position, finder in enumerate(sys.meta_path):
+        if hasattr(finder, "find_spec") and finder.find_spec(__name__, parent.__path__):
+            sys.meta_path.insert(position, _SourceFinder())
+            return
+
+
+_install_finder()
