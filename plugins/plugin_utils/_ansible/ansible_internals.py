@@ -11,6 +11,8 @@
   and sets facts), so the output is sanitized first.
 - ``_configure_module`` embeds the options in the module. They are masked afterwards, because ``ANSIBLE_DEBUG`` prints
   them. The script that it returns gets a faster importer (module_utils/_importing.py).
+- ``_compile_module_ast`` parses each file of a module to find its imports. ``_supply_import_lists`` replaces it while
+  that script is built. Only speed depends on it.
 - ``_low_level_execute_command`` pipes that script to the host's Python. Over SSH, the task's ``HostProcess`` gets it.
 - The ssh plugin calls ``_send_initial_data`` with its client, once become has succeeded. ``_lend_ssh_client`` replaces
   it to start that process.
@@ -41,6 +43,7 @@ Other files use only a plugin's ``_templar`` and ``_loader``. On hosts, module_u
 
 from __future__ import annotations
 
+import ast
 import atexit
 import contextlib
 import dataclasses
@@ -59,6 +62,7 @@ from typing import IO, Any, NoReturn
 from ansible import constants as C
 from ansible import context, release
 from ansible.errors import AnsibleConnectionFailure, AnsibleError
+from ansible.executor import module_common
 from ansible.inventory.manager import split_host_pattern
 from ansible.module_utils.parsing.convert_bool import boolean
 from ansible.plugins.action import ActionBase
@@ -72,7 +76,7 @@ from ...module_utils._base import sync_points
 from ...module_utils._base.errors import AnsibleNotKnown, HostError, OptionError
 from ...module_utils._base.formats.names import escape_controls
 from ...module_utils._protocol.common import TaskResult
-from . import host_output, host_process, scheduled_run, step_deadlines, sudo_settings
+from . import host_output, host_process, import_lists, scheduled_run, step_deadlines, sudo_settings
 from .variable_names import KEYS, REUSE_PROCESS, STEP_TIMEOUT, list_key_lists
 
 _OWN_PLUGIN_FAILED = re.compile(r"The (?:filter|lookup) plugin 'keyops\.lifecycle\.\w+' failed: (.+)", re.DOTALL)
@@ -83,6 +87,8 @@ _START_OF_MAIN = b"\nif __name__ == "
 #: The releases of ansible-core, and the plugins, with which a ``HostProcess`` is known to work.
 _RELEASES_WITH_PROCESS = tuple(f"2.{minor}." for minor in range(16, 23))
 _PLUGINS_WITH_PROCESS = re.compile(r"ansible(_collections\.ansible\.builtin)?\.plugins\.(connection\.ssh|become\.sudo)")
+#: The releases of ansible-core that are known to pack the same files when they are given the lists of imports.
+_RELEASES_WITH_IMPORT_LISTS = tuple(f"2.{minor}." for minor in range(19, 23))
 #: The exit status of an SSH client whose connection has failed.
 _SSH_FAILED = 255
 #: The lookups that the roles use for each host.
@@ -424,7 +430,7 @@ class ModuleRunner(ActionBase):
 
     def _configure_module(self, module_name: str, module_args: dict[str, Any], task_vars: dict[str, Any]) -> Any:
         """Build the module's payload, and then mask the secrets in its options."""
-        with _garbage_collector_disabled():
+        with _garbage_collector_disabled(), _supply_import_lists():
             built = super()._configure_module(module_name, module_args, task_vars)
         self.mask_module_options(module_args)
         return _add_importer(built)
@@ -850,6 +856,26 @@ def buffered_python() -> Iterator[None]:
     finally:
         if value is not None:
             os.environ["PYTHONUNBUFFERED"] = value
+
+
+@contextlib.contextmanager
+def _supply_import_lists() -> Iterator[None]:
+    """Give Ansible the imports of this collection's files while it packs one module, instead of their syntax trees."""
+    if not release.__version__.startswith(_RELEASES_WITH_IMPORT_LISTS):
+        yield
+        return
+
+    parse = module_common._compile_module_ast
+    trees = import_lists.ImportTrees()
+
+    def list_or_parse(module_name: str, source_code: str | bytes) -> ast.Module:
+        return trees.build(module_name, source_code) or parse(module_name, source_code)
+
+    module_common._compile_module_ast = list_or_parse
+    try:
+        yield
+    finally:
+        module_common._compile_module_ast = parse
 
 
 @contextlib.contextmanager
