@@ -95,6 +95,7 @@ _SSH_FAILED = 255
 _LOOKUPS = (
     "ansible.builtin.varnames",
     "ansible.builtin.vars",
+    "keyops.lifecycle._asks_for_all",
     "keyops.lifecycle._errands",
     "keyops.lifecycle._has_posted",
     "keyops.lifecycle.declared_keys",

@@ -7,22 +7,19 @@
   # The vault may know keys that the inventory lacks. That test comes first, because it evaluates no key.
   when: query('ansible.builtin.varnames', '^keyops_vault$') | length > 0 or __keyops_keys != [] or __keyops_disks != []
 
-- name: Run the errands until the host is finished
+# Even a skipped task costs a worker. An idle host therefore takes only the last of these two, if it can.
+# It still waits for its CA's CRL, which shows whether that CA has changed.
+- name: Ask the CAs on hosts
+  ansible.builtin.import_tasks: ../../../playbooks/tasks/errands/ask_cas.yml
   vars:
     __keyops_routine: rotate
     __keyops_items: "{{ __keyops_keys }}"
+  run_once: "{{ lookup('keyops.lifecycle._asks_for_all', 'rotate') }}"
   when: keyops_rotation.waits is defined
-  block:
-    # Before the loop, which most hosts do not need on a night when one of them only renews the CRLs.
-    - name: Ask the CAs on hosts
-      ansible.builtin.import_tasks: ../../../playbooks/tasks/errands/ask_cas.yml
 
-    - name: Continue where errands or their answers remain
-      ansible.builtin.include_tasks: ../../../playbooks/tasks/errands/errand_loop.yml
-      when: lookup('keyops.lifecycle._errands', 'rotate').continues
-
-- name: Update the roots, CRLs and cards, and fail for problems
-  ansible.builtin.include_tasks: rotate_rest.yml
+- name: Continue on the hosts that have more to do
+  ansible.builtin.include_tasks: rotate_work.yml
   when: >-
-    keyops_rotation.has_trust_files is defined or keyops_rotation.fails_later is defined
+    (keyops_rotation.waits is defined and lookup('keyops.lifecycle._errands', 'rotate').continues)
+    or keyops_rotation.has_trust_files is defined or keyops_rotation.fails_later is defined
     or (keyops_exports | length > 0 and keyops_rotation.switched | default([]) != [])

@@ -14,7 +14,7 @@ import pytest
 from faults.outside import key_id
 from plays.counted_fleet import CountedFleet
 from simulation.player.playbooks import _Player
-from simulation.player.runs import Run
+from simulation.player.runs import Run, describe_scheduled_run
 
 pytestmark = pytest.mark.system
 
@@ -29,19 +29,23 @@ def fleet(tmp_path: Path) -> CountedFleet:
     return fleet
 
 
-def count_tasks(fleet: CountedFleet, run: Run) -> int:
-    """Run a playbook, and return the number of workers that Ansible would fork for the last host."""
+def count_tasks(fleet: CountedFleet, run: Run, host: str = "host1") -> int:
+    """Run a playbook, and return the number of workers that Ansible would fork for a host that is not the first."""
     with (
-        mock.patch.object(_Player, "_run_task", autospec=True, side_effect=_Player._run_task) as tasks,
+        mock.patch.object(_Player, "_run_loop", autospec=True, side_effect=_Player._run_loop) as tasks,
         mock.patch.object(_Player, "_include", autospec=True, side_effect=_Player._include) as includes,
     ):
         outcome = fleet.measure(run).outcome
     assert outcome.succeeded, outcome.message
 
     count = 0
-    for call in tasks.call_args_list + includes.call_args_list:
+    for call in tasks.call_args_list:
+        _player, _task, _action, running_host, _scope = call.args
+        if running_host == host:
+            count += 1
+    for call in includes.call_args_list:
         _player, task, action, hosts, _scope = call.args
-        if "host1" in hosts and not task.get("run_once") and ".import_" not in action:
+        if host in hosts and not task.get("run_once") and ".import_" not in action:
             count += 1
     return count
 
@@ -50,9 +54,20 @@ def test_the_tasks_of_one_more_host_are_limited(fleet: CountedFleet) -> None:
     assert 0 < count_tasks(fleet, Run("provision")) <= 6
     assert 0 < count_tasks(fleet, Run("provision")) <= 2
     assert 0 < count_tasks(fleet, Run("archive")) <= 2
-    assert 0 < count_tasks(fleet, Run("rotate")) <= 4
+    assert 0 < count_tasks(fleet, Run("rotate", limit="host0,host1")) <= 2
+    assert 0 < count_tasks(fleet, Run("rotate")) <= 3  # the first host, ca, asks for no CRL
     key_ids = [key_id(fleet.directory / host / "mail.key") for host in fleet.names]
     assert 0 < count_tasks(fleet, Run("rotate", {"keyops_rotate_key_ids": key_ids})) <= 7
+
+
+def test_an_idle_host_in_a_later_batch_of_a_job_takes_two_tasks(tmp_path: Path) -> None:
+    fleet = CountedFleet(tmp_path / "fleet", 8)
+    for host in fleet.names:
+        fleet.add_key(host, "web", "signature", ca_host="ca")
+    assert fleet.measure(Run("provision")).outcome.succeeded
+
+    night = Run("rotate", describe_scheduled_run(tmp_path / "history.json"))
+    assert 0 < count_tasks(fleet, night, "host7") <= 2
 
 
 def test_a_host_fails_for_the_crl_that_another_could_not_renew(fleet: CountedFleet) -> None:

@@ -86,6 +86,8 @@ class Board:
             lockstep=lockstep,
         )
         run_files.write(self._name("posting"), posting)
+        if pause.is_final:
+            self._note_final_errands(pause)
 
     def withdraw(self) -> None:
         """Remove the host's posting, if it has one."""
@@ -113,6 +115,12 @@ class Board:
     def has_new_posting(self) -> bool:
         """Return whether the host has posted since the last round was planned."""
         return self._read_new_posting() is not None
+
+    def has_all_final_errands(self) -> bool:
+        """Return whether the host has posted each errand that any host has sent as its last."""
+        pause = self.read_pause()
+        own = {sent.batch for sent in pause.errands} if pause else set()
+        return own >= self._read_final_errands()
 
     def list_assignments(self) -> list[Errand[Any]]:
         """Return the first errand of each assignment that this host runs. Its index is the assignment's number."""
@@ -166,6 +174,16 @@ class Board:
 
     def _name(self, part: str) -> str:
         return f"{part} {self._routine} {self._host}"
+
+    def _note_final_errands(self, pause: Pause) -> None:
+        batches = {sent.batch for sent in pause.errands}
+        if batches <= self._read_final_errands():
+            return
+        with run_notes.lock(f"final errands of {self._routine}"):
+            run_files.write(f"final errands {self._routine}", sorted(batches | self._read_final_errands()))
+
+    def _read_final_errands(self) -> set[str]:
+        return set(run_files.read(f"final errands {self._routine}") or ())
 
     def _read_posting(self) -> _Posting | None:
         posting: _Posting | None = run_files.read(self._name("posting"))

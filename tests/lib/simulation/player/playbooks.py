@@ -97,6 +97,7 @@ class _Scope:
     conditions: tuple = ()
     ignore_unreachable: bool = False
     delegate_to: str | None = None
+    run_once: bool | str = False
 
     def enter(self, task: dict) -> _Scope:
         """Return the scope with the keywords of a task or block added."""
@@ -109,6 +110,7 @@ class _Scope:
             conditions=(*self.conditions, *conditions),
             ignore_unreachable=task.get("ignore_unreachable", self.ignore_unreachable),
             delegate_to=task.get("delegate_to", self.delegate_to),
+            run_once=task.get("run_once", self.run_once),
         )
 
     def enter_role(self, name: str) -> _Scope:
@@ -267,7 +269,7 @@ class _Player:
         """Run a task file or role. The hosts that include the same file for the same item run it together."""
         is_dynamic = "include" in action
         inclusions: dict[str, tuple[object, dict, list[str]]] = {}
-        for host in hosts[:1] if task.get("run_once") else hosts:
+        for host in hosts[:1] if is_dynamic and self._runs_once(hosts, scope) else hosts:
             items = self._list_items(task, host, scope)
             if "register" in task:
                 self.facts[host][task["register"]] = {"results": items}
@@ -282,7 +284,7 @@ class _Player:
             inner = scope
             if is_dynamic:
                 parameters = {**scope.parameters, **task.get("vars", {}), **item}
-                inner = replace(scope, parameters=parameters, conditions=())
+                inner = replace(scope, parameters=parameters, conditions=(), run_once=False)
             if action.endswith("role"):
                 inner = inner.enter_role(target["name"])
                 if target.get("public"):
@@ -294,6 +296,9 @@ class _Player:
             succeeded = self._run_tasks(_load(path), including, replace(inner, directory=path.parent))
             failed.update(host for host in including if host not in succeeded)
         return [host for host in hosts if host not in failed]
+
+    def _runs_once(self, hosts: list[str], scope: _Scope) -> bool:
+        return bool(scope.run_once and self._read_variables(hosts[0], scope).evaluate(scope.run_once))
 
     def _list_items(self, task: dict, host: str, scope: _Scope) -> list[dict]:
         """Return the loop variable of each iteration; one empty dictionary for a task without a loop."""
@@ -310,7 +315,7 @@ class _Player:
 
     def _run_task(self, task: dict, action: str, hosts: list[str], scope: _Scope) -> list[str]:
         """Run a module on each host. As with enough forks, no host sees another's result of the same task."""
-        if task.get("run_once"):
+        if self._runs_once(hosts, scope):
             results = dict.fromkeys(hosts, self._run_loop(task, action, hosts[0], scope))
         else:
             results = {host: self._run_loop(task, action, host, scope) for host in hosts}

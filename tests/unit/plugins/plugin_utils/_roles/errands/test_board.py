@@ -162,3 +162,18 @@ def test_an_unwritable_directory_is_named(tmp_path):
 
     with pytest.raises(StateError, match=f"{tmp_path}.*free some space"):
         run_files.write("posting", {})
+
+
+def test_one_host_is_enough_only_if_it_has_posted_all_final_errands():
+    first = Board("provision", "web1")
+    post("web2", sign("b"))
+    assert first.has_all_final_errands()
+
+    post("web3", renew_crl(), is_final=True)
+    assert not first.has_all_final_errands()
+
+    post("web1", sign("a"), renew_crl())
+    assert first.has_all_final_errands()
+
+    post("web2", kinds.RenewCrl(host="ca2", label="CRL", batch="another CRL", days=90, dependants={}), is_final=True)
+    assert not first.has_all_final_errands()

@@ -1,0 +1,5 @@
+---
+minor_changes:
+  - all modules and roles - a run starts faster. The controller keeps the collection's bytecode in ``__pycache__``, and ansible-core 2.19 to 2.22 pack
+    modules without parsing their files. The page on AWX shows how to compile a read-only installation beforehand.
+  - rotate - a host with nothing to do takes two or three tasks instead of four.
