@@ -24,7 +24,7 @@ from dataclasses import dataclass
 from itertools import islice
 from pathlib import Path
 
-from measure import BUILD, CHECKOUT, FOLDER, OURS, fresh_folder
+from measure import BUILD, CHECKOUT, FOLDER, OURS, export_commit, fresh_folder
 
 sys.path[:0] = [str(BUILD / "collections"), str(CHECKOUT / "tests" / "lib")]
 
@@ -90,16 +90,6 @@ def _copy_vault(path: Path, options: dict) -> None:
             objects = paging.walk_objects(source, f"{prefix}/", 500)
             while batch := dict(islice(objects, 500)):
                 target.create(batch)
-
-
-def export_commit(commit: str) -> Path:
-    """Return a collections directory with the collection as of a commit."""
-    collections = FOLDER / "baseline"
-    target = collections / "ansible_collections" / "keyops" / "lifecycle"
-    target.mkdir(parents=True)
-    archive = subprocess.run(["git", "-C", CHECKOUT, "archive", commit], stdout=subprocess.PIPE, check=True)
-    subprocess.run(["tar", "-x", "-C", target], input=archive.stdout, check=True)
-    return collections
 
 
 @dataclass(frozen=True)

@@ -11,6 +11,7 @@ import shlex
 import subprocess
 import sys
 import tempfile
+from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -120,8 +121,11 @@ class Job:
         handlers = ["Reload nginx"] if self._reloads_nginx else []
         return self.fleet.write_inventory(self.folder, {"bench_keys": keys, "bench_handlers": handlers, **ca})
 
-    def verify(self) -> None:
-        """On the first, middle and last host: each CSR and certificate matches its key, and the chain verifies."""
+    def verify(self, hosts: Sequence[str] = ()) -> None:
+        """Require that each CSR and certificate matches its key, and that the chain verifies.
+
+        By default, only the first, middle and last host are checked.
+        """
         script = f"""set -e
             for name in $(seq -f key%g {self.keys}); do
                 public="$(openssl pkey -in $name.key -pubout)"
@@ -129,14 +133,14 @@ class Job:
                 test "$public" = "$(openssl x509 -in $name.pem -noout -pubkey)"
                 openssl verify -no-CApath -no-CAstore -CAfile ../root.pem $name.pem
             done"""
-        for host in self._sample:
+        for host in hosts or self._sample:
             root = (self._ca / "ca.pem").read_text()
             self.fleet.run(host, f"cd {self._base}/{host} || exit; cat >../root.pem; {script}", root)
 
-    def hash_files(self) -> list[str]:
+    def hash_files(self, hosts: Sequence[str] = ()) -> list[str]:
         """Digests of the keys, CSRs and certificates on the same hosts."""
-        files = "key*.key key*.csr key*.pem"
-        return [self.fleet.run(host, f"cd {self._base}/{host} && sha256sum {files}") for host in self._sample]
+        command = "sha256sum key*.key key*.csr key*.pem"
+        return [self.fleet.run(host, f"cd {self._base}/{host} && {command}") for host in hosts or self._sample]
 
     def _copy_ca(self, host: str, directory: str) -> None:
         for file in ("ca.key", "ca.pem"):
@@ -161,11 +165,33 @@ class NginxJob(Job):
         for host in fleet.hosts:
             _configure_nginx(fleet, host, f"{self._base}/{host}/key{keys}")
 
-    def verify(self) -> None:
+    def verify(self, hosts: Sequence[str] = ()) -> None:
         """Also require that nginx presents the certificate."""
-        super().verify()
-        for host in self._sample:
+        super().verify(hosts)
+        for host in hosts or self._sample:
             _require_served(self.fleet, host, f"{self._base}/{host}/key{self.keys}")
+
+
+class RoleJob(Job):
+    """One archived key on one host, for a role that calls the modules. It signs on the controller."""
+
+    def __init__(self, ca: Path) -> None:
+        super().__init__(Fleet(SSH, 1), 1, ca, HOSTS[0])
+
+    def write_our_inventory(self, vault: dict, groups: list[dict]) -> list[Path]:
+        """The inventory for ``plays/role.yml``."""
+        [(path, name, (usage, _key_usage))] = self._list_keys()
+        ca = {"key": f"{self._ca}/ca.key", "certificate": f"{self._ca}/ca.pem", "records": f"{self.folder}/ca-records"}
+        variables = {
+            "bench_path": path,
+            "bench_name": name,
+            "bench_usage": usage,
+            "bench_issuer": {"authority": {**ca, "days": 90}},
+            "bench_vault": vault,
+            "bench_groups": groups,
+            "bench_state_dir": f"{self._directory}/state",
+        }
+        return self.fleet.write_inventory(self.folder, variables)
 
 
 class FirstKeyJob:

@@ -11,13 +11,13 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from job_fleet import Fleet
-from measure import OURS, play
+from measure import OURS, Side, play
 from vaults.openbao_cluster import Cluster
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
 
-def create_mount(cluster: Cluster, folder: Path, further_duties: Sequence[str] = ()) -> dict:
+def create_mount(cluster: Cluster, folder: Path, further_duties: Sequence[str] = (), side: Side = OURS) -> dict:
     """Prepare a mount named after ``folder`` with the playbook ``vault``, and return the archiver's vault options."""
     name = folder.name.replace("_", "0")
     server = {"backend": "openbao", "url": cluster.active().url, "ca_cert": str(cluster.ca_cert), "mount": name}
@@ -28,7 +28,7 @@ def create_mount(cluster: Cluster, folder: Path, further_duties: Sequence[str] =
         "keyops_vault_agents": [],
         "keyops_vault_audit": False,
     }
-    play(OURS, "keyops.lifecycle.vault", variables, inventory=Fleet("1").write_inventory(folder, {}))
+    play(side, "keyops.lifecycle.vault", variables, inventory=Fleet("1").write_inventory(folder, {}))
     login = create_login(cluster, name, "archiver")
     return {**server, **login, "auth_method": "approle", "validate_certs": True, "connections": 16, "timeout": 60}
 

@@ -152,6 +152,16 @@ def install_library(hosts: Sequence[str] = HOSTS) -> None:
         on_host(host, f"python3 -c 'import Cryptodome' || ({install})")
 
 
+def export_commit(commit: str) -> Path:
+    """Return a collections directory with the collection as of a commit."""
+    collections = FOLDER / f"baseline-{commit}"
+    target = collections / "ansible_collections" / "keyops" / "lifecycle"
+    target.mkdir(parents=True)
+    archive = subprocess.run(["git", "-C", CHECKOUT, "archive", commit], stdout=subprocess.PIPE, check=True)
+    subprocess.run(["tar", "-x", "-C", target], input=archive.stdout, check=True)
+    return collections
+
+
 def fresh_folder() -> None:
     """Make the folder of this benchmark anew."""
     shutil.rmtree(FOLDER, ignore_errors=True)

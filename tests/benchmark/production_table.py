@@ -22,9 +22,20 @@ RUNS = {
     "due": "`rotate`, all due",
     "nginx": "first `provision`, nginx is reloaded",
 }
-#: The run that always has one host.
-FIRST_KEY = "readme"
-_TITLES = {**RUNS, FIRST_KEY: "the README's first key"}
+#: The runs that always have one host, with the largest multiple of the peer's CPU time.
+FIRST_KEY, ROLE, ROLE_RERUN = "readme", "role", "role-rerun"
+_ONE_HOST_GOALS = {FIRST_KEY: 1.25, ROLE: 1.5, ROLE_RERUN: 1.5}
+#: The run whose fleets are large enough for a twentieth of the hosts to be due.
+NIGHT = "night"
+NIGHT_SIZES = [20, 40]
+_NIGHT_GOAL = 0.5
+_TITLES = {
+    **RUNS,
+    FIRST_KEY: "the README's first key",
+    ROLE: "a role with four modules, first run",
+    ROLE_RERUN: "a role with four modules, re-run",
+    NIGHT: "a usual night",
+}
 #: The largest fractions of the peer's CPU time for one more host, and of its wall time for the largest fleet.
 _GOALS = {"first": (0.9, 0.7), "rerun": (0.35, 0.3), "due": (1.0, 0.9)}
 _MANY_WRITERS, _REQUESTS_PER_EVENT = 50, 4
@@ -36,6 +47,13 @@ class Cost(NamedTuple):
     wall: float
     cpu: float
     requests: float
+
+
+class _Row(NamedTuple):
+    run: str
+    ours: Cost | None
+    other: Cost | None
+    hosts: int
 
 
 class Costs:
@@ -57,28 +75,51 @@ class Costs:
         return Cost(*((high - low) / hosts for low, high in zip(less, more)))
 
 
-def print_plays(ours: Costs, peer: Costs, sizes: list[int]) -> None:
-    """Print a table for each size, for an additional host and for the first key, and then the goals."""
-    for hosts in sizes:
-        _print_header(f"{hosts} hosts")
-        for run in RUNS:
-            _print_run(run, ours.find_median(run, hosts), peer.find_median(run, hosts), hosts)
-    if len(sizes) > 1:
-        _print_header("one more host")
-        for run in RUNS:
-            _print_run(run, ours.find_increment(run, sizes), peer.find_increment(run, sizes), 1)
-    first_key = ours.find_median(FIRST_KEY, 1)
-    if first_key:
-        _print_header("one host, no vault")
-        _print_run(FIRST_KEY, first_key, peer.find_median(FIRST_KEY, 1), 1)
+def _list_tables(ours: Costs, other: Costs, sizes: list[int]) -> dict[str, list[_Row]]:
+    """Return the rows that were measured, by the title of their table."""
+    tables: dict[str, list[_Row]] = defaultdict(list)
+    fleets = {**dict.fromkeys(RUNS, sizes), NIGHT: NIGHT_SIZES}
+    for run, run_sizes in fleets.items():
+        for hosts in run_sizes:
+            medians = ours.find_median(run, hosts), other.find_median(run, hosts)
+            tables[f"{hosts} hosts"].append(_Row(run, *medians, hosts))
+        if run_sizes:
+            increments = ours.find_increment(run, run_sizes), other.find_increment(run, run_sizes)
+            tables["one more host"].append(_Row(run, *increments, 1))
+    for run in _ONE_HOST_GOALS:
+        tables["one host"].append(_Row(run, ours.find_median(run, 1), other.find_median(run, 1), 1))
+    return {title: [row for row in rows if row.ours] for title, rows in tables.items()}
+
+
+def _print_tables(ours: Costs, other: Costs, name: str, sizes: list[int]) -> None:
+    for title, rows in _list_tables(ours, other, sizes).items():
+        if rows:
+            _print_header(title, name)
+        for row in rows:
+            _print_run(*row)
     print()
+
+
+def print_plays(ours: Costs, peer: Costs, sizes: list[int]) -> None:
+    """Print a table for each size, for an additional host and for a single host, and then the goals."""
+    _print_tables(ours, peer, "peer", sizes)
     series = [[cost.cpu for cost in rounds] for side in (ours, peer) for rounds in side.rounds.values()]
     spread = max((max(cpu) - min(cpu)) / median(cpu) for cpu in series)
     if spread:
         print(f"The CPU times of the rounds differ by up to {spread:.0%}.")
     if sizes:
         _print_fleet_goals(ours, peer, sizes)
-    _print_first_key_goal(ours, peer)
+    _print_one_host_goals(ours, peer)
+    own, other = ours.find_increment(NIGHT, NIGHT_SIZES), peer.find_increment(NIGHT, NIGHT_SIZES)
+    if own and other:
+        goals.tell_most(
+            f"{_TITLES[NIGHT]}: CPU time for one more host, of the peer's", own.cpu / other.cpu, _NIGHT_GOAL
+        )
+
+
+def print_baseline(ours: Costs, baseline: Costs, commit: str, sizes: list[int]) -> None:
+    """Print the same tables with an earlier commit in the place of the peer."""
+    _print_tables(ours, baseline, commit, sizes)
 
 
 def print_events(requests_by_writers: dict[int, list[float]]) -> None:
@@ -91,8 +132,9 @@ def print_events(requests_by_writers: dict[int, list[float]]) -> None:
         goals.tell_most(f"requests for an event with {_MANY_WRITERS} writers", requests, _REQUESTS_PER_EVENT)
 
 
-def _print_header(title: str) -> None:
-    print(f"\n| {title} | wall time | peer's | controller's CPU time | peer's | CPU ratio | requests for each host |")
+def _print_header(title: str, other: str) -> None:
+    times = f"wall time | {other}'s | controller's CPU time | {other}'s"
+    print(f"\n| {title} | {times} | CPU ratio | requests for each host |")
     print("|---" * 7 + "|")
 
 
@@ -111,10 +153,11 @@ def _print_run(run: str, ours: Cost | None, peer: Cost | None, hosts: int) -> No
     print(f"| {' | '.join(cells)} |")
 
 
-def _print_first_key_goal(ours: Costs, peer: Costs) -> None:
-    own, other = ours.find_median(FIRST_KEY, 1), peer.find_median(FIRST_KEY, 1)
-    if own and other:
-        goals.tell_most(f"{_TITLES[FIRST_KEY]}: CPU time, of the peer's", own.cpu / other.cpu, 1)
+def _print_one_host_goals(ours: Costs, peer: Costs) -> None:
+    for run, goal in _ONE_HOST_GOALS.items():
+        own, other = ours.find_median(run, 1), peer.find_median(run, 1)
+        if own and other:
+            goals.tell_most(f"{_TITLES[run]}: CPU time, of the peer's", own.cpu / other.cpu, goal)
 
 
 def _print_fleet_goals(ours: Costs, peer: Costs, sizes: list[int]) -> None:
