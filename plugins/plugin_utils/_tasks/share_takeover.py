@@ -12,6 +12,7 @@ from typing import cast
 
 from ...module_utils._base.errors import ObjectNotFound, OptionError
 from ...module_utils._base.formats import canonical, paths
+from ...module_utils._custody.membership import successions
 from ...module_utils._custody.membership.successions import GroupRef
 from ...module_utils._pki.statements.successors import NewGroup
 from ...module_utils._protocol import share_takeover as protocol
@@ -171,7 +172,8 @@ def _find_predecessor_shares(
     needed: set[GroupRef] = set()
     for valid, in_use in current_revisions.iterate_valid_and_current(task.vault):
         groups_in_use = dict(handovers.list_groups(in_use))
-        for group_ref, group in handovers.list_groups(valid):
+        unrepeated = {key_id: successions.exclude_repeated(revisions) for key_id, revisions in valid.items()}
+        for group_ref, group in handovers.list_groups(unrepeated):
             digest_by_agent = {agent.agent_id: agent.share for agent in group.agents}
             if predecessor_id not in digest_by_agent:
                 continue

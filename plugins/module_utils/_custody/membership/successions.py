@@ -11,14 +11,14 @@ A whole group is succeeded by a new group, with another threshold or number of a
 the new group, and the prover, one of the new agents, has verified the new shares.
 
 A later revision supersedes an earlier one if it has the same sealed key and the same groups, except for agents and
-groups that are replaced by their successors. Nothing else supersedes a revision, so a forged copy cannot hide a genuine
-one.
+groups that are replaced by their successors, or if only their numbers differ. Nothing else supersedes a revision, so a
+forged copy cannot hide a genuine one.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import lru_cache
 
 from ..._base.errors import FormatError, RecoveryError
@@ -86,8 +86,8 @@ def list_resharing_statement_keys(
 
 
 def find_superseded(revisions: Sequence[Record], statements: Statements) -> frozenset[int]:
-    """Return the numbers of a key's archive record revisions that a signed change of recovery agents replaced."""
-    superseded = set()
+    """Return the numbers of a key's archive record revisions that a signed change or an equal one replaced."""
+    superseded = _find_repeated(revisions)
     for earlier, later in _iter_revision_pairs(revisions):
         if not _supersedes(later, earlier, statements):
             continue
@@ -98,6 +98,20 @@ def find_superseded(revisions: Sequence[Record], statements: Statements) -> froz
             if _is_intermediate_revision(middle, earlier, later):
                 superseded.add(middle.number)
     return frozenset(superseded)
+
+
+def exclude_repeated(revisions: Sequence[Record]) -> list[Record]:
+    """Return the revisions that no later one repeats. A share that was handed over for another must not be used.
+
+    A merge repeats a revision if the statements that it adds mean something else by that number.
+    """
+    repeated = _find_repeated(revisions)
+    return [revision for revision in revisions if revision.number not in repeated]
+
+
+def _find_repeated(revisions: Sequence[Record]) -> set[int]:
+    pairs = _iter_revision_pairs(revisions)
+    return {earlier.number for earlier, later in pairs if replace(later, number=earlier.number) == earlier}
 
 
 def _supersedes(later: Record, earlier: Record, statements: Statements) -> bool:

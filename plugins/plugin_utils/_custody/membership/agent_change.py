@@ -117,7 +117,7 @@ def build_agent_change(
         For a current revision these are all valid ones, because another agent may have been replaced meanwhile.
         """
         if revision in in_use[revision.key_id]:
-            return [revision, *valid[revision.key_id]]
+            return [revision, *successions.exclude_repeated(valid[revision.key_id])]
         return [revision]
 
     return new_revisions.MembershipChange(

@@ -11,6 +11,7 @@ from dataclasses import dataclass, replace
 
 from ....module_utils._base.formats import paths
 from ....module_utils._base.formats.record import Record, RecordedAgent, RecordedGroup
+from ....module_utils._custody.membership import successions
 from ....module_utils._custody.sealing.sealed_keys import RecoveryAgent
 from ....module_utils._pki.statements.handover_statement import HandedShare
 from ....module_utils._protocol.handover_completion import Row
@@ -81,7 +82,7 @@ def plan(
     objects: dict[str, bytes] = {}
     for key_id in in_use:
         existing = [_list_object_names(revision.sealed_key, revision.groups) for revision in valid[key_id]]
-        for revision in valid[key_id]:
+        for revision in successions.exclude_repeated(valid[key_id]):
             if not change.affects(revision):
                 continue
             groups, shares = change.replace_groups(revision)

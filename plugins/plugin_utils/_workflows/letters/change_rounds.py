@@ -182,7 +182,7 @@ class ChangeRounds:
         """
         key_id, _number, _group_name = group_ref
         shares = {}
-        for other_ref, group in handovers.list_groups({key_id: self._valid[key_id]}):
+        for other_ref, group in handovers.list_groups({key_id: successions.exclude_repeated(self._valid[key_id])}):
             for agent in group.agents:
                 if agent.agent_id == self._subject_id:
                     shares[other_ref] = agent.share

@@ -18,7 +18,7 @@ from ...vault import paging
 from ...vault.contract import Vault
 from .. import kinds
 from ..kinds import Kind, Merge
-from . import diverged_handovers, withheld_archives
+from . import colliding_revisions, diverged_handovers, withheld_archives
 from .outcomes import Reason
 
 #: The number of objects of each vault whose contents are in memory at once. One may have 700 kB.
@@ -62,7 +62,28 @@ class Comparison:
     def diverged(self) -> set[str]:
         """The paths of the handovers and takeovers that depend on revisions that the vault will not have."""
         differences = (self.walk_differences(kind) for kind in kinds.KINDS if kind.merge is Merge.STATEMENT)
-        return diverged_handovers.find(self.copy, chain.from_iterable(differences), self.will_have_revisions)
+        return diverged_handovers.find(self.copy, chain.from_iterable(differences), self._may_name_revisions)
+
+    @cached_property
+    def _movable(self) -> set[str]:
+        """The paths of the revisions whose numbers the vault has used for others, and can vacate."""
+        if not self.is_trusted:
+            return set()
+        collisions = [path for path, reason in self.withheld.items() if reason is Reason.COLLISION]
+        movable = set()
+        for key_id in _list_key_ids(path for path in collisions if path.startswith(paths.RECORDS)):
+            movable |= colliding_revisions.list_movable(self.copy, self.vault, key_id)
+        return movable
+
+    def _may_name_revisions(self, record_paths: set[str]) -> bool:
+        return self.will_have_revisions(record_paths - self._movable)
+
+    def vacate_revisions(self, statement: bytes) -> None:
+        """Move the vault's own revisions away from the numbers that mean others in a statement of the copy."""
+        if not self._movable:
+            return
+        for key_id in _list_key_ids(diverged_handovers.list_named_revisions(statement) & self._movable):
+            colliding_revisions.move(self.copy, self.vault, key_id)
 
     def will_have_revisions(self, record_paths: Iterable[str]) -> bool:
         """Return whether the vault has these revisions of the copy after the merge, and has not retired them since."""
@@ -113,6 +134,10 @@ class Comparison:
                     f"vault: {path} was written by another run during the merge, or the server has deleted it "
                     f"(docs/reference/vault.md). {repeat}"
                 )
+
+
+def _list_key_ids(record_paths: Iterable[str]) -> list[str]:
+    return sorted({path.split("/")[1] for path in record_paths})
 
 
 def split_pages(object_paths: Iterable[str]) -> Iterator[list[str]]:

@@ -7,8 +7,9 @@
 These statements name a revision only by its number, and a vault that was restored from a backup uses the lost numbers
 again. The controller cannot decrypt a share, so it would put a share of one sealed key into a revision of another.
 
-Invariant: a vault gets such a statement only if it already has every revision that the statement was signed for. A
-merge must check this. A reply need not, because it counts only in a vault that has its letter, and so its revisions.
+Invariant: a vault gets such a statement only if each number in it means the revision that it was signed for, or a
+repeated one (colliding_revisions.py). A merge must check this. A reply need not, because it counts only in a vault
+that has its letter, and so its revisions.
 """
 
 from __future__ import annotations
@@ -32,7 +33,7 @@ def find(copy: Vault, statement_paths: Iterable[str], has_revisions: Callable[[s
         statement = _parse(copy.read([path])[path])
         if statement is None:
             continue
-        if not has_revisions({paths.record(share.key_id, share.record) for share in statement.shares}):
+        if not has_revisions(_list_revisions(statement)):
             diverged.add(path)
         group_id = _get_new_group_id(statement)
         if group_id:
@@ -43,6 +44,16 @@ def find(copy: Vault, statement_paths: Iterable[str], has_revisions: Callable[[s
         if resharing_paths & diverged:
             diverged |= resharing_paths
     return diverged
+
+
+def list_named_revisions(envelope: bytes) -> set[str]:
+    """Return the paths of the revisions that a handover or takeover names; none for another statement."""
+    statement = _parse(envelope)
+    return _list_revisions(statement) if statement else set()
+
+
+def _list_revisions(statement: Handover | Takeover) -> set[str]:
+    return {paths.record(share.key_id, share.record) for share in statement.shares}
 
 
 def _parse(envelope: bytes) -> Handover | Takeover | None:

@@ -50,7 +50,12 @@ def merge_statements(both: Comparison, kind: Kind, differing: Sequence[str]) -> 
         elif path in both.diverged:
             yield Omission([path], Reason.DIVERGED)
         else:
-            yield Restoration([path], partial(thinned_series.add, both.vault, series, content))
+            yield Restoration([path], partial(_add_statement, both, series, content))
+
+
+def _add_statement(both: Comparison, series: str, content: bytes) -> None:
+    both.vacate_revisions(content)
+    thinned_series.add(both.vault, series, content)
 
 
 def _read_payload_type(envelope: bytes) -> str | None:

@@ -6,10 +6,19 @@
 
 from __future__ import annotations
 
+import itertools
 import shutil
+from dataclasses import replace
 
 import pytest
 from agents.changing_office import Office
+from faults.durable_steps import run_until_step
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import paths
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import current_revisions, records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.merging import colliding_revisions
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.sqlite import SqliteVault
 
 
 class Change:
@@ -63,6 +72,16 @@ class Change:
     def complete(self):
         subject = {"group": "office"} if self.procedure == "reshare" else {"agent": self.scene.agents[0].name}
         return self.office.controller.run("handover_completion", recovery_groups=self.groups, **subject)
+
+    def list_keys_of_former_agent(self):
+        """Return the keys that have a current revision without the successor."""
+        key_ids = set()
+        with open_vault({"path": str(self.scene.vault_path)}) as vault:
+            for _valid, current in current_revisions.iterate_valid_and_current(vault):
+                for revision in itertools.chain.from_iterable(current.values()):
+                    if self.successor.name not in [agent.name for agent in revision.groups[0].agents]:
+                        key_ids.add(revision.key_id)
+        return key_ids
 
     def assert_recoverable(self, key_id):
         """Delete the added key, and recover it with the successor's share."""
@@ -130,3 +149,60 @@ def test_a_resharing_is_not_merged_in_part(tmp_path):
     change.send()
     change.accept()
     assert [row["state"] for row in change.complete()["results"]] == ["completed"] * 2
+
+
+@pytest.mark.system(except_first=1)
+@pytest.mark.parametrize("was_completed", [True, False])
+@pytest.mark.parametrize("procedure", ["reshare", "hand_over", "repair"])
+def test_a_completed_change_is_merged_for_all_keys_but_the_colliding_one(tmp_path, procedure, was_completed):
+    change = Change(tmp_path, procedure)
+    key_id = change.add_key()
+    change.send()
+    change.accept()
+    if was_completed:
+        change.complete()
+    change.restore_backup()
+    change.archive()
+
+    merged = change.merge(accept_rollback="a test")
+    assert not change.merge(accept_rollback="a test")["changed"]
+    assert ("diverged" in {row["reason"] for row in merged["not_restored"]}) != was_completed
+    assert change.complete()["failed"]
+    assert key_id in change.list_keys_of_former_agent()
+    assert len(change.list_keys_of_former_agent()) == (1 if was_completed else 3)
+
+    change.send()
+    change.accept()
+    assert not change.complete().get("failed")
+    assert change.list_keys_of_former_agent() == set()
+    change.assert_recoverable(key_id)
+
+
+@pytest.mark.system
+def test_an_interrupted_move_of_revisions_keeps_their_order(tmp_path):
+    change = Change(tmp_path, "hand_over")
+    key_id = change.add_key()
+    change.restore_backup()
+    change.archive()
+    path = change.scene.vault_path
+    with open_vault({"path": str(path)}) as vault:
+        [first] = records.read_valid(vault, [key_id])[key_id]
+        records.add_many(vault, [replace(first, host="a later host")])
+    before = shutil.copy(path, tmp_path / "before.db")
+
+    def move():
+        with open_vault({"path": str(change.copy)}) as copy, open_vault({"path": str(path)}) as vault:
+            colliding_revisions.move(copy, vault, key_id)
+
+    for step in itertools.count(1):
+        shutil.copy(before, path)
+        ending = run_until_step(move, step, [(SqliteVault, "_create")])
+        move()
+        with open_vault({"path": str(path)}) as vault:
+            current = current_revisions.read_current(vault, [key_id])[key_id]
+            assert not vault.exists([paths.record(key_id, current[-1].number + 1)])
+        assert [revision.host for revision in current] == [first.host, "a later host"]
+        assert current[0].number > 1
+        if not ending.was_killed:
+            break
+    assert step > 2
