@@ -45,7 +45,7 @@ jobs:
         run: echo "$ARGUMENTS" | xargs make --keep-going
       - name: Keep the release files, the site and the logs of failed stages
         if: ${{ !cancelled() }}
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v6
         with:
           name: ${{ inputs.arguments }}
           path: |

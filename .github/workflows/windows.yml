@@ -38,7 +38,7 @@ jobs:
         env:
           KEYOPS_AGENT_EXE: .build/exe/keyops-agent.exe
         run: python -m pytest -c tests/windows/pytest.ini
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         with:
           name: keyops-agent-exe
           path: .build/exe

@@ -63,9 +63,8 @@ _value:
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-from ansible.errors import AnsibleFilterError
-
 from ..module_utils._base.locations.location import KeyLocation
+from ..plugin_utils._ansible.plugin_errors import FilterFailed
 
 
 def agent_keys(
@@ -84,7 +83,7 @@ def agent_keys(
             ``accept_findings`` (the tolerated token weaknesses) for a signing key on the card.
 
     Raises:
-        AnsibleFilterError: The passphrase of a key file or the PIN of a card is missing.
+        FilterFailed: The passphrase of a key file or the PIN of a card is missing.
     """
     items = []
     for purpose in purposes:
@@ -107,14 +106,14 @@ def _choose_storage_options(purpose: Mapping[str, Any], secrets: Mapping[str, An
     location = KeyLocation.parse(purpose["key"])
     if location.capabilities.unlocked_by != "pin":
         if secrets.get("passphrase") is None:
-            raise AnsibleFilterError(f"keyops_agent_passphrase: is required for the key file {purpose['key']}")
+            raise FilterFailed(f"keyops_agent_passphrase: is required for the key file {purpose['key']}")
         return {"passphrase": secrets["passphrase"]}
 
     options = {}
     if location.needs_pin:
         if secrets.get("pin") is None:
             # A PIN is too short to be a file's passphrase, so one prompt never serves for both.
-            raise AnsibleFilterError(
+            raise FilterFailed(
                 "keyops_agent_pin: the card's PIN is required. If some of the agent's keys are in files, the prompt "
                 "asks only for their passphrase. Set this variable, add pin-source= to the URI, or put all "
                 "keys on the card"

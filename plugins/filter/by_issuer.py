@@ -57,9 +57,8 @@ _value:
 from collections.abc import Callable
 from typing import Any
 
-from ansible.errors import AnsibleFilterError
-
 from ..module_utils._base.errors import OptionError
+from ..plugin_utils._ansible.plugin_errors import FilterFailed
 from ..plugin_utils._certificates import issuer_replies, issuers
 from ..plugin_utils._items import declarations
 from ..plugin_utils._lifecycle.declaration import declared_keys
@@ -80,14 +79,14 @@ def by_issuer(
         replies: If given, only the certificates that were issued are listed, each with its reply.
 
     Raises:
-        AnsibleFilterError: An issuer is invalid, or a key has no path for its certificate.
+        FilterFailed: An issuer is invalid, or a key has no path for its certificate.
     """
     try:
         declared = declarations.read(keys)
         declared_keys.require_valid(declared)
         groups = issuers.group_by_issuer(declared, issuer, passphrases)
     except OptionError as error:
-        raise AnsibleFilterError(f"keyops_keys: {error}") from error
+        raise FilterFailed(f"keyops_keys: {error}") from error
     if replies is not None:
         for group in groups:
             group["certificates"] = issuer_replies.add_to_items(group["certificates"], replies)

@@ -45,11 +45,10 @@ _value:
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-from ansible.errors import AnsibleFilterError
-
 from ..module_utils._base.errors import KeyopsError
 from ..module_utils._base.locations import uri as uris
 from ..module_utils._base.locations.location import TOKEN
+from ..plugin_utils._ansible.plugin_errors import FilterFailed
 from ..plugin_utils._certificates import issuers
 from ..plugin_utils._items.declarations import Declaration
 
@@ -67,7 +66,7 @@ def card_certificates(
         issuer: The CA settings for keys that name no issuer of their own.
 
     Raises:
-        AnsibleFilterError: An entry of either list is invalid.
+        FilterFailed: An entry of either list is invalid.
     """
     items = []
     try:
@@ -85,7 +84,7 @@ def card_certificates(
             if is_on_card and _has_certificate(item, issuer):
                 items.append(_build_item(item.key, item.options, item.choose_certificate_path()))
     except (KeyopsError, KeyError, IndexError) as error:
-        raise AnsibleFilterError(f"card_certificates: {error}") from error
+        raise FilterFailed(f"card_certificates: {error}") from error
     return items
 
 

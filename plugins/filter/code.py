@@ -35,23 +35,22 @@ _value:
 
 from collections.abc import Callable
 
-from ansible.errors import AnsibleFilterError
-
 from ..module_utils._base.errors import FormatError
 from ..module_utils._base.formats import spoken_code
 from ..module_utils._base.formats.canonical import check_digest
+from ..plugin_utils._ansible.plugin_errors import FilterFailed
 
 
 def write_code(value: str) -> str:
     """Format the first 128 bits of an ID as 48 decimal digits, which people compare by telephone.
 
     Raises:
-        AnsibleFilterError: The ID is not 64 hexadecimal digits.
+        FilterFailed: The ID is not 64 hexadecimal digits.
     """
     try:
         return spoken_code.format_code(check_digest(value))
     except FormatError:
-        raise AnsibleFilterError("code: expected an ID of 64 hexadecimal digits") from None
+        raise FilterFailed("code: expected an ID of 64 hexadecimal digits") from None
 
 
 class FilterModule:

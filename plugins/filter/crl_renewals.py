@@ -50,9 +50,8 @@ _value:
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-from ansible.errors import AnsibleFilterError
-
 from ..module_utils._base.errors import OptionError
+from ..plugin_utils._ansible.plugin_errors import FilterFailed
 from ..plugin_utils._certificates.crl_renewals import Renewal, list_renewals
 from ..plugin_utils._items import declarations
 from ..plugin_utils._lifecycle.declaration import declared_keys
@@ -70,7 +69,7 @@ def crl_renewals(
         declared_keys.require_valid(declared)
         renewals = list_renewals(declared, issuer)
     except OptionError as error:
-        raise AnsibleFilterError(f"keyops_keys: {error}") from error
+        raise FilterFailed(f"keyops_keys: {error}") from error
     if hostvars is not None:
         for renewal in renewals:
             renewal["leader"] = _choose_leader(renewal["ca"], hosts, hostvars)

@@ -59,10 +59,10 @@ _value:
 from collections.abc import Callable
 from typing import Any
 
-from ansible.errors import AnsibleFilterError
 from ansible.utils.display import Display
 
 from ..module_utils._base.errors import OptionError
+from ..plugin_utils._ansible.plugin_errors import FilterFailed
 from ..plugin_utils._items.key_schema import DeclaredKey
 from ..plugin_utils._lifecycle.declaration import declared_keys
 
@@ -78,15 +78,15 @@ def key_options(
         notifies: For the module key_services, return all keys, not only those that name services or file copies.
 
     Raises:
-        AnsibleFilterError: The module is unknown, or an entry is invalid.
+        FilterFailed: The module is unknown, or an entry is invalid.
     """
     names = declared_keys.MODULES
     if module not in names:
-        raise AnsibleFilterError(f"key_options: module must be one of {', '.join(names)}, not {module!r}")
+        raise FilterFailed(f"key_options: module must be one of {', '.join(names)}, not {module!r}")
     try:
         return declared_keys.select(declared_keys.read(keys), module, issuer, notifies, Display().warning)
     except OptionError as error:
-        raise AnsibleFilterError(str(error)) from None
+        raise FilterFailed(str(error)) from None
 
 
 class FilterModule:

@@ -40,10 +40,9 @@ _value:
 
 from collections.abc import Callable
 
-from ansible.errors import AnsibleFilterError
-
 from ..module_utils._base.errors import FormatError
 from ..module_utils._protocol.issuer_types import RevocationRow
+from ..plugin_utils._ansible.plugin_errors import FilterFailed
 from ..plugin_utils._certificates import revocation_outcomes
 
 
@@ -54,12 +53,12 @@ def merged_revocations(attempts: list[revocation_outcomes.Attempt]) -> list[Revo
         attempts: For each CA, the PEM ``certificates`` that it was asked to revoke, and the ``result`` of that task.
 
     Raises:
-        AnsibleFilterError: A certificate is not in PEM format.
+        FilterFailed: A certificate is not in PEM format.
     """
     try:
         return revocation_outcomes.merge(attempts)
     except FormatError as error:
-        raise AnsibleFilterError(str(error)) from error
+        raise FilterFailed(str(error)) from error
 
 
 class FilterModule:

@@ -36,10 +36,10 @@ _raw:
 
 from typing import Any
 
-from ansible.errors import AnsibleLookupError
 from ansible.plugins.lookup import LookupBase
 
 from ..module_utils._base.errors import StateError
+from ..plugin_utils._ansible.plugin_errors import LookupFailed
 from ..plugin_utils._roles.errands import running
 
 
@@ -53,4 +53,4 @@ class LookupModule(LookupBase):
         try:
             return [running.describe_work(str(terms[0]), host, variables["ansible_play_batch"])]
         except StateError as error:
-            raise AnsibleLookupError(str(error)) from None
+            raise LookupFailed(str(error)) from None

@@ -50,11 +50,11 @@ from pathlib import Path
 from typing import Any
 
 import yaml
-from ansible.errors import AnsibleLookupError
 from ansible.plugins.lookup import LookupBase
 from ansible.utils.display import Display
 
 from ..plugin_utils._ansible import agent_files, controller_paths
+from ..plugin_utils._ansible.plugin_errors import LookupFailed
 
 _MEMBERS = {"name", "encryption_certificate", "signing_certificate", "wrapping_certificate", "post_quantum_certificate"}
 
@@ -81,24 +81,24 @@ def _find_directory(path: str, inventories: Iterable[str]) -> Path:
         Display().warning(f"agents: {directory} is used, and not {others[0]}; to choose, give an absolute path")
         return directory
     if len(others) > 1:
-        raise AnsibleLookupError(f"agents: {path} may be {others[0]} or {others[1]}; give an absolute path")
+        raise LookupFailed(f"agents: {path} may be {others[0]} or {others[1]}; give an absolute path")
     return others[0]
 
 
 def _read_agents(directory: Path) -> list[dict[str, Any]]:
     """Read the file of every recovery agent in a directory."""
     if not directory.is_dir():
-        raise AnsibleLookupError(
+        raise LookupFailed(
             f"agents: {directory} is not a directory; correct the path in keyops_recovery_groups, or create it and "
             "save each agent's agent.yml there as NAME.yml"
         )
     files = sorted(path for path in directory.iterdir() if not _is_hidden_or_backup(path))
     if not files:
-        raise AnsibleLookupError(f"agents: {directory} is empty; save each agent's agent.yml there as NAME.yml")
+        raise LookupFailed(f"agents: {directory} is empty; save each agent's agent.yml there as NAME.yml")
     others = [path.name for path in files if path.suffix not in (".yml", ".yaml")]
     if others:
         # An agent who is skipped silently would be missing from the quorum when a key must be recovered.
-        raise AnsibleLookupError(
+        raise LookupFailed(
             f"agents: {directory / others[0]} does not end with .yml; rename it if it is an agent's file, or remove "
             "it from the directory"
         )
@@ -110,13 +110,11 @@ def _is_hidden_or_backup(path: Path) -> bool:
 
 
 def _read_agent(path: Path) -> dict[str, Any]:
-    """Return a recovery agent's name and certificates from a YAML file; raise AnsibleLookupError if it is invalid."""
+    """Return a recovery agent's name and certificates from a YAML file; raise LookupFailed if it is invalid."""
     try:
         agent = agent_files.read(path)
     except (OSError, ValueError, yaml.YAMLError) as error:
-        raise AnsibleLookupError(f"agents: {path} cannot be read as YAML; ask the agent to send it again") from error
+        raise LookupFailed(f"agents: {path} cannot be read as YAML; ask the agent to send it again") from error
     if not isinstance(agent, dict) or "name" not in agent or not set(agent) <= _MEMBERS:
-        raise AnsibleLookupError(
-            f"agents: {path} is not a valid agent.yml from the role agent; remove it from the directory"
-        )
+        raise LookupFailed(f"agents: {path} is not a valid agent.yml from the role agent; remove it from the directory")
     return agent

@@ -51,13 +51,13 @@ _raw:
 
 from typing import Any
 
-from ansible.errors import AnsibleLookupError
 from ansible.plugins.lookup import LookupBase
 
 from ..module_utils._base.errors import OptionError
 from ..plugin_utils._ansible import key_lists
 from ..plugin_utils._ansible.ansible_internals import evaluate_lazily, read_host_variables
 from ..plugin_utils._ansible.disk_variable import DiskVariable
+from ..plugin_utils._ansible.plugin_errors import LookupFailed
 from ..plugin_utils._ansible.variable_names import KEYS
 from ..plugin_utils._items import declarations
 
@@ -81,7 +81,7 @@ class LookupModule(LookupBase):
             joined = key_lists.read_selected(self._templar, variables)
         except OptionError as error:
             if "default" not in options:
-                raise AnsibleLookupError(str(error)) from None
+                raise LookupFailed(str(error)) from None
             # In a condition, an error would be printed three times, and in the audit it would stop all hosts.
             return [{declarations.LIST_MISTAKE: str(error)}]
         if joined is variables and "default" in options:
@@ -92,4 +92,4 @@ class LookupModule(LookupBase):
         try:
             return DiskVariable(self._templar, variables).read()
         except OptionError as error:
-            raise AnsibleLookupError(str(error)) from None
+            raise LookupFailed(str(error)) from None

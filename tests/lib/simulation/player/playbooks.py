@@ -16,9 +16,9 @@ from unittest import mock
 
 import jinja2
 from ansible import constants
-from ansible.errors import AnsibleFilterError, AnsibleLookupError
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_logins
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.plugin_errors import FilterFailed, LookupFailed
 from simulation.player import modules, project
 from simulation.player.host_variables import HostVariables, load_yaml
 from simulation.player.runs import Outcome, Run, Site
@@ -352,7 +352,7 @@ class _Player:
             if not variables.are_true(list(scope.conditions)):
                 return {"changed": False, "skipped": True}
             options = variables.evaluate(task[action]) or {}
-        except (AnsibleFilterError, AnsibleLookupError) as error:
+        except (FilterFailed, LookupFailed) as error:
             return {"changed": False, "failed": True, "msg": str(error), "error_class": "OptionError"}
 
         check_mode = task.get("check_mode", self.run.check_mode)

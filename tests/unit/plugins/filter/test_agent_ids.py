@@ -10,9 +10,9 @@ import hashlib
 import subprocess
 
 import pytest
-from ansible.errors import AnsibleFilterError
 
 from ansible_collections.keyops.lifecycle.plugins.filter.agent_ids import agent_ids
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.plugin_errors import FilterFailed
 
 
 def certificate(tmp_path, *options):
@@ -37,11 +37,11 @@ def test_every_agent_once(tmp_path):
 
 @pytest.mark.parametrize("agent", [{}, "x", {"name": "x"}, {"name": "x", "encryption_certificate": "no certificate"}])
 def test_what_is_no_agent(agent):
-    with pytest.raises(AnsibleFilterError):
+    with pytest.raises(FilterFailed):
         agent_ids([{"agents": [agent]}])
 
 
 def test_two_certificates_are_ambiguous(tmp_path):
     pem, dummy = certificate(tmp_path, "-days", "1")
-    with pytest.raises(AnsibleFilterError):
+    with pytest.raises(FilterFailed):
         agent_ids([{"agents": [{"name": "x", "encryption_certificate": pem + pem}]}])

@@ -7,10 +7,10 @@
 from __future__ import annotations
 
 import pytest
-from ansible.errors import AnsibleFilterError
 
 from ansible_collections.keyops.lifecycle.plugins.filter.by_issuer import by_issuer
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.plugin_errors import FilterFailed
 
 AUTHORITY = {"authority": {"key": "/ca.key", "certificate": "/ca.pem", "key_passphrase": "made for this test"}}
 PKI = {"pki": {"role": "tls"}}
@@ -66,6 +66,6 @@ def test_a_rotation_knows_the_same_certificate() -> None:
     ],
 )
 def test_what_is_no_issuer_is_said_without_its_secrets(wrong: dict) -> None:
-    with pytest.raises(AnsibleFilterError) as raised:
+    with pytest.raises(FilterFailed) as raised:
         by_issuer([wrong], None)
     assert "made for this test" not in str(raised.value)

@@ -10,11 +10,11 @@ from collections.abc import Callable
 from functools import partial
 
 import pytest
-from ansible.errors import AnsibleFilterError
 
 from ansible_collections.keyops.lifecycle.plugins.filter.by_issuer import by_issuer
 from ansible_collections.keyops.lifecycle.plugins.filter.crl_renewals import crl_renewals
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.plugin_errors import FilterFailed
 
 KEYS = [{"key": "/a", "usage": "signature", "size": 3072}, {"key": "/b", "purpose": "tls"}]
 
@@ -24,11 +24,11 @@ KEYS = [{"key": "/a", "usage": "signature", "size": 3072}, {"key": "/b", "purpos
     [by_issuer, crl_renewals, partial(key_options, module="key_certificate"), partial(key_options, module="csr")],
 )
 def test_the_error_names_each_invalid_item(read_items: Callable[..., object]) -> None:
-    with pytest.raises(AnsibleFilterError, match=r"^keyops_keys: /a: unsupported option size; .*; /b: purpose: "):
+    with pytest.raises(FilterFailed, match=r"^keyops_keys: /a: unsupported option size; .*; /b: purpose: "):
         read_items(KEYS)
 
 
 @pytest.mark.parametrize("read_items", [by_issuer, crl_renewals])
 def test_an_empty_request_is_refused(read_items: Callable[..., object]) -> None:
-    with pytest.raises(AnsibleFilterError, match="/a: request: must be a dictionary"):
+    with pytest.raises(FilterFailed, match="/a: request: must be a dictionary"):
         read_items([{"key": "/a", "request": None}], "self_signed")

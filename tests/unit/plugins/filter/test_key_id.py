@@ -11,9 +11,9 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from ansible.errors import AnsibleFilterError
 
 from ansible_collections.keyops.lifecycle.plugins.filter.key_id import key_id
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.plugin_errors import FilterFailed
 
 
 def run(*arguments: object, stdin: bytes | None = None) -> bytes:
@@ -42,14 +42,14 @@ def test_one_key_has_one_name(made: Path, name: str) -> None:
 
 def test_a_private_key_is_refused_and_not_repeated(made: Path) -> None:
     text = (made / "key").read_text()
-    with pytest.raises(AnsibleFilterError, match="private key") as caught:
+    with pytest.raises(FilterFailed, match="private key") as caught:
         key_id(text)
     assert text.splitlines()[1] not in str(caught.value)
 
 
 @pytest.mark.parametrize("value", ["", "x", None, 5, "ssh-ed25519 AAAA", "é"])
 def test_what_is_no_public_key_is_an_error(value: object) -> None:
-    with pytest.raises(AnsibleFilterError, match="give one public key"):
+    with pytest.raises(FilterFailed, match="give one public key"):
         key_id(value)
 
 
@@ -60,5 +60,5 @@ def test_two_keys_and_half_a_key_are_errors(made: Path, name: str) -> None:
     run("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", made / "other")
     two = text * 2 if name.endswith(".pem") else text + (made / "other.pub").read_text()
     for wrong in (two, text[: len(text) // 2]):
-        with pytest.raises(AnsibleFilterError, match="give one public key"):
+        with pytest.raises(FilterFailed, match="give one public key"):
             key_id(wrong)

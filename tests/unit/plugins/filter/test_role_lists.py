@@ -7,7 +7,6 @@
 from __future__ import annotations
 
 import pytest
-from ansible.errors import AnsibleFilterError
 
 from ansible_collections.keyops.lifecycle.plugins.filter.agent_keys import agent_keys
 from ansible_collections.keyops.lifecycle.plugins.filter.delivered_keys import delivered_keys
@@ -17,6 +16,7 @@ from ansible_collections.keyops.lifecycle.plugins.filter.recovery_places import 
 from ansible_collections.keyops.lifecycle.plugins.filter.retired_keys import retired_keys
 from ansible_collections.keyops.lifecycle.plugins.filter.sources_below import sources_below
 from ansible_collections.keyops.lifecycle.plugins.filter.successor_keys import successor_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.plugin_errors import FilterFailed
 
 
 def test_a_successor_has_the_options_of_its_key_and_places_of_its_own() -> None:
@@ -124,9 +124,9 @@ def test_an_agent_s_keys_are_opened_by_what_protects_them() -> None:
     ]
     noted = {**purposes[2], "key": "pkcs11:object=encryption?pin-source=file:/pin"}
     assert "pin" not in agent_keys([noted], "Zoe", "/a", secrets)[0]
-    with pytest.raises(AnsibleFilterError):
+    with pytest.raises(FilterFailed):
         agent_keys(purposes, "Zoe", "/a", {**secrets, "passphrase": None})
-    with pytest.raises(AnsibleFilterError):
+    with pytest.raises(FilterFailed):
         agent_keys(purposes, "Zoe", "/a", {**secrets, "pin": None})
 
 

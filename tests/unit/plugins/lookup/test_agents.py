@@ -11,9 +11,9 @@ from pathlib import Path
 from unittest import mock
 
 import pytest
-from ansible.errors import AnsibleLookupError
 
 from ansible_collections.keyops.lifecycle.plugins.lookup.agents import LookupModule
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.plugin_errors import LookupFailed
 
 
 def names(folder: Path) -> list[str]:
@@ -34,7 +34,7 @@ def test_every_file_is_an_agent(tmp_path: Path) -> None:
 def test_a_file_with_another_end_is_an_error(tmp_path: Path, name: str) -> None:
     (tmp_path / "anna.yml").write_text("name: anna\n")
     (tmp_path / name).write_text("name: cleo\n")
-    with pytest.raises(AnsibleLookupError, match=name):
+    with pytest.raises(LookupFailed, match=name):
         names(tmp_path)
 
 

@@ -14,12 +14,12 @@ from typing import Any
 
 import pytest
 import yaml
-from ansible.errors import AnsibleFilterError
 from plays import local_play, story
 
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.usage import subjects
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.plugin_errors import FilterFailed
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import typed
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._oversight.audit import gathered_facts
@@ -261,7 +261,7 @@ def test_typed(where: str, text: str, result: Taken | Warned | Refused, request:
         return through_module(where, value)
 
     if isinstance(result, Refused):
-        with pytest.raises((KeyopsError, AnsibleFilterError)) as caught:
+        with pytest.raises((KeyopsError, FilterFailed)) as caught:
             read()
         assert result.text in str(caught.value)
         return

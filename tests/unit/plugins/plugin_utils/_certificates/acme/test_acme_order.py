@@ -18,7 +18,6 @@ from types import SimpleNamespace
 
 import josepy
 import pytest
-from ansible.errors import AnsibleFilterError
 from cryptography import x509
 from cryptography.hazmat.primitives.serialization import Encoding
 from issuers.authorities import authority, create_csr, signed_by_openssl
@@ -32,6 +31,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors impo
     OptionError,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.plugin_errors import FilterFailed
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme import (
     acme_account,
     acme_connection,
@@ -302,7 +302,7 @@ def test_hosts_get_no_credentials(settings: dict) -> None:
     (item,) = key_options([key], "key_rotation", {"acme": {**settings, "eab_key_id": "a", "eab_hmac_key": "c2VjcmV0"}})
     assert set(item["acme"]) == {"directory", "ca_cert"}
     for wrong in ({"acme": settings}, {"issuer": {"acme": {**settings, "webroot": "www"}}}):
-        with pytest.raises(AnsibleFilterError):
+        with pytest.raises(FilterFailed):
             key_options([{**key, **wrong}], "key_rotation")
 
 
