@@ -76,7 +76,7 @@ from ...module_utils._base import sync_points
 from ...module_utils._base.errors import AnsibleNotKnown, HostError, OptionError
 from ...module_utils._base.formats.names import escape_controls
 from ...module_utils._protocol.common import TaskResult
-from . import host_output, host_process, import_lists, scheduled_run, step_deadlines, sudo_settings
+from . import host_output, host_process, import_lists, missing_results, scheduled_run, step_deadlines, sudo_settings
 from .variable_names import KEYS, REUSE_PROCESS, STEP_TIMEOUT, list_key_lists
 
 _OWN_PLUGIN_FAILED = re.compile(r"The (?:filter|lookup) plugin 'keyops\.lifecycle\.\w+' failed: (.+)", re.DOTALL)
@@ -182,6 +182,10 @@ class ModuleRunner(ActionBase):
         refusal = sudo_settings.explain_failure(result) if result.get("failed") else None
         if refusal:
             return {"failed": True, "msg": refusal}
+        explanation = missing_results.explain(result) if result.get("failed") else None
+        if explanation:
+            result["msg"] = explanation
+            result.pop("exception", None)  # Ansible would display its message instead
         ansible_warnings = result.pop("warnings", None) or []
         warnings = [_get_warning_text(warning) for warning in ansible_warnings] + filtered[-1]
         if warnings:

@@ -123,3 +123,18 @@ def test_an_error_gives_one_failure_with_its_class_and_then_the_summary(tmp_path
     (failure,) = map(json.loads, re.findall(r"^fatal: .*? => (.*)", done.stdout, re.MULTILINE))
     assert f"Error class: {failure['error_class']}" in done.stdout.partition("TASK [Summarize by key]")[2]
     assert "rescued=0" in done.stdout and "rescued=1" not in done.stdout
+
+
+@pytest.mark.system
+def test_the_summary_has_the_cause_if_a_hosts_python_does_not_start(tmp_path: Path) -> None:
+    cause = "python3: error while loading shared libraries: libz.so.1"
+    python = tmp_path / "python3"
+    python.write_text(f"#!/bin/sh\necho '{cause}' >&2\nexit 127\n")
+    python.chmod(0o755)
+    keys = [{"key": str(tmp_path / "www.key"), "usage": "signature"}]
+    hosts = {"web1": {"ansible_python_interpreter": str(python), "keyops_keys": keys}}
+
+    summary, failed = run_playbook(tmp_path, "keyops.lifecycle.provision", hosts)
+
+    assert failed == ["web1"]
+    assert f"(exit status 127): {cause}. Check that ansible_python_interpreter" in summary
