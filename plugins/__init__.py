@@ -12,7 +12,7 @@
 
 from __future__ import annotations
 
-import contextlib
+import glob
 import importlib.util
 import os
 import sys
@@ -24,19 +24,25 @@ from types import ModuleType
 _CHECKED_HEADER = importlib.util.MAGIC_NUMBER + (0b11).to_bytes(4, "little")
 #: Bytecode whose hash matches no source. Python replaces it with bytecode of the same kind.
 _OUTDATED_BYTECODE = _CHECKED_HEADER + bytes(8)
+#: The directories whose files Ansible loads with Python's ordinary loader, and not through any finder.
+_PLUGIN_DIRECTORIES = ("action", "callback", "doc_fragments", "filter", "lookup", "test")
+
+
+def _has_checked_hash(bytecode_path: str) -> bool:
+    try:
+        with open(bytecode_path, "rb") as file:
+            return file.read(len(_CHECKED_HEADER)) == _CHECKED_HEADER
+    except OSError:
+        return False
 
 
 class _CheckedLoader(SourceFileLoader):
     """Python's loader, to which missing bytecode, and bytecode without a checked hash, look outdated."""
 
     def get_data(self, path: str) -> bytes:
-        if not path.endswith(".pyc"):
-            return super().get_data(path)
-        with contextlib.suppress(OSError):
-            bytecode = super().get_data(path)
-            if bytecode.startswith(_CHECKED_HEADER):
-                return bytecode
-        return _OUTDATED_BYTECODE
+        if path.endswith(".pyc") and not _has_checked_hash(path):
+            return _OUTDATED_BYTECODE
+        return super().get_data(path)
 
 
 class _SourceFinder:
@@ -62,4 +68,18 @@ def _install_finder() -> None:
             return
 
 
+def _outdate_unchecked_plugins() -> None:
+    """Have Python's ordinary loader write bytecode with a checked hash too, when Ansible next loads a plugin."""
+    if sys.dont_write_bytecode:
+        return
+    root = glob.escape(os.path.dirname(__file__))
+    for directory in _PLUGIN_DIRECTORIES:
+        for source in glob.glob(os.path.join(root, directory, "*.py")):
+            bytecode_path = importlib.util.cache_from_source(source)
+            if not _has_checked_hash(bytecode_path):
+                # This writes atomically, and does nothing in a read-only installation.
+                SourceFileLoader(__name__, source).set_data(bytecode_path, _OUTDATED_BYTECODE)
+
+
 _install_finder()
+_outdate_unchecked_plugins()

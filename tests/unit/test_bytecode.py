@@ -30,6 +30,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._base import samp
 
 print(sample.VALUE, "compiled" if sample.__file__ in compiled else "cached")
 """
+#: Loads a plugin as Ansible does, and prints its value.
+PLUGIN_PROGRAM = """
+from ansible.plugins import loader
+
+loader.init_plugin_loader()
+print(loader.lookup_loader.get("keyops.lifecycle.sample", class_only=True).VALUE)
+"""
 
 
 class Installation:
@@ -82,6 +89,19 @@ def test_bytecode_that_python_would_not_compare_with_its_source_is_replaced(inst
 
     assert installation.load() == "new compiled"
     assert installation.load() == "new cached"
+
+
+@pytest.mark.system
+def test_a_plugin_that_ansible_loads_itself_is_also_compiled_again_after_such_an_edit(installation):
+    plugin = installation.plugins / "lookup/sample.py"
+    plugin.parent.mkdir()
+    for value in ("old", "new"):
+        base = "from ansible.plugins.lookup import LookupBase"
+        plugin.write_text(f"{base}\nclass LookupModule(LookupBase):\n    VALUE = {value!r}\n    run = None\n")
+        os.utime(plugin, (1, 1))
+        loaded = installation.run_python("-c", PLUGIN_PROGRAM, ANSIBLE_COLLECTIONS_PATH=str(installation.directory))
+        assert loaded == value
+    assert b"new" in (plugin.parent / f"__pycache__/sample.{sys.implementation.cache_tag}.pyc").read_bytes()
 
 
 @pytest.mark.system
