@@ -111,7 +111,7 @@ def test_who_hands_over_must_be_asked(tmp_path: Path) -> None:
     }
     play = Controller(tmp_path / "plays").start_playbook(host, "hand_over", variables)
     assert play.process.wait(timeout=600) != 0 and "Nothing was handed over" in play.text()
-    with pytest.raises(story._errors.ObjectNotFound):
+    with pytest.raises(story.errors.ObjectNotFound):
         successor.take_over(scene.vault_path, leaving)
 
 
