@@ -66,7 +66,8 @@ def test_who_looks_is_told_and_nobody_works_with_one(host: TokenHost) -> None:
 _USED = """
 import json, sys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import KeyUnreadable
-from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.tokens import card_logins, uri
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.locations import uri
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.tokens import card_logins
 asked = json.load(sys.stdin)
 try:
     requested = card_logins.RequestedKey("signing_key", uri.parse(asked["uri"]), asked["pin"])
