@@ -10,7 +10,7 @@ from ..module_utils._base.errors import HostError
 from ..module_utils._protocol._check_sudo import Options
 from ..module_utils._protocol.common import TaskResult
 from ..modules._check_sudo import ARGUMENT_SPEC
-from ..plugin_utils._ansible import guards, sudo_settings
+from ..plugin_utils._ansible import guards, missing_results, sudo_settings
 from ..plugin_utils._ansible.controller_task import ControllerTask
 from ..plugin_utils._ansible.lifecycle_action import LifecycleAction
 
@@ -25,7 +25,7 @@ class ActionModule(LifecycleAction):
     @staticmethod
     def process(task: ControllerTask[Options]) -> TaskResult:
         """Return the warnings, or raise HostError."""
-        refusal = sudo_settings.explain_failure(task.params)
+        refusal = sudo_settings.explain_failure(task.params) or missing_results.explain(task.params)
         if refusal:
             raise HostError(refusal)
         warnings = sudo_settings.list_warnings(task.params["stdout"])

@@ -13,7 +13,7 @@ short_description: "Private: Check a host's settings of sudo"
 version_added: 1.4.0
 description:
   - Only the collection's roles and playbooks use this module. Its options and return values may change in any release.
-  - It fails if sudo has refused to start a module, and warns if sudo would log secrets.
+  - It fails if sudo has refused to start a module or the host's Python does not start, and warns if sudo would log secrets.
 options:
   stdout:
     description: The output of C(sudo -l).
@@ -23,6 +23,16 @@ options:
     description: The error of the task that was to run that command.
     type: raw
     default: ""
+  msg:
+    description: Ansible's message about that task.
+    type: raw
+    default: ""
+    version_added: 1.6.0
+  rc:
+    description: The exit status of that task.
+    type: raw
+    default: unknown
+    version_added: 1.6.0
 extends_documentation_fragment:
   - keyops.lifecycle.attributes.info
   - keyops.lifecycle.attributes
@@ -48,6 +58,8 @@ from ..module_utils._module import fail_as_controller_only
 ARGUMENT_SPEC = {
     "stdout": {"type": "raw", "default": ""},
     "module_stderr": {"type": "raw", "default": ""},
+    "msg": {"type": "raw", "default": ""},
+    "rc": {"type": "raw", "default": "unknown"},
 }
 
 

@@ -13,3 +13,5 @@ class Options(TypedDict):
 
     stdout: str
     module_stderr: str
+    msg: str
+    rc: int | str

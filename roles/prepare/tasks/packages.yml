@@ -16,6 +16,8 @@
   keyops.lifecycle._check_sudo:
     stdout: "{{ __keyops_sudo.stdout | default('') }}"
     module_stderr: "{{ __keyops_sudo.module_stderr | default('') }}"
+    msg: "{{ __keyops_sudo.msg | default('') }}"
+    rc: "{{ __keyops_sudo.rc | default('unknown') }}"
 
 - name: Detect the package manager and Python
   ansible.builtin.setup:
