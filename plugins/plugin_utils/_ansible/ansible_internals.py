@@ -762,7 +762,7 @@ def read_group(name: str, prefix: str, variables: Mapping[str, Any]) -> Inventor
     group = inventory.groups[name]
     from_files = get_vars_from_inventory_sources(get_loader(variables), inventory._sources, [group], "task")
     defined = {**group.get_vars(), **from_files}
-    selected = {variable: value for variable, value in defined.items() if variable.startswith(prefix)}
+    selected = {variable: value for variable, value in defined.items() if str(variable).startswith(prefix)}
     return InventoryGroup(name, frozenset(parent.name for parent in group.get_ancestors()), group.priority, selected)
 
 

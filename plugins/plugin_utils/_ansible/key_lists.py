@@ -8,6 +8,7 @@ No other file reads these variables. Its functions return a host's unevaluated v
 the joined list, and names that lack facts are marked (fact_names.py). An item from a role's list names that role.
 
 - A caller that sets ``keyops_keys`` works on that list alone. Checks across hosts still see all lists.
+- If ``keyops_keys`` is built from variables with such names, it chooses among them, and only roles' lines are added.
 - A key in two lists is refused. So is a variable that two lists need with different values, and a list that a host has
   reported as a fact.
 - A host without a ``keyops_keys__NAME`` costs one search of its variables' names.
@@ -27,7 +28,7 @@ from ...module_utils._base.masking import has_pasted_secret
 from .._items import declarations
 from . import ansible_internals, fact_names, role_lists, written_values
 from .role_lists import RoleList
-from .variable_names import KEYS, list_key_lists
+from .variable_names import KEY_LIST_PREFIX, KEYS, list_key_lists
 from .variable_scope import VariableScope
 
 _OWN_ROLES = Path(__file__).resolve().parents[3] / "roles"
@@ -49,16 +50,21 @@ class Lists:
 
     Attributes:
         variables: The host's variables, with each role's list in place of its line, and with all that the lists use.
+        names: The variables that have the lists, in the order in which they are joined.
         roles: By the name of a line, its role.
     """
 
     variables: Mapping[str, Any]
+    names: Sequence[str]
     roles: Mapping[str, RoleList]
 
-    @property
-    def names(self) -> list[str]:
-        """The variables that have the lists, in the order in which they are joined."""
-        return [KEYS, *list_key_lists(self.variables)]
+
+def list_added(variables: Mapping[str, Any]) -> list[str]:
+    """Return the names of the lists and lines that are added to a host's ``keyops_keys``."""
+    names = list_key_lists(variables)
+    if not (names and written_values.mentions(KEY_LIST_PREFIX, variables.get(KEYS), variables)):
+        return names
+    return [name for name in names if isinstance(variables[name], Mapping) and "role" in variables[name]]
 
 
 def has_keys(variables: Mapping[str, object]) -> bool:
@@ -86,9 +92,9 @@ def is_set_by_caller(variables: Mapping[str, Any]) -> bool:
 
 def select(templar: Any, variables: Mapping[str, Any]) -> Lists:
     """Return the lists on which a task works, or raise OptionError."""
-    names = list_key_lists(variables)
+    names = list_added(variables)
     if names and is_set_by_caller(variables):
-        return Lists({name: value for name, value in variables.items() if name not in names}, {})
+        return Lists({name: value for name, value in variables.items() if name not in names}, [KEYS], {})
     return collect(templar, variables)
 
 
@@ -111,7 +117,8 @@ def read_all(templar: Any, variables: Mapping[str, Any]) -> Mapping[str, Any]:
         return join(templar, collect(templar, variables))
 
     inventory = ansible_internals.read_inventory_variables(variables)
-    joined = join(templar, collect(templar, {**variables, KEYS: inventory.get(KEYS)}))
+    helpers = written_values.list_reached([variables[KEYS]], variables)
+    joined = join(templar, collect(templar, {**variables, KEYS: inventory.get(KEYS)}, left_out=helpers))
     # The caller's issuer and key owner apply only to its own list.
     defaults = _list_overridden_defaults(inventory, variables)
     listed = {path: _add_defaults(item, defaults) for path, item in index(VariableScope(templar, joined)).items()}
@@ -145,14 +152,18 @@ def index(scope: VariableScope) -> dict[str, Mapping[str, object]]:
     return indexed
 
 
-def collect(templar: Any, variables: Mapping[str, Any]) -> Lists:
+def collect(templar: Any, variables: Mapping[str, Any], left_out: Collection[str] = ()) -> Lists:
     """Read the roles that a host's lines name. No list is evaluated.
+
+    Args:
+        left_out: Variables that do not count as lists, whatever their names are.
 
     Raises:
         OptionError: A line or its role is invalid, or two lists need one variable with different values.
     """
+    added = [name for name in list_added(variables) if name not in left_out]
     roles = {}
-    for name in list_key_lists(variables):
+    for name in added:
         with _name_list_in_errors(name):
             if name in variables.get("ansible_facts", ()):
                 raise OptionError(
@@ -161,10 +172,11 @@ def collect(templar: Any, variables: Mapping[str, Any]) -> Lists:
                 )
             if isinstance(variables[name], Mapping):
                 roles[name] = role_lists.read(templar, variables[name], variables)
+    names = [KEYS, *added]
     if not roles:
-        return Lists(variables, {})
+        return Lists(variables, names, {})
     written_lists = {name: role.written for name, role in roles.items()}
-    return Lists({**variables, **_gather_used_variables(variables, roles), **written_lists}, roles)
+    return Lists({**variables, **_gather_used_variables(variables, names, roles), **written_lists}, names, roles)
 
 
 def join(templar: Any, lists: Lists) -> Mapping[str, Any]:
@@ -182,7 +194,7 @@ def concatenate(lists: Lists, read_list: ReadList, read_option: ReadOption) -> l
     Raises:
         OptionError: A variable is not a list, or two lists have the same key.
     """
-    # A play for an earlier release may build keyops_keys from variables with these names.
+    # A play for an earlier release may build keyops_keys from all variables whose names match a shorter prefix.
     may_repeat_others = isinstance(lists.variables.get(KEYS), str)
     joined = []
     names_by_location: dict[str, str] = {}
@@ -211,11 +223,13 @@ def _name_list_in_errors(name: str) -> Iterator[None]:
         raise OptionError(f"{name}: {error}") from None
 
 
-def _gather_used_variables(variables: Mapping[str, Any], roles: Mapping[str, RoleList]) -> dict[str, object]:
+def _gather_used_variables(
+    variables: Mapping[str, Any], names: Sequence[str], roles: Mapping[str, RoleList]
+) -> dict[str, object]:
     """Return the variables that the lists use, each with the one value that all of them need."""
     used: dict[str, object] = {}
     users: dict[str, str] = {}
-    for name in (KEYS, *list_key_lists(variables)):
+    for name in names:
         role = roles.get(name)
         seen = role.variables if role else variables
         written = role.written if role else variables.get(name)

@@ -39,7 +39,7 @@ def check(templar: Any, variables: Mapping[str, Any], warn: Callable[[str], None
     if not (list_key_lists(variables) and key_lists.is_set_by_caller(variables)):
         return
     nightly = _read_nightly_variables(variables)
-    for name in sorted(set(list_key_lists(variables)).difference(nightly)):
+    for name in sorted(set(key_lists.list_added(variables)).difference(nightly)):
         warn(f"{name} is not in the inventory, so the playbooks do not see these keys. Move it there")
     lists = key_lists.collect(templar, nightly)
     if not lists.roles:

@@ -42,7 +42,8 @@ _FACTS = {"keyops_age_recipients"}
 
 def list_key_lists(names: Iterable[str]) -> list[str]:
     """Return the sorted names of a host's lists of keys, other than ``keyops_keys`` itself."""
-    return sorted(name for name in names if name.startswith(KEY_LIST_PREFIX))
+    # YAML reads a name such as 8080 or on as a number or a boolean.
+    return sorted(name for name in names if str(name).startswith(KEY_LIST_PREFIX))
 
 
 def find_unknown(variables: Mapping[str, object], given: Iterable[str] = ()) -> list[str]:
@@ -51,7 +52,7 @@ def find_unknown(variables: Mapping[str, object], given: Iterable[str] = ()) -> 
     Args:
         given: The names that the user has set. A read-only variable among them counts as unknown.
     """
-    names = {name for name in variables if name.startswith(PREFIX)} - _FACTS
+    names = {name for name in variables if str(name).startswith(PREFIX)} - _FACTS
     names.difference_update(list_key_lists(names))
     unknown = names - _list_all() - _INPUTS - _CONNECTION_SETTINGS
     read_only = names.intersection(given) - list_settable() - _INPUTS

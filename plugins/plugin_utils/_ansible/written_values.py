@@ -46,6 +46,12 @@ def list_reached(values: Iterable[object], variables: Mapping[str, object]) -> s
     return reached
 
 
+def mentions(text: str, value: object, variables: Mapping[str, object]) -> bool:
+    """Return whether a template in a value, or in a variable that it uses, has this text in a variable's name."""
+    values = [value, *(variables[name] for name in list_reached([value], variables))]
+    return any(text in name for name in _list_used(values))
+
+
 def find_difference(name: str, first: Mapping[str, object], second: Mapping[str, object]) -> str | None:
     """Return the variable ``name``, or one that it uses, if that is not written the same in two sets of variables."""
     reached = list_reached([first.get(name)], first) | list_reached([second.get(name)], second)

@@ -36,6 +36,7 @@ def run(hosts: Iterable[tuple[str, Mapping[str, Any]]], templar: Any, variables:
         for key in find_unarchived(Host(name, values, values.get)):
             messages.append(f"Not archived: {key}. {UNARCHIVED_ADVICE}")
         host.findings.warnings += groups.list_warnings(written)
+        host.findings.warnings += hidden_lists.warn_of_unadded_lists(written)
     if not any(host.has_work for host in checked):
         raise InventoryMistake(
             "No host has keyops_keys, keyops_disks or keyops_people. Check their spelling, and the option -i."

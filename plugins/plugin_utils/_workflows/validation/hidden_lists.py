@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Warn of a list of keys that Ansible's precedence hides. These are never errors: a play may mean to do that."""
+"""Warn of a list of keys that another one hides. These are never errors: a play may mean to do that."""
 
 from __future__ import annotations
 
@@ -50,6 +50,18 @@ class GroupLists:
         if name not in self._groups:
             self._groups[name] = ansible_internals.read_group(name, KEYS, variables)
         return self._groups[name]
+
+
+def warn_of_unadded_lists(variables: Mapping[str, Any]) -> list[str]:
+    """Return a warning if ``keyops_keys`` is built from variables that would otherwise be added to it."""
+    added = key_lists.list_added(variables)
+    names = [name for name in list_key_lists(variables) if name not in added]
+    if not names:
+        return []
+    return [
+        f"{KEYS} uses a variable whose name begins with {KEY_LIST_PREFIX}, so these are not added to it: "
+        f"{', '.join(names)}. Give your own variables another prefix, and do not repeat lists in {KEYS}"
+    ]
 
 
 def _is_hidden_by_accident(

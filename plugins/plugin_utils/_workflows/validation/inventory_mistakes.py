@@ -232,11 +232,11 @@ def _find_mistakes(hosts: Iterable[Host]) -> tuple[list[Mistake], list[Mistake],
 
 
 def _report_hidden_lists(hosts: Iterable[Host]) -> list[str]:
-    """Return a warning for each list of keys that another group's list hides, with the affected hosts."""
+    """Return a warning for each list of keys that another list hides, with the affected hosts."""
     groups = hidden_lists.GroupLists()
     affected: dict[str, list[str]] = {}
     for host in hosts:
-        for warning in groups.list_warnings(host.variables):
+        for warning in (*groups.list_warnings(host.variables), *hidden_lists.warn_of_unadded_lists(host.variables)):
             affected.setdefault(warning, []).append(host.name)
     return [f"{_join_first_names(names)}: {warning}" for warning, names in affected.items()]
 

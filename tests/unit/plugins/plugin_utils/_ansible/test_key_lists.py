@@ -204,10 +204,55 @@ def test_a_list_from_a_fact_is_refused(project):
         run.select()
 
 
-def test_a_released_list_that_is_built_from_such_names_has_each_key_once(project):
-    project.hosts["web1"] = {"keyops_keys": "{{ keyops_keys__www + [] }}", "keyops_keys__www": [WWW]}
+def test_a_list_that_gathers_variables_by_a_shorter_prefix_has_each_key_once(project):
+    gathered = "{{ query('vars', *query('varnames', '^keyops_keys_.')) | flatten }}"
+    project.hosts["web1"] = {"keyops_keys": gathered, "keyops_keys__www": [WWW]}
 
     assert Run(project).select() == [WWW]
+
+
+HELPERS = {
+    "keyops_keys__live": [WWW],
+    "keyops_keys__retire": [{**WWW, "key": "/etc/old.key", "state": "absent"}],
+    "keyops_keys__dir": "/etc",
+    "keyops_keys__by_stage": {"live": [WWW]},
+    "chosen": "{{ keyops_keys__live }}",
+}
+
+
+@pytest.mark.parametrize(
+    "built",
+    [
+        "{{ keyops_keys__retire if false else keyops_keys__live }}",
+        "{{ keyops_keys__by_stage['live'] }}",
+        "{{ lookup('vars', 'keyops_keys__' ~ 'live') }}",
+        "{{ chosen }}",
+        [{**WWW, "key": "{{ keyops_keys__dir }}/www.key"}],
+    ],
+)
+def test_a_list_that_is_built_from_such_names_chooses_among_them(project, built):
+    project.hosts["web1"].update(HELPERS, keyops_keys=built)
+    run = Run(project)
+
+    assert list_paths(run.select()) == [WWW["key"], TLS["key"], ORDERS["key"]]
+    assert "are not added to it: keyops_keys__by_stage, keyops_keys__dir," in str(run.validate())
+
+
+def test_a_callers_list_may_be_built_from_such_names(project):
+    run = Run(project)
+    of_play = {"keyops_keys": [{**WWW, "key": "{{ keyops_keys__dir }}/www.key"}], "keyops_keys__dir": "/etc"}
+
+    assert run.select(**of_play) == [WWW]
+    all_items = key_lists.evaluate_all(run.templar, run.read_variables(**of_play))
+    assert list_paths(all_items) == [TLS["key"], ORDERS["key"], WWW["key"]]
+
+
+def test_a_variable_whose_name_is_a_number_is_ignored(project):
+    run = Run(project)
+    variables = {**run.read_variables(), 8080: "proxy"}
+
+    assert len(key_lists.evaluate_all(run.templar, variables)) == 2
+    assert variable_names.find_unknown(variables) == []
 
 
 @pytest.mark.parametrize(
