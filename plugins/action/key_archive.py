@@ -17,9 +17,6 @@ from ..plugin_utils._ansible.variable_scope import VariableScope
 from ..plugin_utils._custody.archive.vault_guard import VaultGuard
 from ..plugin_utils._tasks.key_archive import run
 
-#: The options of an item that show whether it is a signing key in a file.
-_SELECTING_OPTIONS = ("key", "usage", "purpose", "algorithm", "state", "match")
-
 
 class ActionModule(LifecycleAction):
     """Archive nonsigning keys so that only a quorum of recovery agents can recover them."""
@@ -60,6 +57,6 @@ class ActionModule(LifecycleAction):
 
         role_drift.check(self._templar, self._variables, task.warn)
         scope = VariableScope(self._templar, self._variables)
-        declared = declarations.read(scope.read_items("__keyops_keys", (*_SELECTING_OPTIONS, declarations.ROLE)))
+        declared = declarations.read(scope.read_items("__keyops_keys", declarations.SELECTING_OPTIONS))
         optional = {item.key: role_names.explain_missing(task.host, item, "key") for item in declared if item.role}
         return run(task, key_locations.list_signing_files(declared), optional, [item.coverage for item in declared])

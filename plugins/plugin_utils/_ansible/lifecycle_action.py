@@ -34,7 +34,7 @@ from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, ClassVar, Protocol
 
 from ansible import constants as C
-from ansible.errors import AnsibleConnectionFailure
+from ansible.errors import AnsibleConnectionFailure, AnsibleError
 
 from ...module_utils._base import masking, mistaken_secrets, option_specs, remedy_rows, supported
 from ...module_utils._base.errors import (
@@ -96,6 +96,8 @@ if TYPE_CHECKING:
 
 #: What a call raises if its host does not answer.
 HostUnreachable = AnsibleConnectionFailure
+#: Its base class, which a call also raises if Ansible cannot start the module, as when sudo asks for a password.
+CallFailed = AnsibleError
 
 _imports = worker_imports.WorkerImports([*worker_imports.list_modules(), *LATE_IMPORTS])
 

@@ -31,6 +31,8 @@ from .list_advice import ROLE_LINE
 
 #: The member with which key_lists.py names the role whose list has an item. The role's own call passes it without.
 ROLE = "_role"
+#: The members that show which keys an item stands for, and whether they are archived. None is secret.
+SELECTING_OPTIONS = ("key", "usage", "purpose", "algorithm", "state", "match", ROLE)
 #: The only member of an item that stands for lists which cannot be joined. It has the cause.
 LIST_MISTAKE = "_mistake"
 

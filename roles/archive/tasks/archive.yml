@@ -26,4 +26,6 @@
           if __keyops_delivered_keys is defined and __keyops_keys | selectattr('key', 'undefined') | list == [] else __keyops_keys or [])
          | keyops.lifecycle.key_options('key_archive') }}
   # Without a key to archive, the task only warns of the keys that the vault knows and the list lacks.
-  when: lookup('keyops.lifecycle.vault', 'archiver', default=none, errors='ignore') is mapping or __keyops_to_archive | length > 0
+  when: >-
+    __keyops_to_archive | length > 0
+    or lookup('keyops.lifecycle._has_undeclared_keys', lookup('keyops.lifecycle.vault', 'archiver', default=none, errors='ignore'))

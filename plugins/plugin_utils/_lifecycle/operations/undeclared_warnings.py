@@ -86,7 +86,7 @@ def _check_presence(host: ManagedHost, files: list[str]) -> tuple[Mapping[str, b
     if not files:
         return {}, []
     # Not at the top: it imports Ansible, which the agents' CLI lacks.
-    from ..._ansible.lifecycle_action import HostUnreachable
+    from ..._ansible.lifecycle_action import CallFailed
 
     exists: dict[str, bool] = {}
     cause = "the run's user cannot reach the file"
@@ -96,7 +96,7 @@ def _check_presence(host: ManagedHost, files: list[str]) -> tuple[Mapping[str, b
             if not isinstance(reply.relay, dict):
                 raise FormatError("they are not a dictionary")
         exists = reply.relay
-    except (HostUnreachable, KeyopsError) as error:  # the task may have had no other reason to contact the host
+    except (CallFailed, KeyopsError) as error:  # the task may have had no other reason to contact the host
         cause = str(error)[:_MAX_ERROR_LENGTH].rstrip(". \n")
 
     unchecked = [file for file in files if file not in exists]

@@ -1,0 +1,45 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""A nightly run needs no access to a host on which it has no work."""
+
+import pytest
+from plays import story
+from plays.project import Project
+
+
+@pytest.fixture
+def project(tmp_path):
+    """A project with a vault, whose host web1 has an archived key."""
+    project = Project(tmp_path)
+    agents = [story.make_agent(tmp_path, name, "EC:P-256").option() for name in ("anna", "ben")]
+    project.variables["keyops_vault"] = {"path": f"{tmp_path}/vault/vault.db"}
+    project.variables["keyops_recovery_groups"] = [{"name": "office", "threshold": 2, "agents": agents}]
+    item = {"key": f"{project.keys}/doc.key", "usage": "key_agreement", "algorithm": "ec-p256"}
+    project.hosts["web1"]["keyops_keys"] = [item]
+    project.run("provision").require_success()
+    return project
+
+
+def test_archive_needs_neither_the_connection_nor_the_password_of_a_host_without_work(project):
+    project.hosts["web3"] = {"ansible_connection": "acme.network.missing"}
+    project.hosts["web2"] = {
+        "ansible_become": True,
+        "ansible_become_password": "{{ password_of_another_job }}",
+        "keyops_keys": [{"key": f"{project.keys}/jwt.key", "usage": "signature", "algorithm": "ec-p256"}],
+    }
+
+    project.run("archive").require_success()
+
+
+@pytest.mark.full(except_first=1)
+@pytest.mark.parametrize("playbook", ["rotate", "archive"])
+def test_a_host_whose_items_were_deleted_may_refuse_sudo(project, playbook):
+    sudo = project.directory / "sudo"
+    sudo.write_text("#!/bin/sh\necho 'sudo: a password is required' >&2\nexit 1\n")
+    sudo.chmod(0o700)
+    project.hosts["web1"] = {"ansible_become": True, "ansible_become_user": "nobody", "ansible_become_exe": str(sudo)}
+    project.hosts["web2"] = {"keyops_keys": []}
+
+    assert "is not in keyops_keys was not checked" in project.run(playbook).require_success()
