@@ -39,7 +39,9 @@ class ActionModule(LifecycleAction):
         return run(task, self._read_owned_items(task), self._has_roots)
 
     def _has_roots(self, host: str) -> bool:
-        return "keyops_trusted_roots" in read_host_variables(host, self._variables)
+        """Return whether a host has roots, from the inventory or from the playbook that imports the collection's."""
+        [(_name, variables, _own)] = iterate_host_variables([host], self._variables)
+        return "keyops_trusted_roots" in variables
 
     def _add_registered_searches(self, task: ControllerTask[Options]) -> Options:
         """Return the options with ``found`` and ``fleet`` completed from the hosts' variables, for ``found_as``."""

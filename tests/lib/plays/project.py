@@ -92,6 +92,11 @@ class Project:
         """Run one of the collection's playbooks."""
         return self._run(f"keyops.lifecycle.{playbook}", *arguments)
 
+    def run_imported(self, playbook: str, variables: dict[str, object]) -> Result:
+        """Run a playbook that imports one of the collection's with these variables."""
+        self.write("site.yml", [{"import_playbook": f"keyops.lifecycle.{playbook}", "vars": variables}])
+        return self._run("site.yml")
+
     def _run(self, *arguments: str) -> Result:
         self.write_inventory()
         environment = {**os.environ, "ANSIBLE_NOCOLOR": "1"}

@@ -286,6 +286,18 @@ def test_compromise_fails_for_a_crl_file_that_it_cannot_update(fleet: Fleet, rem
     fleet.steal(client, succeeds=True)
 
 
+def test_compromise_passes_once_a_removed_service_is_declared_absent(fleet: Fleet) -> None:
+    client = fleet.add_tls("client")
+    member = fleet.undeclare(fleet.add_member())
+    for option in ("key", "certificate", "crl_file"):
+        Path(member[option]).unlink()
+    assert "state: absent" in fleet.steal(client, succeeds=False).message
+
+    fleet.items.append({"key": member["key"], "usage": "signature", "state": "absent"})
+    fleet.undeclare(fleet.items[-1])
+    fleet.steal(client, succeeds=True)
+
+
 def test_compromise_fails_for_a_member_without_roots(fleet: Fleet) -> None:
     client = fleet.add_tls("client")
     fleet.add_member()

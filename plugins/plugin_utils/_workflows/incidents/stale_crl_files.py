@@ -30,7 +30,8 @@ def list_steps(
         declared = list_locations(host)
         if declared is not None and not undeclared_keys.is_declared(key, declared):
             remedy = offer("Add it to keyops_keys, or run the play that declares it, and run this again", "add_item")
-            yield f"{problem}, because that key is not in keyops_keys. {remedy}. {DECLARE_ROLE}"
+            removal = "If its service is gone, provision an item for the key with state: absent"
+            yield f"{problem}, because that key is not in keyops_keys. {remedy}. {removal}. {DECLARE_ROLE}"
         elif not has_roots(host):
             remedy = offer("Set it in the inventory, and run this again", "correct")
             yield f"{problem}, because its host has no keyops_trusted_roots. {remedy}."
