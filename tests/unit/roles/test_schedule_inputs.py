@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The role schedule refuses a job that cannot read the agents, policy or roles that it needs, and no other job."""
+"""The role schedule refuses a job that cannot read the agents or roles that it needs, and no other job."""
 
 from __future__ import annotations
 
@@ -75,10 +75,11 @@ def test_missing_agents_are_an_obstacle_until_the_directory_is_set(project, monk
     assert check(*arguments) == NOTHING
 
 
-def test_missing_policy_file_is_an_obstacle(project):
+def test_missing_policy_file_only_causes_a_warning(project):
     shared = {"keyops_policy": "{{ lookup('file', 'policy.yml') | from_yaml }}"}
-    (obstacle,) = check(project, "archive", {"app1": DECRYPTS}, shared)["obstacles"]
-    assert obstacle.startswith("app1: keyops_policy: ")
+    report = check(project, "archive", {"app1": DECRYPTS}, shared)
+    assert report["obstacles"] == []
+    assert report["warnings"][0].startswith("app1: keyops_policy: ")
 
 
 @pytest.mark.parametrize(("playbook", "host"), [("verify_log", DECRYPTS | SHOP), ("archive", SIGNS)])

@@ -6,9 +6,10 @@
 
 This runs in the job's own environment. It contacts no host, and evaluates a value that many hosts share once.
 
-- A variable is an obstacle if none of the hosts that need it can evaluate it.
+- The recovery groups are an obstacle if none of the hosts that need them can evaluate them.
 - A role is an obstacle unless its line is one host's own, and the job has other hosts to serve.
-- Any other failure is a warning: the job serves the other hosts, and reports that one itself.
+- Any other failure is a warning: the job serves the other hosts, and reports that one itself. So is an unreadable
+  policy, because a play may deploy that after the jobs.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ from typing import Any
 
 from ....module_utils._base.errors import FileError, OptionError
 from ..._ansible import ansible_internals, host_samples, key_lists, role_lists, variable_scope
-from ..._ansible.variable_names import KEYS, list_key_lists
+from ..._ansible.variable_names import KEYS
 from ..._items import declarations
 from .findings import Findings, format_lines
 
@@ -109,7 +110,8 @@ class JobInputs:
         if not failures:
             return
 
-        is_obstacle = self.needs.is_certain and not any(map(self._needs_variables, working))
+        serves_others = any(map(self._needs_variables, working))
+        is_obstacle = name == _GROUPS and self.needs.is_certain and not serves_others
         for host, failure in failures.items():
             messages = findings[host].mistakes if is_obstacle else findings[host].warnings
             messages.append(failure)
@@ -117,7 +119,7 @@ class JobInputs:
     def _check_roles(self, findings: Mapping[str, Findings]) -> None:
         failures: dict[tuple[str, str], str] = {}
         for host, variables in self.hosts.items():
-            lines = [name for name in list_key_lists(variables) if isinstance(variables[name], Mapping)]
+            lines = [name for name in key_lists.list_added(variables) if isinstance(variables[name], Mapping)]
             for name in lines:
                 failure = self._try_once(self._try_role, host, name)
                 if failure:
