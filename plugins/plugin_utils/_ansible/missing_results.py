@@ -16,13 +16,19 @@ _MAX_CAUSE_LENGTH = 300
 def explain(result: Mapping[str, object]) -> str | None:
     """Return the cause and the remedy if the host's Python has ended without a result.
 
-    The cause is the last line of the error output, which the result already has and host_output.py has sanitized.
+    The cause is a line of the error output, which the result already has and host_output.py has sanitized.
     """
     if "module_stderr" not in result or not str(result.get("msg")).startswith(_UNPARSED):
         return None
-    lines = str(result["module_stderr"]).strip().splitlines()
-    cause = lines[-1][:_MAX_CAUSE_LENGTH].rstrip(".") if lines else "it printed no error"
+    cause = _choose_line(str(result["module_stderr"]))[:_MAX_CAUSE_LENGTH].rstrip(".")
     return (
         f"The host's Python did not start, or ended without a result (exit status {result.get('rc', 'unknown')}): "
         f"{cause}. Check that ansible_python_interpreter names Python 3.9 or later, and that the account may run it."
     )
+
+
+def _choose_line(error_output: str) -> str:
+    """Return the last line that names an error, or else the last. After a fatal error, Python lists its threads."""
+    lines = error_output.strip().splitlines() or ["it printed no error"]
+    errors = [line for line in lines if "error" in line.lower()]
+    return (errors or lines)[-1].strip()
