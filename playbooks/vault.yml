@@ -26,7 +26,7 @@
           - keyops_vault_agents is defined or keyops_recovery_groups | length > 0
         fail_msg: >-
           Set keyops_vault_admin (the server and an administrator's credential), and either keyops_vault_agents or, for at least one host,
-          keyops_recovery_groups.
+          keyops_recovery_groups. A SQLite vault does not need this playbook.
         quiet: true
 
     - name: Configure the server

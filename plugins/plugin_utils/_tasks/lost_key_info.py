@@ -220,7 +220,7 @@ def _explain_request_problem(
     return (
         f"{cause.rstrip('.')}. Nothing was requested. A key that was delivered or removed does not count as lost: "
         f"{remedy}. Use keyops_request_key_ids to request any archived key, or keyops_request_keys to recover a key "
-        "to another location; with either, name the key's owner in keyops_key_owner."
+        f"to another location; with either, name the key's owner in keyops_key_owner. {DECLARE_ROLE}"
     )
 
 
