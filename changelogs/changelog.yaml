@@ -1302,12 +1302,12 @@ releases:
         fails after a recovery request has expired.
       - people - a file without a column for departures no longer reinstates leavers,
         and a change in the capitalization of a name gives no new keys.
-      - people - a new file's name has the person's address or none. It had ``anna-berg@``
-        for ``anna_berg@``, which may be someone else's.
       - people - a key whose archive is written off, destroyed or frozen is replaced,
         and its certificate leaves the address book.
       - people - a lost device also ends the person's keys from before the list, including
         those of ``former_owners``.
+      - people - a new file's name has the person's address or none. It had ``anna-berg@``
+        for ``anna_berg@``, which may be someone else's.
       - people - a person gets new keys if the chain in their file leads to a stolen
         root, even if a new root has certified the same intermediate.
       - people - a person whose notes are all damaged no longer stops every run.
@@ -1397,8 +1397,8 @@ releases:
       - people - notes have the format ``keyops-person/2``, which 1.4.0 cannot read.
         Upgrade all controllers of a vault before one of them runs ``people``.
       - people - the error for an address in two rows says how to list a shared mailbox.
-      - people - the list may have ``proxyAddresses``, placeholders for no last day, and
-        dates with the day or the month first, if their column shows which.
+      - people - the list may have ``proxyAddresses``, placeholders for no last day,
+        and dates with the day or the month first, if their column shows which.
       - people - the order ``keyops_people_add_device`` serves a phone or a second
         computer, and revokes nothing.
       - people - the profile ``mobile`` gives each key its own file, with one page
@@ -1407,8 +1407,8 @@ releases:
         for an address that is now another person's.
       - people - warn once if new certificates name neither a CRL nor an OCSP responder,
         or last less than 180 days.
-      - people - warnings name an unmapped column with a status or last day, a last row that looks
-        cut off, and garbled or overlong names.
+      - people - warnings name an unmapped column with a status or last day, a last
+        row that looks cut off, and garbled or overlong names.
       - people - warns before the help desk's certificate expires, of waiting pages
         for its former key, and of delivered keys that a restored vault lacks.
       - people playbook - sets the job artifact ``keyops_result``, with the totals
@@ -1460,3 +1460,269 @@ releases:
     - unfit-keys.yml
     - waiting-deliveries.yml
     release_date: '2027-01-03'
+  1.6.0:
+    changes:
+      breaking_changes:
+      - SoftHSM2 - root may no longer write to another user's token. Set ``ansible_become_user``
+        to the token's owner.
+      - compromise - it fails while a ``crl_file`` whose key has no item still accepts
+        a revoked certificate. If that service is gone, provision an item for its
+        key with ``state=absent``.
+      - keyops-agent - at a terminal, it asks for the officer's code before it hands
+        over or repairs shares. Adapt scripts that answer through a pseudo-terminal.
+      - keyops_keys - a variable whose name begins with ``keyops_keys__`` is now a
+        list of keys. Rename your own, of which 1.5.0 warned as unknown. If ``keyops_keys``
+        uses one of them, it is evaluated as before, with a warning.
+      - provision - the role sets ``keyops_provisioned``. Rename a result that your
+        play registers under that name.
+      - schedule - deploy the files of the recovery agents before the role installs
+        a job that needs them.
+      - schedule - once the role has run again, a job waits for one step on a host
+        for only a tenth of its ``timeout``, and at least 15 seconds. Set ``keyops_step_timeout``
+        if a step needs longer.
+      - vault role - with the updated policies, ``retire_host``, and ``compromise``
+        for a host, need the duty ``migrator``.
+      bugfixes:
+      - SoftHSM2 - a key or certificate that root wrote to another user's token was
+        hidden from that user, so a rotation left a service without its key. Such
+        writes are now refused, also in a play that changes the files' owner afterwards.
+        Set ``ansible_become_user`` to the user that the error names.
+      - agent, recovery, testing - a policy in ``module_defaults`` does not apply
+        to the keys of agents, of requesters and of the test's CA.
+      - all modules, prepare - if a host's Python does not start, the message and
+        the summary give its error instead of "No start of json char found".
+      - audit - KL036 and the manual no longer claim that the post-quantum layer protects
+        an archived RSA, EC or X25519 key. It protects ML-KEM keys and disk keys.
+      - compromise - A ``crl_file`` that the playbook cannot update, because its key
+        is not in ``keyops_keys`` or its host has no ``keyops_trusted_roots``, is
+        listed under "Left to do" and fails the run. The run used to pass while that
+        host still accepted the revoked certificate.
+      - compromise - ``--check`` no longer fails on the CRL of an expired CA whose
+        key the real run replaces.
+      - fleet_audit - with ``outcome_dir``, the first 100 ``findings`` are followed
+        by one of each type that they lack.
+      - job_statistics callback - the file is no longer rewritten after every result.
+      - key_export, people - each older certificate of a key has a ``localKeyID``
+        of its own, so that ``openssl pkcs12`` no longer takes it for a CA's.
+      - merge - if one key was archived again before the merge, a change of agents
+        that the copy had completed is still restored for the other keys. Upgrade
+        all controllers before such a merge, because earlier releases would use the
+        copy's shares for that key too.
+      - merge - names each order for a lost device that must be repeated, and each
+        order of ``people`` that a repetition would start afresh.
+      - modules - the value ``null`` for ``policy`` is no longer mistaken for an empty
+        file if ``module_defaults`` reads the policy from a file.
+      - people - ``examples/people`` gives up on a silent mail relay after two attempts,
+        and names the OpenLDAP limit to raise for more than 500 entries.
+      - people - ``examples/people`` puts a revocation on its CRL at once, and tidies
+        expired certificates. For a CA that you have already created, repeat the commands
+        ``bao policy write`` and ``bao write pki/config/auto-tidy`` of ``create-ca.sh``.
+      - people - ``keyops_people_passwords_to``, ``keyops_letters_dir`` and the requester's
+        passphrase and PIN count as not set if they use an undefined variable, as
+        in 1.4.0. A warning names them.
+      - people - a certificate that the issuer ``authority`` has revoked leaves the
+        address book, even if a restored vault lacks the revocation.
+      - people - a departure names the certificates with the person's address that
+        it has not covered.
+      - people - a file of old keys serves all of a person's open orders, and has
+        the keys that were delivered while the order was open. For those, the agents
+        approve a new request.
+      - people - a leaver whose row has the same placeholder as an earlier leaver's
+        is no longer held back.
+      - people - a lost device also bans and revokes the keys that a merge has brought
+        back.
+      - people - a person whose note has a newer release's format is refused. The
+        note was skipped as damaged, and an older state was written after it.
+      - people - a row that keeps neither an address nor a word of its name causes
+        a warning, and a caution to the agents.
+      - people - an ambiguous date no longer holds up a departure if the status shows
+        it, or if both readings have passed.
+      - people - an order by a leaver's address that is now another person's alias
+        asks for the ID. It used to select that other person, whose keys a lost device
+        then banned.
+      - people - check mode now predicts that the policy refuses the recovery groups
+        for a new decryption key.
+      - people - if ``keyops_people`` uses an undefined value on every station, the
+        playbook warns, and fails if it has an order. It used to skip all hosts in
+        silence.
+      - people - if a merge has restored the approvals for a history, the first repetition
+        of its order now writes the file.
+      - people - no longer says that revoked certificates stay valid, and says when
+        an order waits for the person's row.
+      - people - with several stations, the one whose list has the person carries
+        out an order. Another station no longer blocks it, or fails because of it.
+      - people, rotate - a due CRL that cannot be renewed causes only a warning if
+        only delivered certificates need it, none names it, and no ``crl_file`` has
+        it.
+      - people, status, agents - the agents are no longer asked to approve an order
+        that a departure or a later order has withdrawn.
+      - playbooks - the closing summary and ``keyops_result`` group problems by cause
+        before they cut the list, so a frequent problem no longer hides a rare one.
+        Unreachable hosts come last, and take one line of the summary.
+      - private_key, key_archive, audit, status - the printed command that requests
+        a lost key names the owner in its record, so it also works if a role or task
+        has set its own ``key_owner``.
+      - provision - the fact ``keyops_age_recipients`` keeps the identities of the
+        run's earlier calls.
+      - provision, rotate - a CA that only ``keyops_people_keys`` names, and that
+        the run cannot evaluate or read, causes a warning. ``crl_file`` keeps its
+        entries.
+      - rotate - a shared decryption key that is not archived is no longer replaced
+        on one host when nothing is due on the other.
+      - schedule - ``KEYOPS_FAILED_KEYS`` names the declared keys that were not found
+        or could not be read.
+      - schedule - a job is no longer installed if its user or working directory keeps
+        it from reading the recovery agents or a role that its playbook needs. Such
+        a job failed in every run. Set the job's ``directory``. If the job can still
+        serve other hosts, or lacks only the policy, the role warns.
+      - schedule - a job that is terminated has a complete log, and names the hosts
+        that had not answered. The failure hook's lists are grouped by cause before
+        they are cut.
+      - status - It no longer advises ``rotate``, ``provision`` or ``archive`` for
+        a key that is not in ``keyops_keys``, which they skip.
+      - vault server - a retry moves on to the next address of the server's name,
+        so one sealed node no longer fails a run. HashiCorp Vault's statuses 474 and
+        530 are retried.
+      - vault server - a run waits for ``timeout`` only once while the server is down.
+        Later hosts try once, and a success ends the outage.
+      - vault server - listings use ``GET``, so they pass proxies that reject the
+        method ``LIST``. They no longer ask OpenBao for pages, each of which cost
+        it as much as the whole list.
+      minor_changes:
+      - all modules - a task fails with ``AnsibleNotKnown`` if a release of ansible-core
+        would write the module to the host's disk.
+      - all modules and roles - a run starts faster. The controller keeps the collection's
+        bytecode in ``__pycache__``, and ansible-core 2.19 to 2.22 pack modules without
+        parsing their files. The page on AWX shows how to compile a read-only installation
+        beforehand. Run ``ansible-galaxy collection verify`` before the first play,
+        because it reports those directories.
+      - archive - The summary counts the hosts that had nothing to archive, and the
+        keys that each pattern has matched.
+      - audit - The new findings KL061 to KL063 (medium) report the loss, the expired
+        certificate and the due CRL of such a key. The totals of keys and of expired
+        certificates include it.
+      - audit - reports a declared decryption key that hosts certify for different
+        names, as KL009 with the severity ``medium``.
+      - compromise - a former key of a CA that the run names is destroyed, unless
+        its item has ``old_keys=keep``.
+      - compromise playbook - a compromised host's current keys are banned before
+        the vault's history is read, and the history is read once instead of four
+        times.
+      - documentation - the page "Everyday questions" shows how to list keys, archives
+        and recoveries, and how to stop using the collection and keep the keys. The
+        pages for a lost key, a stolen key and a restored vault are numbered steps.
+      - 'keyops_keys - every playbook also manages the keys in each ``keyops_keys__NAME``,
+        which is a list or ``{role: NAME}``. Add that line to the inventory for each
+        role that declares keys.'
+      - keyops_keys, key_archive - With the option ``match``, an item stands for the
+        key files that an application writes to a directory. They are archived and
+        audited, and a pruned one can be requested by its path.
+      - modules - a module that changes a key warns if the host has ``keyops_policy``
+        or ``keyops_vault`` and the task lacks that option. Set ``policy`` or ``vault``
+        to ``null`` if that is intended.
+      - modules - the action group ``keyops.lifecycle.policy`` lets ``module_defaults``
+        set ``policy`` for all modules that accept it.
+      - people - ``date_order`` in ``keyops_people_columns`` declares the order of
+        day and month.
+      - people - ``keyops_people_domains`` lists the firm's mail domains. Other addresses
+        are left out and counted, and so are the rows of guests.
+      - provision - the result ``keyops_provisioned.by_key`` has each key's ID and
+        certificate, and whether either has changed.
+      - provision - warns if hosts have one signing key outside a shared HSM, or certify
+        one decryption key for different names, as a cloned machine does. The warning
+        has the command that gives the clone its own key, and stays a warning with
+        ``keyops_strict``.
+      - provision, validate - warn if a role's ``vars/`` or an unrelated group hides
+        a list of keys, and if two roles declare one key differently.
+      - recovery_request - the whole event log is no longer read once the playbook
+        ``agents`` has run on the vault. Before that, it is read once instead of twice.
+      - request, recover - warn that a key without an item is written unencrypted,
+        and with which owner and mode.
+      - rotate - a host with nothing to do takes two or three tasks instead of four.
+      - rotate - a scheduled job works in batches, so a run without time for all hosts
+        still renews those that it reaches. The next one begins with the most urgent
+        hosts and the remaining ones.
+      - rotate - replaces a clone's decryption key without ``split_shared`` if ``keyops_rotate_key_ids``
+        names it. That clone then no longer blocks the rotation of its original.
+      - rotate, archive - Warn of a key that was provisioned or archived but is not
+        in ``keyops_keys``, if it is lost, if today's agents cannot recover it, or
+        if its CRL is due. These stay warnings with ``keyops_strict``.
+      - schedule - a host whose step stays silent for a tenth of the job's ``timeout``
+        is unreachable, and the others continue. ``keyops_step_timeout`` sets another
+        deadline, also for other runs. Run the role again to update installed jobs.
+      - schedule role - the manual now runs ``verify_log`` daily, because each run
+        reads the whole log. Consider changing an hourly job.
+      release_summary: Keys that a team's own roles declare are renewed, audited and
+        recovered like the inventory's, and a scheduled job archives the keys that
+        an application writes. The nightly ``rotate`` of a large fleet is faster,
+        and continues past hosts that do not answer. An unsigned note in the vault
+        can no longer destroy a CA's key. To upgrade from 1.5.0, install this release
+        on all controllers of a vault, and run ``vault`` (for a vault server) and
+        then ``provision``.
+      security_fixes:
+      - keyops-agent - a forged letter about a handover or a lost agent needed only
+        the codes of the agents who would receive the shares. At a terminal, the agent
+        must now also type the officer's code, which the playbook ``agents`` prints.
+        Upgrade the controllers before the agents. A script that pipes its answers
+        keeps working, with a warning.
+      - people - a certificate from the vault enters the address book or a file's
+        chain only if the station's receipt, an issuer or ``keyops_trusted_roots``
+        vouches for it. If no CA is known, it is added with a warning. List the root
+        of a former CA whose certificates are adopted or belong in histories.
+      - people - a writer of the vault could put any path and address into ``waiting.json``,
+        and any address into a CSR. Addresses now come from the list, and a path must
+        be that person's file or page in ``keyops_people_dir``. The table leaves out
+        a person without a valid row, with a warning.
+      - provision, rotate - a ban, or a note that a host is out of service, no longer
+        lets one host destroy a CA's key or an unarchived decryption key that another
+        host declares with ``shared_hsm``.
+      - recovery_request - a faulty or compromised host could return another request
+        than the ordered one, and the playbooks printed its code. The controller now
+        compares its keys, key owner, host, destinations and reason, and fails with
+        ``RequestMismatch`` before it stores the request.
+      - rotate - a ban or revocation no longer begins a rotation that destroys a CA's
+        key on a token through ``destroy_unarchived``, unless the run names the key.
+      - rotate, retire_host, key_rotation - a ban in the vault, which any scheduled
+        job's login can write, no longer destroys a CA's key. ``rotate`` replaces
+        the key and keeps it unused, or fails if the token would lose it at the switch.
+        It prints the ``compromise`` command that destroys the key.
+      - vault - where the log is signed, an event ``migrate`` without a known signature
+        still closes the vault, but errors report that it is not signed, and omit
+        its address.
+      - vault role - the auditor can no longer ban a key or write a person's state,
+        and only the migrator can record a host as compromised, retired or rebuilt.
+        Run the playbook ``vault`` to apply this; older policies keep working. ``retire_host``,
+        and ``compromise`` for a host, then fail without their documented duty ``migrator``.
+    fragments:
+    - banned-ca-keys.yml
+    - clones-and-token-owners.yml
+    - everyday-questions.yml
+    - faster-start.yml
+    - incidents-and-history.yml
+    - issuers-and-backends.yml
+    - keys-in-roles.yml
+    - keys-of-applications.yml
+    - merge-key-by-key.yml
+    - modules-and-unlisted-keys.yml
+    - narrower-duties.yml
+    - officer-codes.yml
+    - overlapping-orders.yml
+    - people-after-merge.yml
+    - people-directories.yml
+    - people-example.yml
+    - people-leavers.yml
+    - people-notes.yml
+    - people-preview-and-merged-approvals.yml
+    - plays-of-1-4.yml
+    - porting-guide.yml
+    - post-quantum-claims.yml
+    - preview-of-stolen-expired-ca.yml
+    - problems-by-cause.yml
+    - python-does-not-start.yml
+    - schedule-unreadable-inputs.yml
+    - scheduled-batches.yml
+    - summary.yml
+    - undeclared-keys.yml
+    - undefined-staff-list.yml
+    - vault-outages.yml
+    release_date: '2027-01-04'

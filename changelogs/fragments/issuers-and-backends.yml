@@ -1,3 +1,0 @@
----
-trivial:
-  - Code asks an issuer or a vault backend for its capabilities instead of testing its name.

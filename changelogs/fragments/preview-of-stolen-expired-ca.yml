@@ -1,3 +1,0 @@
----
-bugfixes:
-  - compromise - ``--check`` no longer fails on the CRL of an expired CA whose key the real run replaces.
