@@ -21,6 +21,8 @@ from simulation.token_reader import TokenObject
 
 #: The warning for a shared key whose new successor is left to the next run.
 SWITCHED_ONCE = "a run switches a shared key only once"
+#: The warning for one whose new successor waits for other hosts.
+_SWITCH_WAITS = "The old key stays in use"
 _OPERATIONS = frozenset({"sign", "sign_recover", "decrypt", "unwrap", "derive"})
 
 
@@ -164,8 +166,9 @@ def _require_clean_switch(step: Transition, host: Host, name: str) -> None:
     keys = [found for found in list_objects(step.after, host, name) if found.private_key]
     detail = f"{host.name} has {[key.label for key in keys]}"
     require(len({key.key_id for key in keys}) == len(keys), "token: duplicate", detail)
-    if host.token.is_shared and SWITCHED_ONCE in step.outcome.screen:
-        keys = [key for key in keys if key.label != f"{name}.next"]
+    if host.token.is_shared and any(text in step.outcome.screen for text in (SWITCHED_ONCE, _SWITCH_WAITS)):
+        former = {key.key_id for key in list_keys_in_use(step.before, host, name)}
+        keys = [key for key in keys if key.label != f"{name}.next" or key.key_id in former]
     require(name != TOKEN_TLS_KEY or len(keys) == 1, "token: old signing key", detail)
 
 
