@@ -1497,6 +1497,8 @@ releases:
         is not in ``keyops_keys`` or its host has no ``keyops_trusted_roots``, is
         listed under "Left to do" and fails the run. The run used to pass while that
         host still accepted the revoked certificate.
+      - compromise - it passed while a stolen, archived key without an item was still
+        in its file, if that was encrypted or outside ``keyops_audit_paths``.
       - compromise - ``--check`` no longer fails on the CRL of an expired CA whose
         key the real run replaces.
       - fleet_audit - with ``outcome_dir``, the first 100 ``findings`` are followed

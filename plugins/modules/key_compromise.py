@@ -129,6 +129,11 @@ volumes:
   returned: success
   type: dict
   version_added: 1.2.0
+_near_keys:
+  description: Internal. By host, an item for each file in which the vault expects a stolen key, to be searched too.
+  returned: success
+  type: dict
+  version_added: 1.6.0
 affected_hosts:
   description: The hosts in O(found) that have a stolen key, or on which a rotation has replaced one.
   returned: success

@@ -64,6 +64,7 @@ from .._workflows.incidents import (
     compromise_report,
     compromise_steps,
     host_keys,
+    recorded_copies,
     revocations,
     shared_hsm_keys,
     stale_crl_files,
@@ -143,6 +144,9 @@ def _run_theft(
     revoked = _record_revocations(task, history, survey, key_ids, copies)  # 4
     remaining_steps = list(compromise_steps.list_for_key_ids(unknown, undecided))
     remaining_steps += _list_remaining_steps(task, survey, key_ids, unknown, copies)
+    archived = KeyEvidence(task.vault, key_ids & survey.archives.keys(), survey.archives)
+    files = recorded_copies.find_files(archived, fleet)
+    remaining_steps += recorded_copies.list_steps(files, copies)
     remaining_steps += _list_steps_for_revocations(task, revoked, has_roots)
     disks = stolen_disk_keys.evaluate(task.vault, survey, key_ids, searches)
     if params["found"] is not None:
@@ -157,6 +161,7 @@ def _run_theft(
         "affected_hosts": _list_affected_hosts(task, key_ids, copies, devices),
         "devices": devices,
         "volumes": stolen_disk_keys.list_devices_to_search(survey, key_ids),
+        "_near_keys": {host: [{"key": path} for path in paths] for host, paths in files.items()},
         "to_revoke": revoked.to_revoke,
         "to_confirm": revoked.to_confirm,
         "revocation_reason": "keyCompromise",
@@ -263,6 +268,7 @@ def _run_departure(
         "affected_hosts": [],
         "devices": {},
         "volumes": {},
+        "_near_keys": {},
         "to_revoke": outcome.revoked.to_revoke,
         "to_confirm": outcome.revoked.to_confirm,
         "revocation_reason": "cessationOfOperation",

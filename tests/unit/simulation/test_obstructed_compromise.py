@@ -121,6 +121,45 @@ def test_an_unreadable_key_is_left_to_do_although_the_vault_records_another_one_
 
 
 @pytest.mark.system
+@pytest.mark.parametrize("is_encrypted", [False, True])
+def test_an_archived_key_without_an_item_is_left_to_do_even_outside_the_audits_paths(simulation, is_encrypted):
+    world = simulation.world
+    host = world.add_host("old-files", "other")
+    item = host.items["old-files"]
+    (host.disk / "application").mkdir()
+    item["key"] = str(host.disk / "application" / "data.key")
+    if is_encrypted:
+        item["passphrase"] = services.PASSPHRASE
+    assert play(world, "provision").succeeded
+    stolen_id = read_key_id(item)
+    del host.items["old-files"]
+
+    outcome = report_theft(world, stolen_id)
+    assert not outcome.succeeded
+    assert item["key"] in outcome.message
+
+    host.items["old-files"] = item
+    outcome = report_theft(world, stolen_id)
+    assert outcome.succeeded, outcome.message
+    assert read_key_id(item) != stolen_id
+
+
+@pytest.mark.system
+def test_a_deleted_key_without_an_item_leaves_nothing_to_do(simulation):
+    world = simulation.world
+    host = world.add_host("old-files", "other")
+    assert play(world, "provision").succeeded
+    item = host.items.pop("old-files")
+    stolen_id = read_key_id(item)
+    Path(item["key"]).unlink()
+
+    outcome = report_theft(world, stolen_id)
+
+    assert outcome.succeeded, outcome.message
+    assert "Not checked" not in outcome.screen
+
+
+@pytest.mark.system
 @pytest.mark.parametrize("name", ["old-files", "signing"])
 def test_a_stolen_key_without_an_archive_stays_until_it_is_expendable(simulation, name):
     world = simulation.world
