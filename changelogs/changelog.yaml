@@ -1473,6 +1473,9 @@ releases:
       - keyops_keys - a variable whose name begins with ``keyops_keys__`` is now a
         list of keys. Rename your own, of which 1.5.0 warned as unknown. If ``keyops_keys``
         uses one of them, it is evaluated as before, with a warning.
+      - people - ``waiting.json`` and ``waiting.csv`` leave out the files of people
+        whom the list lacks, and those under an earlier spelling of ``keyops_people_dir``.
+        A warning names them.
       - provision - the role sets ``keyops_provisioned``. Rename a result that your
         play registers under that name.
       - schedule - deploy the files of the recovery agents before the role installs
@@ -1480,6 +1483,12 @@ releases:
       - schedule - once the role has run again, a job waits for one step on a host
         for only a tenth of its ``timeout``, and at least 15 seconds. Set ``keyops_step_timeout``
         if a step needs longer.
+      - schedule - a scheduled ``rotate`` then also works in batches, unless the file
+        of ``keyops_rotation_notify`` shows that it needs all hosts. If other tasks
+        of yours do, give the job the variable ``keyops_serial=100%``.
+      - vault server - after a task has waited for ``timeout`` in vain, later tasks
+        try only once. If your play then starts or unseals the server, let it wait
+        for that, for example with ``until``.
       - vault role - with the updated policies, ``retire_host``, and ``compromise``
         for a host, need the duty ``migrator``.
       bugfixes:

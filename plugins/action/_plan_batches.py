@@ -13,6 +13,7 @@ from ..plugin_utils._ansible import guards, required_hosts, scheduled_run
 from ..plugin_utils._ansible.ansible_internals import iterate_host_variables
 from ..plugin_utils._ansible.controller_task import ControllerTask
 from ..plugin_utils._lifecycle.batches import host_ties, planning
+from ..plugin_utils._lifecycle.batches.notify_files import NotifyFiles
 from ..plugin_utils._lifecycle.batches.timetable import Timetable
 from ..plugin_utils._workflows.validation.inventory_action import InventoryAction
 
@@ -38,12 +39,15 @@ class ActionModule(InventoryAction):
 
     def _plan(self, hosts: list[str], history: planning.History) -> Timetable:
         reader = host_ties.TieReader(self._templar)
+        notify_files = NotifyFiles(self._templar)
         ties = {}
+        needs_one_batch = False
         for host, variables, _own in iterate_host_variables(hosts, self._variables):
             ties[host] = reader.read(host, variables)
-        batches = planning.plan(ties, history, int(self._variables["ansible_forks"]))
+            needs_one_batch = needs_one_batch or notify_files.needs_all_hosts(host, variables)
+        batches = [hosts] if needs_one_batch else planning.plan(ties, history, int(self._variables["ansible_forks"]))
         compared_hosts = [host for host in hosts if host_ties.UNARCHIVED_KEYS in ties[host]]
-        return Timetable(batches, compared_hosts)
+        return Timetable(batches, compared_hosts, follows_short_run=bool(history.unvisited))
 
 
 def _fits_in_pattern(host: str) -> bool:

@@ -145,6 +145,7 @@ def test_the_history_has_the_order_for_the_next_run(job: ScheduledJob) -> None:
     run(job, 2, visited_hosts=["a"], unvisited_hosts=["new", "c", "b"], awaited_seconds={"b": 0, "c": 15})
 
     history = json.loads(job.read("state/job/history.json"))
+    assert history.pop("unvisited") == ["new", "c", "b"]
     assert history == {"urgent": ["a"], "visited": ["b", "a", "c"], "silent": ["c"], "stalled": ["c"]}
     assert job.read("hosts") == "b\nc"
     assert 'keyops_job_hosts_unreachable{name="job"} 1\n' in job.read("metrics/keyops_job.prom")

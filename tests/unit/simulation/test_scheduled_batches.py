@@ -101,6 +101,28 @@ def test_only_hosts_that_may_share_a_key_are_tied(fleet, monkeypatch, usage, opt
     assert bool(ties["host0"] & ties["host4"]) == is_tied
 
 
+@pytest.mark.parametrize(
+    ("task", "is_one_batch"),
+    [
+        ("{debug: {msg: reload}, run_once: true}", True),
+        ("{debug: {var: ansible_play_batch}}", True),
+        ("{debug: {var: hostvars.host6.keyops_rotation}}", True),
+        ("{debug: {var: hostvars.host6.ansible_host}}", False),
+        (None, False),
+    ],
+)
+def test_notify_tasks_that_work_on_the_whole_play_get_all_hosts_in_one_batch(fleet, task, is_one_batch):
+    provision(fleet)
+    path = fleet.directory / "notify.yml"
+    if task:
+        path.write_text(f"- {task}")
+    fleet.hosts["host4"]["keyops_rotation_notify"] = str(path)
+
+    outcome, _rotated = rotate(fleet, time_limit=0.001)
+
+    assert ("NOT STARTED" not in outcome.screen) == is_one_batch
+
+
 def test_keyops_serial_keeps_its_own_batches(fleet):
     provision(fleet)
     outcome, _rotated = rotate(fleet, time_limit=0.001, keyops_serial=1)

@@ -36,11 +36,13 @@ class History:
         urgent: The hosts with a certificate that expires soon, the earliest first.
         visited: The hosts that have had their turn, the most recent last.
         silent: The hosts that did not answer in the last run.
+        unvisited: The hosts that had not finished their turn when the last run ended.
     """
 
     urgent: Sequence[str] = ()
     visited: Sequence[str] = ()
     silent: Sequence[str] = ()
+    unvisited: Sequence[str] = ()
 
 
 def read_history(path: str) -> History:
@@ -49,7 +51,7 @@ def read_history(path: str) -> History:
         stored = json.loads(Path(path).read_bytes())
     except FileNotFoundError:
         return History()
-    return History(stored["urgent"], stored["visited"], stored["silent"])
+    return History(stored["urgent"], stored["visited"], stored["silent"], stored["unvisited"])
 
 
 def plan(ties: Mapping[str, Collection[Hashable]], history: History, forks: int) -> list[list[str]]:

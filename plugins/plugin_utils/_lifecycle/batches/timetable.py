@@ -26,6 +26,7 @@ class Timetable:
         paces: For each batch that has ended, its seconds per host.
         succeeded_hosts: The hosts that have finished their batch without a failure.
         postponed_hosts: The hosts of the batches for which no time was left.
+        follows_short_run: The job's last run did not reach all hosts.
     """
 
     batches: list[list[str]] = field(default_factory=list)
@@ -34,6 +35,7 @@ class Timetable:
     paces: list[float] = field(default_factory=list)
     succeeded_hosts: list[str] = field(default_factory=list)
     postponed_hosts: list[str] = field(default_factory=list)
+    follows_short_run: bool = False
 
     def list_hosts(self, first_batch: int = 0) -> list[str]:
         """Return the hosts of a batch and of all later ones."""
@@ -59,10 +61,18 @@ class Timetable:
         self.batch_start = elapsed
         if index + 1 == len(self.batches):
             return
-        # The best pace counts, because the slower batches had the urgent hosts, or a silent one.
-        expected_end = elapsed + min(self.paces) * len(self.batches[index + 1])
+        expected_end = elapsed + self._estimate_pace() * len(self.batches[index + 1])
         if expected_end > time_limit * _SHARE_FOR_BATCHES:
             self.postponed_hosts = self.list_hosts(index + 1)
+
+    def _estimate_pace(self) -> float:
+        """Return the best pace, because the slower batches had the urgent hosts, or a silent one.
+
+        The first batch may have had all of the run's work, so its pace alone does not stop a job that used to fit.
+        """
+        if len(self.paces) == 1 and not self.follows_short_run:
+            return 0
+        return min(self.paces)
 
     def save(self) -> None:
         """Keep it for the later tasks of the run."""

@@ -4,7 +4,7 @@
 
 """Keep what the next rotation needs to order its hosts (plugins/plugin_utils/_lifecycle/batches/planning.py).
 
-The history affects only the order, so no problem with its file fails a run.
+The history affects only the order and the batches, so no problem with its file fails a run.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from job_keys import ExpiryTimes, list_stalled_hosts, read_causes
 
 #: By default, no certificate is due earlier before its expiry.
 URGENT_SECONDS = 30 * 86400
-_MEMBERS = ("urgent", "visited", "silent", "stalled")
+_MEMBERS = ("urgent", "visited", "silent", "stalled", "unvisited")
 
 
 def discard_damaged_history(job: Job, log: TextIO) -> None:
@@ -62,6 +62,7 @@ def build_history(
         "visited": [*visited_earlier, *statistics.get("visited_hosts", ()), *newly_stalled],
         "silent": unreachable + newly_stalled,
         "stalled": stalled,
+        "unvisited": list(statistics.get("unvisited_hosts", ())),
     }
 
 

@@ -53,6 +53,15 @@ def test_a_batch_starts_if_it_fits_at_the_best_pace(elapsed, postponed):
     assert timetable.postponed_hosts == postponed
 
 
+@pytest.mark.parametrize(
+    ("elapsed", "follows_short_run", "is_postponed"), [(60, False, False), (60, True, True), (86, False, True)]
+)
+def test_a_slow_first_batch_does_not_stop_a_job_that_used_to_fit(elapsed, follows_short_run, is_postponed):
+    timetable = Timetable([["a"], ["b"]], follows_short_run=follows_short_run)
+    timetable.end_batch(0, elapsed, time_limit=100)
+    assert bool(timetable.postponed_hosts) == is_postponed
+
+
 def test_the_last_play_has_only_one_host_that_has_succeeded():
     timetable = Timetable([list("abcd"), ["e"]], succeeded_hosts=list("bc"), postponed_hosts=["e"])
     assert timetable.list_closing_hosts() == list("abd")
