@@ -21,6 +21,7 @@ from ...module_utils._base.errors import (
     record_missing_library,
 )
 from ...module_utils._base.formats import canonical, clocks, times
+from ...module_utils._base.remedy_rows import offer
 from ...module_utils._pki.discovery import describe
 from ...module_utils._pki.keys import certificate_parts, identity, post_quantum
 from ...module_utils._pki.keys.usage_attribute import CONFLICT, classify_bits
@@ -348,10 +349,12 @@ def list_warnings(item: KeyItem, inspection: InspectionRow, csr: HostCsr, curren
     elif inspection["foreign_key"]:
         differences = _list_differences(current, csr)
         if all(_list_differences(current, other) for other in _list_equivalent_csrs(csr, item, item["issuer_id"])):
+            key_id = csr.content.key_id
+            command = f"run the playbook rotate with -e keyops_rotate_key_ids={key_id}"
             yield (
                 f"{item['certificate']}: another tool installed this certificate, so it is kept, although it "
                 f"{describe.escape_for_display('; '.join(differences))}. Correct request, or replace it and its key "
-                f"now: run the playbook rotate with -e keyops_rotate_key_ids={csr.content.key_id}"
+                f"now: {offer(command, 'replace_key', key_id=key_id)}"
             )
 
     current_issuer = inspection["issuer_id"]

@@ -43,6 +43,9 @@ def check_own_call_applies_the_names(step: Transition) -> Iterator[str]:
     for host, item in _list_certified_items(step):
         if step.run.limit not in (None, host.name) or item.get("issuer") is False or step.is_skipped(item):
             continue
+        is_unchanged = step.after.files.get(item["certificate"]) == step.before.files.get(item["certificate"])
+        if is_unchanged and f"{item['certificate']}: another tool installed this certificate" in step.outcome.screen:
+            continue
         certificate = _read_leaf(step.after.files, item["certificate"])
         is_applied = certificate is not None and _has_declared_names(certificate, item)
         require(is_applied, "role: names not applied", f"{item['key']} on {host.name} lacks a name of its item")
