@@ -43,13 +43,23 @@ def check_own_call_applies_the_names(step: Transition) -> Iterator[str]:
     for host, item in _list_certified_items(step):
         if step.run.limit not in (None, host.name) or item.get("issuer") is False or step.is_skipped(item):
             continue
-        is_unchanged = step.after.files.get(item["certificate"]) == step.before.files.get(item["certificate"])
-        if is_unchanged and f"{item['certificate']}: another tool installed this certificate" in step.outcome.screen:
+        if _is_kept_for_another_tool(step, item) or _is_delivered(step, host, item):
             continue
         certificate = _read_leaf(step.after.files, item["certificate"])
         is_applied = certificate is not None and _has_declared_names(certificate, item)
         require(is_applied, "role: names not applied", f"{item['key']} on {host.name} lacks a name of its item")
         yield "role: its own call has certified a key"
+
+
+def _is_kept_for_another_tool(step: Transition, item: dict) -> bool:
+    path = item["certificate"]
+    is_unchanged = step.after.files.get(path) == step.before.files.get(path)
+    return is_unchanged and f"{path}: another tool installed this certificate" in step.outcome.screen
+
+
+def _is_delivered(step: Transition, host: Host, item: dict) -> bool:
+    exported = [key["key"] for export in host.variables.get("keyops_exports", ()) for key in export["keys"]]
+    return item["key"] in exported and step.after.find_key(item["key"]) is None
 
 
 def _list_certified_items(step: Transition) -> Iterator[tuple[Host, dict]]:
