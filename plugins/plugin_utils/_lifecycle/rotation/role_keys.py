@@ -12,16 +12,17 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from ....module_utils._base.errors import KeyopsError
+from ....module_utils._base.errors import CertificateRefused, KeyopsError
 from ....module_utils._pki.keys import pem
 from ....module_utils._protocol.rotated_keys import CERTIFICATES
 from ..._certificates import issued, role_names
 from ..._certificates.issued import IssuedCertificate
 from ..._certificates.issuer_kinds import registry
 from ..._certificates.issuer_kinds.issuer import IssuerContext
+from ..._state.ledger import standing
 from ..trust import trust_lists
 from . import recorded_names
-from .key_plans import NextStep
+from .key_plans import REPLACING_STEPS, NextStep
 from .planned_keys import PlannedKey
 from .rotation_state import RotationState
 
@@ -32,14 +33,28 @@ def warn_of_missing(state: RotationState, key: str) -> None:
 
 
 def skip_uncertified(state: RotationState) -> None:
-    """Warn of each role's key that would get its first certificate, and stop it. A banned key is still replaced."""
+    """Stop each role's key that would get its first certificate. It fails if its file has another key's."""
     for planned in state.select(NextStep.CERTIFY, NextStep.DISCARD, NextStep.PREPARE):
-        if planned.plan.is_banned:
-            continue
         item = state.items.get_declaration(planned.key)
-        if item.role and state.items.can_renew(planned.key) and _find_certificate(state, planned) is None:
-            state.warnings.append(role_names.explain_missing(state.host.name, item, "certificate"))
+        if not (item.role and state.items.can_renew(planned.key)):
+            continue
+        if _find_certificate(state, planned) or _must_be_replaced_first(state, planned):
+            continue
+        message = role_names.explain_missing(state.host.name, item, "certificate")
+        if planned.plan.is_urgent:
+            error = CertificateRefused(f"{message}. Its services cannot load it with another key's certificate")
+            state.progress.fail(planned.key, error)
+        else:
+            state.warnings.append(message)
             state.progress.of(planned.key).is_stopped = True
+
+
+def _must_be_replaced_first(state: RotationState, planned: PlannedKey) -> bool:
+    """Return whether this run replaces a key that the role's call would refuse: it is banned, or its owner has left."""
+    if planned.plan.is_banned:
+        return True
+    is_replaced = planned.plan.step in REPLACING_STEPS
+    return is_replaced and bool(standing.find_departed_keys(state.host.vault, [str(planned.row["key_id"])]))
 
 
 def has_other_names(state: RotationState, planned: PlannedKey) -> bool:

@@ -22,7 +22,8 @@ _KEY_ID = re.compile(r"\b[0-9a-f]{8,}\b")
 def check_other_runs_keep_the_names(step: Transition) -> Iterator[str]:
     """Require that a run without the role certifies a role's key only with the names of its former certificate.
 
-    If that file is gone, they must be the names of any earlier certificate.
+    If that file is gone, they must be the names of any earlier certificate. The successor of a departed owner's key
+    that never had a certificate gets those of its item.
     """
     if step.run.calls_roles:
         return
@@ -31,7 +32,9 @@ def check_other_runs_keep_the_names(step: Transition) -> Iterator[str]:
         allowed = [_read_names(former)] if former else _list_earlier_names(step)
         for certificate in _list_new_certificates(step, item):
             names = _read_names(certificate)
-            require(names in allowed, "role: other names", f"{item['key']} on {host.name} is certified for {names}")
+            is_first = former is None and _has_uncertified_key_of_leaver(step, item)
+            is_allowed = names in allowed or (is_first and _has_declared_names(certificate, item))
+            require(is_allowed, "role: other names", f"{item['key']} on {host.name} is certified for {names}")
             is_changed = not _has_declared_names(certificate, item)
             yield f"role: {step.run.playbook} keeps the names{' that the role has changed' if is_changed else ''}"
 
@@ -49,6 +52,14 @@ def check_own_call_applies_the_names(step: Transition) -> Iterator[str]:
         is_applied = certificate is not None and _has_declared_names(certificate, item)
         require(is_applied, "role: names not applied", f"{item['key']} on {host.name} lacks a name of its item")
         yield "role: its own call has certified a key"
+
+
+def _has_uncertified_key_of_leaver(step: Transition, item: dict) -> bool:
+    key = step.before.find_key(item["key"])
+    if key is None or key.certificates:
+        return False
+    owners = {revision["key_owner"] for revision in step.before.vault.records.get(key.key_id, ())}
+    return not owners.isdisjoint(step.ledger.told.departed)
 
 
 def _is_kept_for_another_tool(step: Transition, item: dict) -> bool:
