@@ -37,7 +37,8 @@ def check_status_of_certificates(step: Transition) -> Iterator[str]:
         yield from _check_host(step, host, rows)
 
     crl = step.after.crl
-    has_issuer = any(_uses_the_ca(host) for host in step.list_hosts())
+    is_behind_tasks = "keyops_issuer" in step.world.variables  # a run then does not see the CA's CRL
+    has_issuer = not is_behind_tasks and any(_uses_the_ca(host) for host in step.list_hosts())
     if step.run.playbook == "rotate" and crl is not None and has_issuer:
         for ca in status["certificates"]["cas"]:
             if ca["name"] == crl.issuer.rfc4514_string():
@@ -153,7 +154,7 @@ def _check_host(step: Transition, host: Host, rows: dict[str, dict]) -> Iterator
         row = rows.get(locations.get_name(item["key"]))
         detail = f"for {item['key']}, it has {row}"
         chain = _read_chain(step, item)
-        if row is None and step.is_skipped(item):
+        if step.is_skipped(item) and (row is None or step.ledger.has_unmerged_rollback):
             continue
         if row and row["state"] == "withdrawn":
             continue

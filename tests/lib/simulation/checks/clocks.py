@@ -17,7 +17,10 @@ from simulation.ledger import State
 
 
 def check_valid_certificates_stay_valid(step: Transition) -> Iterator[str]:
-    """Require that a rotation under a wrong clock leaves a valid certificate wherever it has found one."""
+    """Require that a rotation under a wrong clock leaves a valid certificate wherever it has found one.
+
+    A banned key is replaced whatever the clocks say.
+    """
     if step.run.playbook != "rotate" or not step.world.clock.errors or step.is_mistyped:
         return
     now = step.world.clock.now()
@@ -28,6 +31,8 @@ def check_valid_certificates_stay_valid(step: Transition) -> Iterator[str]:
             if before is None or after is None or not _is_valid(before, now):
                 continue
             key = step.before.find_key(item["key"])
+            if key and step.after.vault.has(f"freezes/ban/{key.key_id}"):
+                continue
             if key and key.key_id == pki.compute_key_id(before.public_key()):
                 detail = f"{name} on {host.name} now has a certificate from {after.not_valid_before_utc}, at {now}"
                 require(_is_valid(after, now), "3: wrong clock", detail)
