@@ -35,6 +35,7 @@ def read_variables(remedy: dict) -> dict:
 
 
 _SET_SUBJECT = "Set request.subject to "
+_UNKNOWN_SERIAL = "no valid certificate of these keys has the serial number "
 
 
 @action
@@ -165,6 +166,8 @@ def correct(simulation: Simulation, remedy: dict, failed: Run) -> None:
     """Give up a procedure for a host, a freeze or a key that no longer exists. A typing error lasts for one run."""
     if remedy["text"].startswith(_SET_SUBJECT):
         _keep_root_subject(simulation, remedy["text"].removeprefix(_SET_SUBJECT))
+    if remedy["text"].startswith(_UNKNOWN_SERIAL):
+        _omit_serial(simulation, failed, remedy["text"].removeprefix(_UNKNOWN_SERIAL))
     if "declare its item again" in remedy["text"] and simulation.world.mesh:
         _repeat_with_abandoned_cas(simulation, failed)
     name = failed.variables.get("keyops_host") or failed.variables.get("keyops_compromised_host")
@@ -174,6 +177,15 @@ def correct(simulation: Simulation, remedy: dict, failed: Run) -> None:
     is_key_gone = "leave it out" in remedy["text"] and incidents.has_left_no_trace(simulation, failed)
     if is_host_gone or is_freeze_gone or is_key_gone:
         simulation.unfinished = {subject: run for subject, run in simulation.unfinished.items() if run != failed}
+
+
+def _omit_serial(simulation: Simulation, failed: Run, unknown: str) -> None:
+    """Stop naming a certificate that the operator has from the ledger, and that no run has recorded."""
+    for subject, begun in simulation.unfinished.items():
+        if begun == failed:
+            serials = [serial for serial in failed.variables["keyops_revoked_by_hand"] if serial != unknown]
+            variables = {**failed.variables, "keyops_revoked_by_hand": serials}
+            simulation.unfinished[subject] = replace(failed, variables=variables)
 
 
 def _repeat_with_abandoned_cas(simulation: Simulation, failed: Run) -> None:
