@@ -6,7 +6,8 @@
 
 from __future__ import annotations
 
-from typing import Any
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Any
 
 from ..module_utils._protocol.common import TaskResult
 from ..modules.key_archive import ARGUMENT_SPEC
@@ -16,6 +17,9 @@ from ..plugin_utils._ansible.lifecycle_action import LifecycleAction
 from ..plugin_utils._ansible.variable_scope import VariableScope
 from ..plugin_utils._custody.archive.vault_guard import VaultGuard
 from ..plugin_utils._tasks.key_archive import run
+
+if TYPE_CHECKING:
+    from ..plugin_utils._items.declarations import Declaration
 
 
 class ActionModule(LifecycleAction):
@@ -51,12 +55,22 @@ class ActionModule(LifecycleAction):
         if not task.params["_registers_declared"]:
             return run(task)
         # Not at the top: the schema of keyops_keys is slow to load, and only the role needs it here.
-        from ..plugin_utils._certificates import role_names
         from ..plugin_utils._custody.archive import key_locations
         from ..plugin_utils._items import declarations
 
         role_drift.check(self._templar, self._variables, task.warn)
         scope = VariableScope(self._templar, self._variables)
         declared = declarations.read(scope.read_items("__keyops_keys", declarations.SELECTING_OPTIONS))
-        optional = {item.key: role_names.explain_missing(task.host, item, "key") for item in declared if item.role}
+        optional = _explain_missing_role_keys(task.host, declared)
         return run(task, key_locations.list_signing_files(declared), optional, [item.coverage for item in declared])
+
+
+def _explain_missing_role_keys(host: str, declared: Sequence[Declaration]) -> dict[str, str]:
+    """Return, by location, the warning for each key of a role in case it does not exist yet."""
+    of_roles = [item for item in declared if item.role]
+    if not of_roles:
+        return {}
+    # Not at the top: it loads the code for certificates, which archiving does not need otherwise.
+    from ..plugin_utils._certificates import role_names
+
+    return {item.key: role_names.explain_missing(host, item, "key") for item in of_roles}
