@@ -13,6 +13,7 @@ from dataclasses import dataclass, field
 
 from ..._base.errors import FileError, FormatError, OptionError, StateError
 from ..._base.formats import canonical
+from ..._base.remedy_rows import offer
 from ..._custody.sealing import cms_seal
 from ..._pki.discovery import describe
 from ..._pki.usage import usages
@@ -49,7 +50,11 @@ def pack(package: Package, recipient: bytes | None, work: WorkDirectory, state_d
     """
     record = work.read_record()
     if record and record.is_released:
-        raise StateError(f"{work.path}: its keys have been handed over, and are not written to another file; {RESEND}")
+        repeat = offer("If another run has just done that, run this again", "repeat")
+        raise StateError(
+            f"{work.path}: its keys have been handed over, and are not written to another file. {repeat}; "
+            f"otherwise {RESEND}"
+        )
     request = _hash_request(package, recipient)
     if record and record.request == request and work.read_package(record):
         return Outcome(record.digest)

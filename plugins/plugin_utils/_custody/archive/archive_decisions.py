@@ -485,6 +485,8 @@ def _build_not_wrappable_refusal(
             f"the former agents can recover it. For another change, or if the group's option lost leaves them "
             f"without a quorum, {recover}"
         )
+        if decision.row.get("needs_import"):
+            remedy += f". {_explain_lost_quorum(decision, latest)}"
     else:
         remedy = f"To archive it with these settings, {recover}"
     message = (
@@ -492,6 +494,14 @@ def _build_not_wrappable_refusal(
         f"token does not export it again: {reason}. {remedy}"
     )
     return {"class": errors.RestoredNotWrappable.__name__, "message": message}
+
+
+def _explain_lost_quorum(decision: ArchiveDecision, latest: Record) -> str:
+    """Return the remedy for a key that neither its token nor its agents can provide again."""
+    waive = "set archive: false in its item, without through_memory"
+    for option in ("archive", "through_memory"):
+        offer(waive, "set_option", key=decision.row["key"], option=option, value="false", key_id=latest.key_id)
+    return f"If too few agents still have their keys for that, {waive}, and change to a key with a new label"
 
 
 def _explain_sealing_again(decision: ArchiveDecision, latest: Record, spec: ArchiveSpec) -> str:

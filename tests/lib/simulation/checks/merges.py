@@ -122,6 +122,7 @@ def check_nothing_comes_back(step: Transition) -> Iterator[str]:
     vault, copy = step.before.vault, rollback.newer
     forbidden = vault.destroyed | copy.destroyed | _list_ended_secrets(vault, copy)
     added = step.after.vault.objects.keys() - vault.objects.keys()
+    added -= {path for path in added & copy.destroyed if _is_renumbered(path, step.after.vault.objects[path], copy)}
     require(added.isdisjoint(forbidden), "merge: destroyed, and back", str(sorted(added & forbidden)))
     if forbidden:
         yield "merge: nothing that was destroyed comes back"
@@ -130,6 +131,13 @@ def check_nothing_comes_back(step: Transition) -> Iterator[str]:
     if revived and step.outcome.succeeded:
         require(revived <= _list_named(step), "merge: destroyed, and not named", str(sorted(revived)))
         yield "merge: what the backup has brought back is named"
+
+
+def _is_renumbered(path: str, content: bytes, copy: VaultContents) -> bool:
+    """Return whether a statement is one that the copy still has, and that has only taken a destroyed one's number."""
+    series = f"{path.rpartition('/')[0]}/"
+    kept = [other for name, other in copy.objects.items() if name.startswith(series)]
+    return path.startswith("approvals/") and content in kept
 
 
 def _list_ended_secrets(vault: VaultContents, copy: VaultContents) -> set[str]:

@@ -78,6 +78,10 @@ def set_option(simulation: Simulation, remedy: dict, _failed: Run) -> None:
     accepts_loss = option in ("destroy_unarchived", "old_keys")
     if accepts_loss and not _may_waive_archives(simulation, remedy["key"]):
         return
+    if option in ("archive", "through_memory") and "key_id" in remedy:
+        able = [agent for agent in simulation.world.office.agents.values() if agent.has_keys]
+        if simulation.state.vault.can_open(remedy["key_id"], able):
+            return
     if option == "archive":
         _accept_missing_archive(simulation, simulation.state.find_key(remedy["key"]))
     host, name = found

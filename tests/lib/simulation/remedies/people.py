@@ -205,7 +205,9 @@ def write_off(simulation: Simulation, _remedy: dict, _failed: Run) -> None:
     for key, row in _list_unrecoverable(simulation):
         if row["obstacle"] == "condemned":
             continue  # for this key, the status asks to complete its destruction
-        can_be_archived = row["obstacle"] != "frozen" and find_archivable_copy(simulation, key)
+        copy = find_archivable_copy(simulation, key)
+        is_confined = copy is not None and key.is_loss_accepted and locations.is_on_token(copy.path)
+        can_be_archived = row["obstacle"] != "frozen" and copy is not None and not is_confined
         if can_be_archived or (not key.disk_key and simulation.state.vault.can_open(key.key_id, able)):
             continue
         key.is_written_off = True
