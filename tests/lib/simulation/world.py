@@ -144,6 +144,11 @@ class World:
         hosts = self.hosts + (self.mesh.hosts if self.mesh else []) + ([self.staff.station] if self.staff else [])
         return hosts + ([self.application.host] if self.application else [])
 
+    @property
+    def is_ca_behind_tasks(self) -> bool:
+        """Whether a step has switched to the issuer ``tasks``, which hides the CA's key and its CRL."""
+        return "keyops_issuer" in self.variables
+
     def find_host(self, name: str) -> Host | None:
         """Return the host of this name in the inventory."""
         return next((host for host in self.list_all_hosts() if host.name == name), None)

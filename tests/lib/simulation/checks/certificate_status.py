@@ -37,8 +37,7 @@ def check_status_of_certificates(step: Transition) -> Iterator[str]:
         yield from _check_host(step, host, rows)
 
     crl = step.after.crl
-    is_behind_tasks = "keyops_issuer" in step.world.variables  # a run then does not see the CA's CRL
-    has_issuer = not is_behind_tasks and any(_uses_the_ca(host) for host in step.list_hosts())
+    has_issuer = not step.world.is_ca_behind_tasks and any(_uses_the_ca(host) for host in step.list_hosts())
     if step.run.playbook == "rotate" and crl is not None and has_issuer:
         for ca in status["certificates"]["cas"]:
             if ca["name"] == crl.issuer.rfc4514_string():
