@@ -45,6 +45,9 @@ from .joint_letters import JointFiles
 #: The name of a letter's file. The groups are the first 12 digits of the letter's ID, and the number of its parts.
 _LETTER_FILE_NAME = re.compile(r".*-([0-9a-f]{12})\.letter(?:\.\d+of(\d+))?\.txt")
 _LOST_KEYS_REMEDY = "If an agent has lost their keys, add the name to the group's lost, and give them a successor."
+_FAILED_HANDOVER_REMEDY = (
+    "If a handover keeps failing, add the departing agent to the group's lost: the others then restore the shares."
+)
 
 
 def choose_directory(vault: Vault, letters_dir: str | None) -> str | None:
@@ -325,6 +328,7 @@ class Outbox:
         else:
             lines.append(offer("Each runs: keyops-agent answer", "collect_replies"))
         lines += _explain_silence(letters)
+        lines += _explain_failed_handovers(letters)
 
         if self.directory:
             for misplaced in sorted(Path(self.directory, "outbox").glob("*.reply*.txt")):
@@ -354,6 +358,14 @@ def _explain_silence(letters: Sequence[Row]) -> list[str]:
     for name in names:
         offer(_LOST_KEYS_REMEDY, "replace_agent", agent=name)
     return [_LOST_KEYS_REMEDY] if names else []
+
+
+def _explain_failed_handovers(letters: Sequence[Row]) -> list[str]:
+    """Return how to replace the agents whose handover has failed, for example because a restore has lost a share."""
+    names = [row["agent"] for row in letters if row["step"] == "hand_over" and row["state"] == FAILED]
+    for name in names:
+        offer(_FAILED_HANDOVER_REMEDY, "replace_agent", agent=name)
+    return [_FAILED_HANDOVER_REMEDY] if names else []
 
 
 def _has_all_parts(files: Sequence[str]) -> bool:

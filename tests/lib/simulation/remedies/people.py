@@ -71,7 +71,8 @@ def replace_agent(simulation: Simulation, remedy: dict, _failed: Run) -> None:
     """Ask the named agent, or else all members, whether they have their keys. Report and replace those who have not."""
     office = simulation.world.office
     for name in [remedy["agent"]] if "agent" in remedy else list(office.members):
-        if office.agents[name].has_keys:
+        keeps_failing = "handover keeps failing" in remedy["text"] and incidents.has_seen(simulation, f"{name} fails")
+        if office.agents[name].has_keys and not keeps_failing:
             continue
         if name not in office.lost:
             office.lost.append(name)
