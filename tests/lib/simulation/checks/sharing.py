@@ -46,6 +46,8 @@ def _was_available(
     is_young = now - wanted.not_valid_before_utc < wanted.not_valid_after_utc - now
     if not is_young or wanted.serial_number in step.after.ever_revoked:
         return False
+    if step.ledger.has_unmerged_rollback and not _was_stored(step, wanted, "signing/chosen/"):
+        return False  # the backup has only an earlier choice
     has_rival = installed != wanted and _was_stored(step, installed, "")
     return _was_stored(step, wanted, "records/") and not has_rival
 
