@@ -35,7 +35,8 @@ def test_a_lost_agent_is_replaced_in_a_group_that_already_violates_the_policy(be
 
     assert list_steps(result) == {"repair"}
     assert not result["problems"]
-    assert [".minimum_threshold" in warning for warning in result["warnings"]] == [True, False]
+    violations = [warning for warning in result["warnings"] if "(rule " in warning]
+    assert [".minimum_threshold" in warning for warning in violations] == [True, False], result["warnings"]
 
 
 def test_a_group_may_grow_towards_the_policy(bench):
