@@ -35,8 +35,7 @@ def test_a_lost_agent_is_replaced_in_a_group_that_already_violates_the_policy(be
 
     assert list_steps(result) == {"repair"}
     assert not result["problems"]
-    violations = [warning for warning in result["warnings"] if "(rule " in warning]
-    assert [".minimum_threshold" in warning for warning in violations] == [True, False], result["warnings"]
+    assert [".minimum_threshold" in warning for warning in result["warnings"]] == [True, False]
 
 
 def test_a_group_may_grow_towards_the_policy(bench):
