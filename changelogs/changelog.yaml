@@ -1498,8 +1498,11 @@ releases:
         Set ``ansible_become_user`` to the user that the error names.
       - agent, recovery, testing - a policy in ``module_defaults`` does not apply
         to the keys of agents, of requesters and of the test's CA.
+      - agents - says how to replace an agent whose handover keeps failing.
       - all modules, prepare - if a host's Python does not start, the message and
         the summary give its error instead of "No start of json char found".
+      - archive - gives a remedy for an imported, unextractable key on a token whose
+        agents no longer have a quorum.
       - audit - KL036 and the manual no longer claim that the post-quantum layer protects
         an archived RSA, EC or X25519 key. It protects ML-KEM keys and disk keys.
       - compromise - A ``crl_file`` that the playbook cannot update, because its key
@@ -1533,6 +1536,8 @@ releases:
         in 1.4.0. A warning names them.
       - people - a certificate that the issuer ``authority`` has revoked leaves the
         address book, even if a restored vault lacks the revocation.
+      - people - a delivery that another run has just finished asks for a repetition,
+        instead of new keys.
       - people - a departure names the certificates with the person's address that
         it has not covered.
       - people - a file of old keys serves all of a person's open orders, and has
@@ -1573,6 +1578,8 @@ releases:
       - private_key, key_archive, audit, status - the printed command that requests
         a lost key names the owner in its record, so it also works if a role or task
         has set its own ``key_owner``.
+      - provision - ``remedies`` includes the rotation that replaces another tool's
+        certificate, if that differs from its item.
       - provision - the fact ``keyops_age_recipients`` keeps the identities of the
         run's earlier calls.
       - provision, rotate - a CA that only ``keyops_people_keys`` names, and that

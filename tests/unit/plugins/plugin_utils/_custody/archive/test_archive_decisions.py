@@ -133,6 +133,19 @@ def test_renewed_agents_matter_only_if_a_key_can_be_sealed(facts: dict, after_re
         assert decide([row(**facts)], {KEY: (b"old",)}, vault, terms)[0].state == expected
 
 
+@pytest.mark.parametrize("needs_import", [False, True])
+def test_only_an_imported_key_is_given_up_if_its_agents_lack_a_quorum(needs_import: bool) -> None:
+    certificate = certify(Ed25519PrivateKey.generate())
+    recorded = RecordedAgent("anna", "1" * 64, b"old", certificate)
+    vault = known(replace(ARCHIVE, groups=(RecordedGroup("office", 1, "", (recorded,)),)))
+    successor = RecoveryAgent("dora", "2" * 64, "", b"new", certificate)
+    terms = ArchiveSpec("anna", (RecoveryGroup("office", 1, (successor,)),))
+
+    (decision,) = decide([row(stays_inside="as it is", needs_import=needs_import)], {KEY: (b"old",)}, vault, terms)
+
+    assert ("set archive: false in its item" in decision.refusal["message"]) == needs_import
+
+
 def test_a_new_certificate_makes_a_new_revision() -> None:
     (decision,) = decide([row()], {KEY: (b"new", b"old")}, known(ARCHIVE), TERMS)
     assert (decision.state, decision.outdated) == ("seal", ("certificates",))
