@@ -65,6 +65,22 @@ def _new_run(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
     memory.close()
 
 
+@pytest.fixture(autouse=True)
+def _no_masked_secrets() -> None:
+    """Forget the secrets of earlier tests, which ansible-core 2.22 would mask until the process ends.
+
+    After a test with the password "a", every task would warn that its IDs are masked.
+    """
+    secrets = sys.modules.get("ansible.module_utils._internal._secrets")
+    if secrets is None:
+        return
+    # Ansible's modules import this object by name, so it is emptied instead of replaced.
+    masker = secrets._secret_masker
+    masker._matcher = type(masker._matcher)()
+    for known in (masker._secrets, masker._forms, masker._json_forms):
+        known.clear()
+
+
 @pytest.fixture(autouse=True, scope="session")
 def _softhsm_without_tokens(tmp_path_factory: pytest.TempPathFactory) -> None:
     """Replace the machine's own SoftHSM configuration, which an ordinary user cannot read."""
