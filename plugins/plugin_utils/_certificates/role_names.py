@@ -70,7 +70,8 @@ def explain_kept_names(host: str, item: Declaration) -> str:
     """Return the warning for a certificate that keeps other names than the role's list has."""
     return escape_controls(
         f"{host}: {item.key}: its certificate keeps other names than those in the list of the role {item.role}. "
-        f"Only that role's own call changes them. {_offer_own_call(item)}"
+        f"Only that role's own call changes them. {_offer_own_call(item)}. If another tool has installed that "
+        "certificate, remove it first"
     )
 
 

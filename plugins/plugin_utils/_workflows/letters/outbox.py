@@ -46,7 +46,8 @@ from .joint_letters import JointFiles
 _LETTER_FILE_NAME = re.compile(r".*-([0-9a-f]{12})\.letter(?:\.\d+of(\d+))?\.txt")
 _LOST_KEYS_REMEDY = "If an agent has lost their keys, add the name to the group's lost, and give them a successor."
 _FAILED_HANDOVER_REMEDY = (
-    "If a handover keeps failing, add the departing agent to the group's lost: the others then restore the shares."
+    "If a handover keeps failing, add the departing agent to the group's lost, and name the new one in successors. "
+    "The others then restore the shares."
 )
 
 
