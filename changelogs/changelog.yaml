@@ -1513,6 +1513,8 @@ releases:
         in its file, if that was encrypted or outside ``keyops_audit_paths``.
       - compromise - ``--check`` no longer fails on the CRL of an expired CA whose
         key the real run replaces.
+      - compromise, retire_host - if a host's search reaches a limit, the remedy
+        is to raise it, instead of making the host reachable.
       - fleet_audit - with ``outcome_dir``, the first 100 ``findings`` are followed
         by one of each type that they lack.
       - job_statistics callback - the file is no longer rewritten after every result.

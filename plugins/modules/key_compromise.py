@@ -129,8 +129,8 @@ volumes:
   returned: success
   type: dict
   version_added: 1.2.0
-_near_keys:
-  description: Internal. By host, an item for each file in which the vault expects a stolen key, to be searched too.
+_files:
+  description: Internal. By host, the files in which the vault expects a stolen key, to be searched too.
   returned: success
   type: dict
   version_added: 1.6.0

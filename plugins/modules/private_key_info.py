@@ -192,6 +192,12 @@ options:
             description: One passphrase.
             type: str
             required: true
+      _files:
+        description: Internal. Further files to search, if they exist. Links to them are followed.
+        type: list
+        elements: str
+        default: []
+        version_added: 1.6.0
   tokens:
     description:
       - PKCS#11 tokens on which all private keys are discovered. Certificates on a token are evidence for all keys.
@@ -960,6 +966,11 @@ _noted:
   returned: with O(search), O(volumes) and O(vault), if there are such keys
   type: dict
   version_added: 1.6.0
+_real_paths:
+  description: Internal. The path of each of O(search._files) without links, by which the other results name it.
+  returned: with O(search._files)
+  type: dict
+  version_added: 1.6.0
 spool_id:
   description: Identifies the file with the rows.
   returned: with O(spool)
@@ -1004,6 +1015,7 @@ ARGUMENT_SPEC = {
                 "no_log": False,
                 "options": {"passphrase": {"type": "str", "required": True, "no_log": True}},
             },
+            "_files": {"type": "list", "elements": "str", "default": []},
         },
     },
     "tokens": {

@@ -70,6 +70,7 @@ class SearchOptions(TypedDict):
     propose: bool
     near_keys: list[NearKeyItem] | None
     passphrases: list[PassphraseItem]
+    _files: list[str]
 
 
 class VolumeOptions(TypedDict):
@@ -326,6 +327,8 @@ class ReturnValues(TypedDict, total=False):
     _matches: list[str]
     #: For each of the requested ``noted`` paths that could be checked, whether it exists.
     _noted: dict[str, bool]
+    #: For each of ``search._files``, its path without links.
+    _real_paths: dict[str, str]
     installed_certificates: list[InstalledCertificateRow]
     proposals: list[ProposalRow]
     volumes: Volumes

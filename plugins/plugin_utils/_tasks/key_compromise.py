@@ -146,12 +146,15 @@ def _run_theft(
     remaining_steps += _list_remaining_steps(task, survey, key_ids, unknown, copies)
     archived = KeyEvidence(task.vault, key_ids & survey.archives.keys(), survey.archives)
     files = recorded_copies.find_files(archived, fleet)
-    remaining_steps += recorded_copies.list_steps(files, copies)
+    file_steps = recorded_copies.list_steps(files, searches, copies)
+    remaining_steps += file_steps.remaining
     remaining_steps += _list_steps_for_revocations(task, revoked, has_roots)
     disks = stolen_disk_keys.evaluate(task.vault, survey, key_ids, searches)
     if params["found"] is not None:
         remaining_steps += disks.steps
-    lines = _write_report(task, survey, key_ids, undecided, searches, copies, revoked, disks, remaining_steps)
+    lines = _write_report(
+        task, survey, key_ids, undecided, searches, copies, revoked, disks, remaining_steps, file_steps.manual
+    )
     devices = stolen_disk_keys.list_devices(survey, key_ids)
     return {
         "changed": changed or bool(revoked.newly_revoked),
@@ -161,7 +164,7 @@ def _run_theft(
         "affected_hosts": _list_affected_hosts(task, key_ids, copies, devices),
         "devices": devices,
         "volumes": stolen_disk_keys.list_devices_to_search(survey, key_ids),
-        "_near_keys": {host: [{"key": path} for path in paths] for host, paths in files.items()},
+        "_files": {host: [file.path for file in recorded] for host, recorded in files.items()},
         "to_revoke": revoked.to_revoke,
         "to_confirm": revoked.to_confirm,
         "revocation_reason": "keyCompromise",
@@ -268,7 +271,7 @@ def _run_departure(
         "affected_hosts": [],
         "devices": {},
         "volumes": {},
-        "_near_keys": {},
+        "_files": {},
         "to_revoke": outcome.revoked.to_revoke,
         "to_confirm": outcome.revoked.to_confirm,
         "revocation_reason": "cessationOfOperation",
@@ -642,6 +645,7 @@ def _write_report(
     revoked: revocations.RevocationStatus,
     disks: stolen_disk_keys.DiskOutcome,
     remaining_steps: list[str],
+    steps_for_files: list[str],
 ) -> list[str]:
     """Return the lines of the report on a key compromise, and write them to the file ``dest``, except in check mode."""
     host = task.params["host"]
@@ -692,7 +696,7 @@ def _write_report(
         ("Exposed", list(compromise_report.describe_exposure(survey, key_ids))),
     ]
     # No run can verify these steps, so they do not fail it.
-    manual_steps = compromise_report.list_steps_for_senders(survey, key_ids)
+    manual_steps = steps_for_files + compromise_report.list_steps_for_senders(survey, key_ids)
     manual_steps += compromise_report.list_steps_for_people(_list_origins(task, survey, key_ids))
     ca_key_ids = revoked.ca_key_ids | signing_register.find_claimed_ca_keys(task.vault, key_ids)
     manual_steps += compromise_report.list_steps_for_cas(

@@ -147,4 +147,5 @@ def _iterate_row_limits(params: protocol.Options) -> Iterator[tuple[str, int]]:
     yield "_matches", named_key_count
     yield "_taken", limit * _KEPT_FILES_PER_ROW
     yield "_noted", limit * _RECEIPTS_PER_ROW
+    yield "_real_paths", len(search.get("_files") or ()) if search else 0
     yield "public_keys", limit * _PUBLIC_KEYS_PER_ROW

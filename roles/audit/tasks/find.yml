@@ -3,11 +3,11 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
 # For the playbooks compromise and retire_host: the audit's search, with the directories and passphrases of the declared keys.
-# compromise adds the directories in which the vault expects a stolen key.
+# compromise adds the files in which the vault expects a stolen key.
 - name: Search the host
   keyops.lifecycle.private_key_info:
     keys: "{{ __keyops_keys | keyops.lifecycle.key_options('private_key_info') }}"
-    search: "{{ __keyops_audit_search | combine({'contents': true, 'near_keys': __keyops_keys | default([], true) | list + __keyops_expected}) }}"
+    search: "{{ __keyops_audit_search | combine({'contents': true, 'near_keys': __keyops_keys, '_files': __keyops_expected}) }}"
     tokens: "{{ keyops_audit_tokens }}"
     volumes: >-
       {{ {'devices': __keyops_recorded[inventory_hostname] | default([]), 'declared_as': 'keyops_disks', 'crypttab': keyops_audit_crypttab}
@@ -15,7 +15,7 @@
     state_dir: "{{ keyops_state_dir | default(omit) }}"
   vars:
     __keyops_recorded: "{{ hostvars.localhost.__keyops_compromise.volumes | default({}) }}"
-    __keyops_expected: "{{ hostvars.localhost.__keyops_compromise['_near_keys'][inventory_hostname] | default([]) }}"
+    __keyops_expected: "{{ hostvars.localhost.__keyops_compromise['_files'][inventory_hostname] | default([]) }}"
   register: __keyops_searched
   ignore_unreachable: true
   failed_when: false  # the callers report a failed search for its host, and go on with the others

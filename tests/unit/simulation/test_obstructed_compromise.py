@@ -4,6 +4,7 @@
 
 """A compromise when the stolen key's file cannot be read, or its successor has a certificate from the operator."""
 
+import datetime
 import os
 from pathlib import Path
 from unittest import mock
@@ -20,8 +21,8 @@ def play(world, playbook, **variables):
         return playbooks.play(world.build_site(), Run(playbook, variables))
 
 
-def report_theft(world, *key_ids):
-    return play(world, "compromise", keyops_compromised_keys=list(key_ids), keyops_reason="stolen")
+def report_theft(world, *key_ids, **variables):
+    return play(world, "compromise", keyops_compromised_keys=list(key_ids), keyops_reason="stolen", **variables)
 
 
 def read_key_id(item):
@@ -142,6 +143,75 @@ def test_an_archived_key_without_an_item_is_left_to_do_even_outside_the_audits_p
     outcome = report_theft(world, stolen_id)
     assert outcome.succeeded, outcome.message
     assert read_key_id(item) != stolen_id
+
+
+def archive_without_item(world, **options):
+    """Archive a key outside the audit's paths, and delete its item. Return the key's path and ID."""
+    host = world.add_host("old-files", "other")
+    path = host.disk / "application" / "data.key"
+    path.parent.mkdir()
+    host.items["old-files"].update(key=str(path), **options)
+    assert play(world, "provision").succeeded
+    return path, read_key_id(host.items.pop("old-files"))
+
+
+@pytest.mark.full(except_first=1)
+@pytest.mark.system
+@pytest.mark.parametrize("options", [{"passphrase": services.PASSPHRASE}, {}], ids=["encrypted", "plain"])
+@pytest.mark.parametrize("is_directory", [True, False], ids=["directory", "file"])
+def test_a_link_does_not_hide_an_archived_key_without_an_item(simulation, is_directory, options):
+    path, stolen_id = archive_without_item(simulation.world, **options)
+    link = path.parent if is_directory else path
+    link.symlink_to(link.rename(path.parent.with_name("moved")))
+
+    outcome = report_theft(simulation.world, stolen_id)
+
+    assert not outcome.succeeded
+    assert str(path if options else path.resolve()) in outcome.message
+
+
+@pytest.mark.system
+def test_an_encrypted_file_that_has_changed_since_its_archiving_is_only_reported(simulation):
+    path, stolen_id = archive_without_item(simulation.world, passphrase=services.PASSPHRASE)
+    later = datetime.datetime(2100, 1, 1, tzinfo=datetime.timezone.utc).timestamp()
+    os.utime(path, (later, later))
+
+    outcome = report_theft(simulation.world, stolen_id)
+    assert outcome.succeeded, outcome.message
+    assert f"had a stolen key in {path}. That file has changed since" in outcome.screen
+
+    search = {"passphrases": [{"passphrase": services.PASSPHRASE}]}
+    outcome = report_theft(simulation.world, stolen_id, keyops_audit_search=search)
+    assert not outcome.succeeded
+    assert str(path) in outcome.message
+
+
+@pytest.mark.system
+def test_the_former_directory_of_a_key_without_an_item_is_not_searched(simulation):
+    path, stolen_id = archive_without_item(simulation.world)
+    path.unlink()
+    for number in range(201):
+        path.with_name(f"{number}.txt").write_text("data")
+
+    outcome = report_theft(simulation.world, stolen_id, keyops_audit_search={"max_files": 200})
+
+    assert outcome.succeeded, outcome.message
+
+
+@pytest.mark.system
+def test_a_host_whose_search_reached_a_limit_is_not_called_unreachable(simulation):
+    world = simulation.world
+    host = world.add_host("signing", "other")
+    assert play(world, "provision").succeeded
+    limited = {"keyops_audit_search": {"max_files": 1}}
+
+    theft = report_theft(world, read_key_id(host.items["signing"]), **limited)
+    retirement = play(world, "retire_host", keyops_host=host.name, keyops_reason="replaced", **limited)
+
+    for outcome in (theft, retirement):
+        assert not outcome.succeeded
+        assert "Raise that limit in keyops_audit_search" in outcome.message
+        assert "reachable" not in outcome.message
 
 
 @pytest.mark.system

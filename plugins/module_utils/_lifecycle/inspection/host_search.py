@@ -47,6 +47,7 @@ class SearchResult:
         max_results: The maximum number of returned rows of each kind.
         with_contents: Whether the DER of certificates and CSRs is returned.
         seconds: The duration of the search.
+        real_paths: For each single file that was to be searched, its path without links.
     """
 
     inventory: Inventory
@@ -54,6 +55,7 @@ class SearchResult:
     max_results: int
     with_contents: bool
     seconds: float
+    real_paths: dict[str, str]
 
 
 def run(options: protocol.SearchOptions | None, ssh_paths: ssh.SshPaths) -> SearchResult | None:
@@ -74,6 +76,8 @@ def run(options: protocol.SearchOptions | None, ssh_paths: ssh.SshPaths) -> Sear
     if options.get("propose"):
         passphrases += [JAVA_PASSPHRASE, ""]  # An empty password is recognized, to advise setting one.
 
+    real_paths = {path: os.path.realpath(path) for path in options.get("_files") or ()}
+
     start = time.monotonic()
     deadline = start + options["max_seconds"]
     spec = search.SearchSpec(
@@ -84,6 +88,7 @@ def run(options: protocol.SearchOptions | None, ssh_paths: ssh.SshPaths) -> Sear
         ssh=ssh_paths,
         recursive=options["recursive"],
         exclude=tuple(options["exclude"]),
+        files=frozenset(real_paths.values()),
     )
     inventory = search.run(spec)
 
@@ -93,7 +98,8 @@ def run(options: protocol.SearchOptions | None, ssh_paths: ssh.SshPaths) -> Sear
         not_looked_at=(*missing_messages, *inventory.not_looked_at),
         searched_directories=inventory.searched_directories,
     )
-    return SearchResult(inventory, findings, options["max_results"], options["contents"], time.monotonic() - start)
+    seconds = time.monotonic() - start
+    return SearchResult(inventory, findings, options["max_results"], options["contents"], seconds, real_paths)
 
 
 def _select_directories(options: protocol.SearchOptions) -> tuple[list[str], list[str]]:
@@ -132,7 +138,7 @@ def build_return_values(searched: SearchResult | None) -> protocol.ReturnValues:
     ]
     csr_rows = [_build_csr_row(found, public_keys, found_key_ids, searched.with_contents) for found in csrs]
     entry_rows = [_build_authorized_key_row(found, public_keys, found_key_ids) for found in inventory.entries]
-    return {
+    values: protocol.ReturnValues = {
         "certificates": certificate_rows,
         "certificate_requests": csr_rows,
         "authorized_keys": entry_rows,
@@ -145,6 +151,9 @@ def build_return_values(searched: SearchResult | None) -> protocol.ReturnValues:
             "complete": inventory.complete and not omitted_certificates and not omitted_csrs,
         },
     }
+    if searched.real_paths:
+        values["_real_paths"] = {path: untrusted_files.format_path(real) for path, real in searched.real_paths.items()}
+    return values
 
 
 def _detect_fips_mode() -> str:

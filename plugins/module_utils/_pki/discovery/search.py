@@ -4,6 +4,7 @@
 """Find all private keys, certificates, CSRs and authorized_keys entries in some directories, for the fleet audit.
 
 1. Walk the directories (usage/directory_walk.py), and read the files that may contain any of these (file_contents.py).
+   Then read the single files that the walk has not reached.
 2. Read the authorized_keys files of this host's accounts, wherever they are.
 3. Try the passphrases on the encrypted keys, in the remaining time (key_decryption.py).
 
@@ -90,6 +91,7 @@ class SearchSpec:
         ssh: The paths of this host's SSH files.
         recursive: Whether to search subdirectories.
         exclude: Patterns for the paths and names to skip (see ``Exclusions``).
+        files: Single files to search too, by their paths without links. They need not exist.
     """
 
     paths: tuple[str, ...]
@@ -99,6 +101,7 @@ class SearchSpec:
     ssh: ssh.SshPaths = field(default_factory=ssh.SshPaths)
     recursive: bool = True
     exclude: tuple[str, ...] = ()
+    files: frozenset[str] = frozenset()
 
 
 @dataclass(frozen=True)
@@ -174,6 +177,7 @@ class _Search:
         excludes = Exclusions(spec.exclude) if spec.exclude else None
         self._walk = Walk(spec.limits, _should_read, excludes=excludes, mounts=read_mounts())
         self._problems = Problems()
+        self._unread_files = set(spec.files)
         self._keys: list[LocatedKey] = []
         self._certificates: dict[bytes, _Certificate] = {}  # by SHA-256 digest
         self._entries: dict[tuple[int, int, int], LocatedEntry] = {}  # by device, inode and line number
@@ -185,6 +189,7 @@ class _Search:
     def run(self) -> Inventory:
         """Search the directories and the authorized_keys files, try the passphrases, and return the sorted results."""
         fully_read = self._search_directories()  # 1
+        self._search_single_files()
         self._search_authorized_keys()  # 2
         self._try_passphrases()  # 3
         if self._omitted:
@@ -246,6 +251,7 @@ class _Search:
             else:
                 if item.is_truncated:
                     truncated_files += 1
+                self._unread_files.discard(item.path)
                 has_keys, has_unread_data = self._record_file(item)
                 directory_has_keys |= has_keys
                 directory_has_unread_data |= has_unread_data
@@ -257,6 +263,17 @@ class _Search:
         if truncated_files:
             self._problems.add(f"{truncated_files} files over 1 MiB were examined only up to that size")
         return frozenset(fully_read)
+
+    def _search_single_files(self) -> None:
+        """Record the keys and certificates in those of the single files that exist and were not read yet."""
+        problems: list[str] = []
+        paths = sorted(self._unread_files)
+        for path, data in untrusted_files.read_existing_files(paths, untrusted_files.MAX_SIZE, problems):
+            with contextlib.suppress(FileNotFoundError):  # the file may have been removed since it was read
+                self._record_file(File(os.path.dirname(path), path, os.stat(path), data))
+
+        for text in problems:
+            self._problems.add(text)
 
     def _record_file(self, file: File) -> tuple[bool, bool]:
         """Record the keys, certificates, CSRs and authorized_keys entries in one file.

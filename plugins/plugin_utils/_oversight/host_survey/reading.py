@@ -177,6 +177,7 @@ def _read_answer(name: str, result: Mapping[str, Any], declared: Sequence[Declar
     fips_mode = reader.read(_read_fips_mode, result.get("fips_mode"))
     taken = reader.read_rows("_taken", _read_compared_path)
     noted_files = reader.read(_read_noted_files, result.get("_noted"))
+    real_paths = reader.read(_read_real_paths, result.get("_real_paths"))
     if reader.problem:
         not_searched.insert(0, NotSearched(Extent.HOST, reader.problem))
     return HostSurvey(
@@ -192,6 +193,7 @@ def _read_answer(name: str, result: Mapping[str, Any], declared: Sequence[Declar
         fips_mode=fips_mode,
         taken=frozenset(taken),
         noted_files=noted_files or {},
+        real_paths=real_paths or {},
     )
 
 
@@ -209,6 +211,15 @@ def _read_noted_files(value: object) -> dict[str, bool]:
     if not isinstance(value, Mapping) or not all(isinstance(exists, bool) for exists in value.values()):
         raise ValueError("not a mapping of booleans")
     return dict(value)
+
+
+def _read_real_paths(value: object) -> dict[str, str]:
+    """Return the path without links of each single file, escaped like the paths of keys; or raise ValueError."""
+    if value is None:
+        return {}
+    if not isinstance(value, Mapping):
+        raise ValueError("not a mapping of paths")
+    return {path: host_rows.require_text(real_path) for path, real_path in value.items()}
 
 
 def _read_fips_mode(mode: str | None) -> str | None:

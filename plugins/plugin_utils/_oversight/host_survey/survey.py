@@ -279,6 +279,7 @@ class HostSurvey:
         fips_mode: Whether its modules run in FIPS mode, if it has reported that.
         taken: The paths of people's files and pages that the vault lists as waiting, and that it no longer has.
         noted_files: By path, whether the file of an undeclared key in the vault's notes exists, if it could check that.
+        real_paths: For each single file that it was told to search, the ``path`` of the keys in it.
     """
 
     name: str
@@ -293,11 +294,18 @@ class HostSurvey:
     fips_mode: str | None = None
     taken: frozenset[str] = frozenset()
     noted_files: dict[str, bool] = field(default_factory=dict)
+    real_paths: dict[str, str] = field(default_factory=dict)
 
     @classmethod
     def without_answer(cls, name: str, reason: str) -> HostSurvey:
         """Return the survey of a host that has given no usable result."""
         return cls(name, not_searched=(NotSearched(Extent.HOST, reason),))
+
+    @property
+    def has_reached_limit(self) -> bool:
+        """Whether the host has given a usable result, but a limit has ended its search."""
+        extents = {part.extent for part in self.not_searched}
+        return Extent.BEYOND_LIMIT in extents and Extent.HOST not in extents
 
     @property
     def locations(self) -> tuple[Location, ...]:

@@ -53,7 +53,12 @@ def list_for_hosts(
         include = offer("Run this again with all hosts included", "correct")
         yield f"Hosts outside --limit or keyops_hosts were not searched: {listed}. {include}."
 
-    unreached = [name for name, copies in fleet.items() if copies.problem and name not in left_out]
+    limited = [name for name, copies in fleet.items() if copies.has_reached_limit]
+    if limited:
+        yield f"The search of {join_first(limited, _MAX_NAMED_HOSTS)} reached a limit. {host_keys.explain_limit()}."
+
+    incomplete = [name for name, copies in fleet.items() if copies.problem and name not in left_out]
+    unreached = [name for name in incomplete if not fleet[name].has_reached_limit]
     if unreached:
         text = f"Make {join_first(unreached, _MAX_NAMED_HOSTS)} reachable, and run this again with that host included."
         for name in unreached:

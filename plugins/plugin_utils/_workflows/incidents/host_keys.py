@@ -58,6 +58,12 @@ def needs_pin(path: str) -> bool:
     return KeyLocation.parse(path).capabilities.unlocked_by == "pin"
 
 
+def explain_limit() -> str:
+    """Return the remedy for a search that a limit has ended."""
+    text = "Raise that limit in keyops_audit_search (max_files, max_seconds or max_results), and run this again"
+    return offer(text, "correct")
+
+
 def explain_access(path: str) -> str:
     """Return how to let the search reach a key's location, or how to do without the key."""
     if not needs_pin(path):

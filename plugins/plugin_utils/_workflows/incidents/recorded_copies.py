@@ -2,38 +2,96 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Keep an incident open while a file in which the vault expects a stolen key is unexamined, even without an item."""
+"""Account for the files in which the vault expects a stolen key, even if they have no item.
+
+A file that cannot be read keeps the incident open only if it has not changed since the key was archived. Otherwise it
+may hold a replacement, which no run can verify without its passphrase.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping
+from dataclasses import dataclass, field
 
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.remedy_rows import offer
 from ..._items.list_advice import DECLARE_ROLE
-from ..._oversight.host_survey.survey import UnreadableKey
+from ..._oversight.host_survey.survey import HostSurvey, UnreadableKey
 from ..._state.ledger import undeclared_keys
 from ..._state.ledger.key_evidence import KeyEvidence
-from .stolen_copies import FleetCopies
+from .stolen_copies import FleetCopies, HostCopies
 
 
-def find_files(evidence: KeyEvidence, hosts: Collection[str]) -> dict[str, list[str]]:
+@dataclass(frozen=True)
+class RecordedFile:
+    """A file that should have a stolen key, and when that key was last archived."""
+
+    path: str
+    archived: str
+
+
+@dataclass
+class Steps:
+    """What the operator must do: the steps that fail the run, and those that it only reports."""
+
+    remaining: list[str] = field(default_factory=list)
+    manual: list[str] = field(default_factory=list)
+
+
+def find_files(evidence: KeyEvidence, hosts: Collection[str]) -> dict[str, list[RecordedFile]]:
     """Return, by host, the files that should have one of these archived keys, without successors and old keys."""
-    files = {}
+    files: dict[str, list[RecordedFile]] = {}
     for name, host in evidence.read_involved(set(hosts)).items():
         stolen = {location: key_id for location, key_id in host.expected.items() if key_id in evidence.key_ids}
-        keys = undeclared_keys.select((), stolen, {})
-        files[name] = [key.file for key in keys if key.file]
+        files[name] = []
+        for key in undeclared_keys.select((), stolen, {}):
+            if key.file:
+                files[name].append(RecordedFile(key.file, _find_last_archiving(evidence, key.archived_ids)))
     return files
 
 
-def list_steps(files: Mapping[str, Collection[str]], fleet: FleetCopies) -> Iterator[str]:
-    """Yield a step for each of these files that has no item, and that its host cannot read."""
+def _find_last_archiving(evidence: KeyEvidence, key_ids: Collection[str]) -> str:
+    """Return the time of these keys' latest archive record, or an empty string if all are damaged."""
+    times: list[str] = []
+    for key_id in key_ids:
+        times += [revision.created for revision in evidence.archives[key_id]]
+    return max(times, default="")
+
+
+def list_steps(
+    files: Mapping[str, Collection[RecordedFile]], searches: Mapping[str, HostSurvey], fleet: FleetCopies
+) -> Steps:
+    """Return a step for each of these files that has no item, and that its host cannot read."""
+    steps = Steps()
     for host, copies in fleet.items():
-        for key in copies.unchecked:
-            has_own_step = key in copies.unseen_in_use or key in copies.needing_library
-            if has_own_step or not isinstance(key, UnreadableKey) or key.path not in files.get(host, ()):
+        by_real_path = {searches[host].real_paths.get(file.path): file for file in files.get(host, ())}
+        for key in _list_unreadable_without_item(copies):
+            file = by_real_path.get(key.path)
+            if file is None:
                 continue
-            problem = escape_controls(f"{host} had a stolen key in {key.path}, and cannot read that file")
-            add = offer("Add it to keyops_keys with its passphrase", "add_item", host=host, key=key.path)
-            yield f"{problem}. {add}, and run this again. {DECLARE_ROLE}."
+            if key.modified and key.modified > file.archived:
+                steps.manual.append(_explain_changed(host, file))
+            else:
+                steps.remaining.append(_explain_unchanged(host, file))
+    return steps
+
+
+def _list_unreadable_without_item(copies: HostCopies) -> Iterator[UnreadableKey]:
+    """Yield the keys that a host cannot read, except those that have a step of their own."""
+    for key in copies.unchecked:
+        has_own_step = key in copies.unseen_in_use or key in copies.needing_library
+        if isinstance(key, UnreadableKey) and not has_own_step:
+            yield key
+
+
+def _explain_unchanged(host: str, file: RecordedFile) -> str:
+    problem = escape_controls(f"{host} had a stolen key in {file.path}, and cannot read that file")
+    add = offer("Add it to keyops_keys with its usage and passphrase", "add_item", host=host, key=file.path)
+    return f"{problem}. {add}, and run this again. {DECLARE_ROLE}."
+
+
+def _explain_changed(host: str, file: RecordedFile) -> str:
+    return escape_controls(
+        f"{host} had a stolen key in {file.path}. That file has changed since, but cannot be read. Unless you have "
+        "replaced the key, add its passphrase to passphrases in keyops_audit_search, and run this again."
+    )
