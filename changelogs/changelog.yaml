@@ -1509,6 +1509,8 @@ releases:
         is not in ``keyops_keys`` or its host has no ``keyops_trusted_roots``, is
         listed under "Left to do" and fails the run. The run used to pass while that
         host still accepted the revoked certificate.
+      - compromise - it exited with 0, without revoking or reporting, if a task file
+        such as that of ``keyops_rotation_notify`` could not be loaded on any host.
       - compromise - it passed while a stolen, archived key without an item was still
         in its file, if that was encrypted or outside ``keyops_audit_paths``.
       - compromise - ``--check`` no longer fails on the CRL of an expired CA whose

@@ -46,6 +46,10 @@
         __keyops_revocation_reason: "{{ __keyops_compromise.revocation_reason }}"
       when: keyops_revoke_first | default(false, true) | bool
 
+    - &go_on  # see tasks/clear_rescued_errors.yml; the only host of this play cannot have failed
+      name: Go on after a failed revocation
+      ansible.builtin.meta: clear_host_errors
+
 - name: Find the copies
   hosts: "{{ keyops_hosts | default('all:!localhost') }}"
   gather_facts: false
@@ -88,6 +92,11 @@
       ansible.builtin.include_tasks: tasks/replace_copies.yml
       when: inventory_hostname in hostvars.localhost.__keyops_compromise.affected_hosts
 
+    - name: Go on after the recorded failures
+      ansible.builtin.import_tasks: tasks/clear_rescued_errors.yml
+      vars:
+        __keyops_failure_fact: __keyops_failure
+
 - name: Revoke and report
   hosts: localhost
   gather_facts: false
@@ -116,6 +125,8 @@
     - name: Show the report
       ansible.builtin.debug:
         msg: "{{ __keyops_compromise.lines + ([] if ansible_check_mode else ['This report is in ' ~ __keyops_report]) }}"
+
+    - *go_on
 
 - name: Give the members the new CRLs
   hosts: "{{ keyops_hosts | default('all:!localhost') }}"

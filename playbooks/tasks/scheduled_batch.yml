@@ -25,6 +25,11 @@
   register: __keyops_batch_end
   run_once: true
 
+- name: Go on after the deferred failures
+  ansible.builtin.import_tasks: clear_rescued_errors.yml
+  vars:
+    __keyops_failure_fact: __keyops_host_failure
+
 - name: Leave the remaining batches to the next run
   ansible.builtin.meta: end_play
   when: __keyops_batch_end.is_too_late | default(false)

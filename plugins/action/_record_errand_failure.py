@@ -8,6 +8,8 @@ from __future__ import annotations
 
 from typing import Any
 
+from ..module_utils._base.errors import OptionError
+from ..module_utils._base.remedy_rows import offer
 from ..module_utils._protocol.common import TaskResult
 from ..modules._record_errand_failure import ARGUMENT_SPEC
 from ..plugin_utils._ansible import guards
@@ -24,6 +26,10 @@ class ActionModule(CallingAction):
     declared_guards = guards.Guards(destroys=(), policy=())
 
     def work(self, play: PlayAccess, options: dict[str, Any]) -> TaskResult:
+        if "ansible_failed_result" not in play.variables:
+            # Ansible counts this host as failed whatever follows, so the failure is not deferred.
+            remedy = offer("Correct the path that the error above names", "correct")
+            raise OptionError(f"one of your task files cannot be loaded. {remedy}, and run this again")
         board = Board(options["routine"], play.host)
         failed_result = play.variables["ansible_failed_result"]
         running.record_failure(board, int(options["number"]), failed_result, bool(options.get("hidden")))

@@ -97,6 +97,10 @@ class Project:
         self.write("site.yml", [{"import_playbook": f"keyops.lifecycle.{playbook}", "vars": variables}])
         return self._run("site.yml")
 
+    def run_file(self, playbook: Path) -> Result:
+        """Run one of the team's playbooks."""
+        return self._run(str(playbook))
+
     def _run(self, *arguments: str) -> Result:
         self.write_inventory()
         environment = {**os.environ, "ANSIBLE_NOCOLOR": "1"}
