@@ -1468,6 +1468,9 @@ releases:
       - compromise - it fails while a ``crl_file`` whose key has no item still accepts
         a revoked certificate. If that service is gone, provision an item for its
         key with ``state=absent``.
+      - compromise - it fails if the file from which a stolen key was archived is
+        encrypted, has no item, and is older than that archive. If you have put an
+        older key there, give its passphrase in ``keyops_audit_search``.
       - keyops-agent - at a terminal, it asks for the officer's code before it hands
         over or repairs shares. Adapt scripts that answer through a pseudo-terminal.
       - keyops_keys - a variable whose name begins with ``keyops_keys__`` is now a
@@ -1512,7 +1515,7 @@ releases:
       - compromise - it exited with 0, without revoking or reporting, if a task file
         such as that of ``keyops_rotation_notify`` could not be loaded on any host.
       - compromise - it passed while a stolen, archived key without an item was still
-        in its file, if that was encrypted or outside ``keyops_audit_paths``.
+        in its key file, if that was encrypted or outside ``keyops_audit_paths``.
       - compromise - ``--check`` no longer fails on the CRL of an expired CA whose
         key the real run replaces.
       - compromise, retire_host - if a host's search reaches a limit, the remedy

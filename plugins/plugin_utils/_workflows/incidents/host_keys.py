@@ -60,7 +60,10 @@ def needs_pin(path: str) -> bool:
 
 def explain_limit() -> str:
     """Return the remedy for a search that a limit has ended."""
-    text = "Raise that limit in keyops_audit_search (max_files, max_seconds or max_results), and run this again"
+    text = (
+        "Raise that limit in keyops_audit_search (max_files, max_seconds or max_results), or add directories without "
+        "keys to keyops_audit_exclude. Then run this again"
+    )
     return offer(text, "correct")
 
 
