@@ -58,7 +58,13 @@ CASES = {
     "absent": (survey(build_row(exists=False, key_id=None)), AbsentKey, [], set(), set()),
     "no token": (survey(build_row(ON_TOKEN, exists=False, error=ERROR)), NotSearched, ["KL027"], UNSEEN, {"obstacles"}),
     "skipped": (survey(not_looked_at=["/srv: denied"]), NotSearched, ["KL027"], {"unchecked"}, {"omissions"}),
-    "limit": (survey(searched={"complete": False}), NotSearched, ["KL027"], {"problem"}, {"problem"}),
+    "limit": (
+        survey(searched={"complete": False}),
+        NotSearched,
+        ["KL027"],
+        {"problem", "has_reached_limit"},
+        {"problem"},
+    ),
     "malformed": (survey(5), NotSearched, ["KL026"], {"problem"}, {"problem"}),
     "no search": (survey(searched=None), NotSearched, ["KL026"], {"problem"}, {"problem"}),
 }
