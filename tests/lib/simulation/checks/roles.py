@@ -22,8 +22,8 @@ _KEY_ID = re.compile(r"\b[0-9a-f]{8,}\b")
 def check_other_runs_keep_the_names(step: Transition) -> Iterator[str]:
     """Require that a run without the role certifies a role's key only with the names of its former certificate.
 
-    If that file is gone, they must be the names of any earlier certificate. The successor of a departed owner's key
-    that never had a certificate gets those of its item.
+    If that file is gone, they must be the names of any earlier certificate. The successor of a stolen key, or of a
+    departed owner's, gets those of its item if that key never had a certificate.
     """
     if step.run.calls_roles:
         return
@@ -32,7 +32,7 @@ def check_other_runs_keep_the_names(step: Transition) -> Iterator[str]:
         allowed = [_read_names(former)] if former else _list_earlier_names(step)
         for certificate in _list_new_certificates(step, item):
             names = _read_names(certificate)
-            is_first = former is None and _has_uncertified_key_of_leaver(step, item)
+            is_first = former is None and _must_replace_uncertified_key(step, item)
             is_allowed = names in allowed or (is_first and _has_declared_names(certificate, item))
             require(is_allowed, "role: other names", f"{item['key']} on {host.name} is certified for {names}")
             is_changed = not _has_declared_names(certificate, item)
@@ -54,10 +54,15 @@ def check_own_call_applies_the_names(step: Transition) -> Iterator[str]:
         yield "role: its own call has certified a key"
 
 
-def _has_uncertified_key_of_leaver(step: Transition, item: dict) -> bool:
+def _must_replace_uncertified_key(step: Transition, item: dict) -> bool:
     key = step.before.find_key(item["key"])
-    if key is None or key.certificates:
+    if key is None:
         return False
+    holders = {copy.host.name for copy in step.before.copies if copy.key is key and copy.host}
+    if key.certificates and len(holders) < 2:  # a shared key's certificates may all be another host's
+        return False
+    if step.after.vault.has(f"freezes/ban/{key.key_id}"):
+        return True
     owners = {revision["key_owner"] for revision in step.before.vault.records.get(key.key_id, ())}
     return not owners.isdisjoint(step.ledger.told.departed)
 
