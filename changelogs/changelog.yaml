@@ -1592,6 +1592,9 @@ releases:
       - provision, rotate - a CA that only ``keyops_people_keys`` names, and that
         the run cannot evaluate or read, causes a warning. ``crl_file`` keeps its
         entries.
+      - provision, rotate - ``ca_file`` and ``crl_file`` keep a root on which valid
+        certificates depend if its item has moved to another host and got a new key
+        there.
       - rotate - a shared decryption key that is not archived is no longer replaced
         on one host when nothing is due on the other.
       - schedule - ``KEYOPS_FAILED_KEYS`` names the declared keys that were not found

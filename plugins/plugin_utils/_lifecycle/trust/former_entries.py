@@ -6,7 +6,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 
 from ....module_utils._base.errors import FormatError
 from ....module_utils._base.formats import canonical
@@ -18,10 +18,12 @@ from ..._state.ledger import known_roots
 from ..._state.ledger.ca_dependence import CaDependence
 
 
-def list_needed(host: ManagedHost, request: TrustRequest, entries: Sequence[FormerEntry]) -> list[str]:
+def list_needed(
+    host: ManagedHost, request: TrustRequest, entries: Sequence[FormerEntry], ca_hosts: Collection[str]
+) -> list[str]:
     """Return the key identifiers of the entries on which a valid certificate depends.
 
-    Without a vault, only the member's own certificates are known.
+    Without a vault, only the member's own certificates are known. ``ca_hosts`` have a declared CA.
     """
     with explain_malformed_reply("its roots and CRLs"):
         if not isinstance(entries, list):
@@ -34,7 +36,7 @@ def list_needed(host: ManagedHost, request: TrustRequest, entries: Sequence[Form
     if host.vault is None or not entries:
         return [entry["ca_id"] for entry in entries if entry["is_own"]]
 
-    dependence = CaDependence(host.vault, dict.fromkeys([*host.all_names, host.name]), host.check_mode)
+    dependence = CaDependence(host.vault, dict.fromkeys([*host.all_names, host.name]), ca_hosts, host.check_mode)
     roots = [entry for entry in entries if entry["key_id"]]
     needed = [root["ca_id"] for root in roots if dependence.needs_root(root["ca_id"], root["key_id"])]
     root_ids = {*needed, *map(trusted_cas.read_identifier, trusted_cas.load(request["roots"]))}

@@ -93,6 +93,7 @@ class Member:
         inventory = CaInventory(templar, variables, is_local)
         cas = inventory.list_all(self._scope)
         self._skipped = inventory.skipped
+        self._ca_hosts = {ca.item_host or ca.host for ca in cas}
         self._lists = trust_lists.read(roots, crls if self._needs_crls else None, cas)
         trust_lists.add_single_cas(self._lists, items, cas)
         self._cas = trust_requests.select_cas(self._lists, cas, self._needs_crls)
@@ -127,7 +128,7 @@ class Member:
         request["replaced_keys"] = list(self._replaced_keys) if self._host.check_mode else []
         reply = self._host.connection.call(protocol.TRUST, request)
         if reply.relay:
-            request["needed"] = former_entries.list_needed(self._host, request, reply.relay)
+            request["needed"] = former_entries.list_needed(self._host, request, reply.relay, self._ca_hosts)
             reply = self._host.connection.call(protocol.TRUST, request)
 
         verb = "would be" if self._host.check_mode else "was"

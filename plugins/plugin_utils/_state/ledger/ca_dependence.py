@@ -20,14 +20,18 @@ from .observed_standing import NotedStates
 class CaDependence:
     """The valid certificates of some hosts, and all that were delivered."""
 
-    def __init__(self, vault: Vault, hosts: Iterable[str], check_mode: bool) -> None:
-        """Read the certificates' CAs. No person is read."""
+    def __init__(self, vault: Vault, hosts: Iterable[str], ca_hosts: Collection[str], check_mode: bool) -> None:
+        """Read the certificates' CAs. No person is read.
+
+        Args:
+            ca_hosts: The hosts that have a declared CA. A root that was seen on another host has lost its item.
+        """
         self._vault = vault
         keys_by_host = observed_keys.read_all(vault, hosts)
         noted = NotedStates(vault, keys_by_host)
         self._installed_roots: set[str] = set()
-        for host, keys in keys_by_host.items():
-            for observed in keys.values():
+        for host in keys_by_host.keys() & ca_hosts:
+            for observed in keys_by_host[host].values():
                 if (
                     observed.certificate
                     and observed.certificate.is_self_signed
