@@ -23,7 +23,7 @@ def check_other_runs_keep_the_names(step: Transition) -> Iterator[str]:
     """Require that a run without the role certifies a role's key only with the names of its former certificate.
 
     If that file is gone, they must be the names of any earlier certificate. The successor of a stolen key, or of a
-    departed owner's, gets those of its item if that key never had a certificate.
+    departed owner's, gets those of its item if that key never had a certificate, or is stolen and shared.
     """
     if step.run.calls_roles:
         return
@@ -58,11 +58,11 @@ def _must_replace_uncertified_key(step: Transition, item: dict) -> bool:
     key = step.before.find_key(item["key"])
     if key is None:
         return False
-    holders = {copy.host.name for copy in step.before.copies if copy.key is key and copy.host}
-    if key.certificates and len(holders) < 2:  # a shared key's certificates may all be another host's
-        return False
     if step.after.vault.has(f"freezes/ban/{key.key_id}"):
-        return True
+        holders = {copy.host.name for copy in step.before.copies if copy.key is key and copy.host}
+        return not key.certificates or len(holders) > 1  # a shared key's certificates may all be another host's
+    if key.certificates:
+        return False
     owners = {revision["key_owner"] for revision in step.before.vault.records.get(key.key_id, ())}
     return not owners.isdisjoint(step.ledger.told.departed)
 
