@@ -46,10 +46,6 @@
         __keyops_revocation_reason: "{{ __keyops_compromise.revocation_reason }}"
       when: keyops_revoke_first | default(false, true) | bool
 
-    - &go_on  # see tasks/clear_rescued_errors.yml; the only host of this play cannot have failed
-      name: Go on after a failed revocation
-      ansible.builtin.meta: clear_host_errors
-
 - name: Find the copies
   hosts: "{{ keyops_hosts | default('all:!localhost') }}"
   gather_facts: false
@@ -125,8 +121,6 @@
     - name: Show the report
       ansible.builtin.debug:
         msg: "{{ __keyops_compromise.lines + ([] if ansible_check_mode else ['This report is in ' ~ __keyops_report]) }}"
-
-    - *go_on
 
 - name: Give the members the new CRLs
   hosts: "{{ keyops_hosts | default('all:!localhost') }}"

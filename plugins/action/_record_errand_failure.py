@@ -26,10 +26,12 @@ class ActionModule(CallingAction):
     declared_guards = guards.Guards(destroys=(), policy=())
 
     def work(self, play: PlayAccess, options: dict[str, Any]) -> TaskResult:
-        if "ansible_failed_result" not in play.variables:
-            # Ansible counts this host as failed whatever follows, so the failure is not deferred.
-            remedy = offer("Correct the path that the error above names", "correct")
-            raise OptionError(f"one of your task files cannot be loaded. {remedy}, and run this again")
+        # If a task file cannot be loaded, or a task with run_once fails on another host, Ansible drops this host even
+        # in a rescue section, and does not update ansible_failed_result. Deferring that could end the run with 0.
+        is_dropped = play.variables["inventory_hostname"] not in play.variables["ansible_play_hosts"]
+        if is_dropped or "ansible_failed_result" not in play.variables:
+            remedy = offer("Correct the error above", "correct")
+            raise OptionError(f"your tasks cannot be loaded, or failed for all hosts. {remedy}, and run this again")
         board = Board(options["routine"], play.host)
         failed_result = play.variables["ansible_failed_result"]
         running.record_failure(board, int(options["number"]), failed_result, bool(options.get("hidden")))

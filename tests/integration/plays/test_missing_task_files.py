@@ -48,7 +48,7 @@ def test_a_scheduled_rotation_runs_all_batches_and_fails(project):
     report = output.rpartition("PLAY [Finish]")[2]
     for name in HOSTS:
         assert f"fatal: [{name}]" in report
-    assert "one of your task files cannot be loaded" in report
+    assert "your tasks cannot be loaded" in report
 
 
 @pytest.mark.full
@@ -77,4 +77,4 @@ def test_a_compromise_fails_after_a_broken_revocation_that_follows_a_rescued_fai
     output = project.run_file(site).require_failure()
 
     assert "missing.yml" in output
-    assert "TASK [Fail if work remains]" in output
+    assert "your tasks cannot be loaded" in output
