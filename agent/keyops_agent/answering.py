@@ -50,7 +50,7 @@ class AgentOptions(UnlockedKeyOptions):
     allow_file: bool
 
 
-class _Rehearsal(ControllerTask[Mapping[str, object]]):
+class _Rehearsal(ControllerTask[Mapping[str, object], Vault]):
     """A task in check mode whose refusal is logged, because it prevents the real task that would have logged it."""
 
     @property

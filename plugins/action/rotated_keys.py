@@ -28,6 +28,7 @@ from ..plugin_utils._lifecycle.declaration import declared_keys
 from ..plugin_utils._lifecycle.rotation import rotation_peers
 from ..plugin_utils._lifecycle.rotation.rotation_peers import Peers
 from ..plugin_utils._lifecycle.rotation.rotation_progress import Progress
+from ..plugin_utils._state.vault.contract import Vault
 from ..plugin_utils._tasks import rotated_keys
 
 #: The variable in which the role rotate registers this module's result.
@@ -108,7 +109,7 @@ class ActionModule(LifecycleAction):
             return dict(progress.names)
         return {} if self._user_options.get("compromised") else self._gather_names(declared)
 
-    def _run_entry_file(self, task: ControllerTask[Any]) -> TaskResult:
+    def _run_entry_file(self, task: ControllerTask[Any, Vault | None]) -> TaskResult:
         try:
             return self._rotate(task)
         except HostUnreachable as error:
@@ -120,7 +121,7 @@ class ActionModule(LifecycleAction):
                 raise HostUnreachable(absent_cas.append_sentence(str(error), absent_cas.OPTION_HINT)) from None
             raise
 
-    def _skip_offline_host(self, task: ControllerTask[Any], error: HostUnreachable) -> TaskResult:
+    def _skip_offline_host(self, task: ControllerTask[Any, Vault | None], error: HostUnreachable) -> TaskResult:
         """Return the result for an offline CA's host that is switched off, unless the run needs it."""
         params = task.params
         named = [*params["key_ids"], *params["compromised"]]
@@ -140,7 +141,7 @@ class ActionModule(LifecycleAction):
             "removed": [],
         }
 
-    def _rotate(self, task: ControllerTask[Any]) -> TaskResult:
+    def _rotate(self, task: ControllerTask[Any, Vault | None]) -> TaskResult:
         others = [name for name in self._variables.get("ansible_play_hosts_all", ()) if name != task.host]
         peers = Peers(
             names=others,

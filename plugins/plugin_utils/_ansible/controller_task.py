@@ -8,12 +8,14 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, Generic
+from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
 from ...module_utils._base.errors import NotOnOwnMachine
 from ...module_utils._base.host_task import OptionsT_co
 from ...module_utils._protocol.step import ReplyT, RequestT, RowT, Step
 from .._state.log.task_log import TaskLog
+from .._state.vault.contract import Vault
+from .._state.vault.required import require_vault
 from .host_connection import HostConnection
 from .host_reply import HostReply, SendStep
 from .hsm_keys import ReadSharedKeys
@@ -23,14 +25,24 @@ if TYPE_CHECKING:  # it imports Ansible, which the agents' CLI lacks
     from .._items.declarations import Declaration
     from .chain_files import ChainFiles
 
+if TYPE_CHECKING:  # before Python 3.13, only mypy knows defaults; an alias of the class must give both types
+    import typing_extensions
+
+    VaultT_co = typing_extensions.TypeVar("VaultT_co", covariant=True, default=Vault)
+else:
+    VaultT_co = TypeVar("VaultT_co", covariant=True)
+
 
 def _show_nothing(_line: str) -> None:
     """Discard a line of output; this is the default for a task without a display."""
 
 
 @dataclass(frozen=True)
-class ControllerTask(Generic[OptionsT_co]):
-    """One task of a play, typed by the module's options.
+class ControllerTask(Generic[OptionsT_co, VaultT_co]):
+    """One task of a play, typed by the module's options and by its vault.
+
+    The second type is ``Vault`` by default, for an action with ``vault_required``. It is ``Vault | None`` if the option
+    ``vault`` is optional, and ``Server`` for a ``VaultServerAction``.
 
     Attributes:
         params: The validated options with defaults, including secrets, but without those that name a vault.
@@ -64,13 +76,13 @@ class ControllerTask(Generic[OptionsT_co]):
     """
 
     params: OptionsT_co = field(repr=False)
-    vault: Any
+    vault: VaultT_co
     check_mode: bool
     host: str
     actor: str
     send: SendStep = field(repr=False)
     log_signing_key: Any = field(default=None, repr=False)
-    vaults: Mapping[str, Any] = field(default_factory=dict, repr=False)
+    vaults: Mapping[str, VaultT_co] = field(default_factory=dict, repr=False)
     policy: Any = field(default=None, repr=False)
     inventory: tuple[str, ...] = ()
     hosts: Sequence[str] = ()
@@ -112,11 +124,18 @@ class ControllerTask(Generic[OptionsT_co]):
         return self.send(step.name, relay, predicting, **option_overrides)
 
     @property
-    def log(self) -> TaskLog:
+    def required_vault(self: ControllerTask[object, Vault | None]) -> Vault:
+        """The vault, for code that runs only if there is one. Raises OptionError if there is none."""
+        return require_vault(self.vault)
+
+    @property
+    def log(self: ControllerTask[object, Vault | None]) -> TaskLog:
         """The object with which this task appends events to the vault's event log."""
         return TaskLog(self.vault, self.actor, self.host, self.log_signing_key, self.check_mode, self.warn)
 
-    def describe_host(self, connection: HostConnection | None = None) -> ManagedHost:
+    def describe_host(
+        self: ControllerTask[object, Vault | None], connection: HostConnection | None = None
+    ) -> ManagedHost:
         """Return the task's host as operations see it. By default, each of their steps is one call."""
         return ManagedHost(
             name=self.host,

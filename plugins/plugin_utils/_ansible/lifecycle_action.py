@@ -56,6 +56,7 @@ from .._items.declarations import Declaration
 from .._state.vault.contract import Vault
 from .._state.vault.named import rename_option_in_errors
 from .._state.vault.open import build_creation_warning, find_path_to_create, open_vault
+from .._state.vault.required import MISSING_VAULT
 from .._state.vault.servers import outages
 from . import (
     advisory_policy,
@@ -180,7 +181,7 @@ class LifecycleAction(ModuleRunner):
     path_options: ClassVar[tuple[str, ...]] = ()
 
     #: An action that runs this one may have it call another function than that of its entry file.
-    entry: Callable[[ControllerTask[Any]], TaskResult] | None = None
+    entry: Callable[[ControllerTask[Any, Any]], TaskResult] | None = None
     #: Whether a routine or an errand runs this action. That learns how far it came, and decides whether its host fails.
     is_called = False
 
@@ -201,7 +202,7 @@ class LifecycleAction(ModuleRunner):
     _host_changes: Mapping[str, Any] = MappingProxyType({})
 
     @staticmethod
-    def process(task: ControllerTask[Any]) -> TaskResult:
+    def process(task: ControllerTask[Any, Any]) -> TaskResult:
         """Do the module's work on the controller, and return the task's result.
 
         This default only runs the module once on the host, and returns its result.
@@ -278,7 +279,7 @@ class LifecycleAction(ModuleRunner):
         """Return the message for a host that does not answer."""
         return f"{remedy_rows.offer('the host is unreachable', 'reach_host', host=self._get_target_host())}: {error}"
 
-    def _run_entry_file(self, task: ControllerTask[Any]) -> TaskResult:
+    def _run_entry_file(self, task: ControllerTask[Any, Any]) -> TaskResult:
         """Run the module's controller-side code, ``process``. An action that needs play variables overrides this."""
         return self.process(task)
 
@@ -305,7 +306,7 @@ class LifecycleAction(ModuleRunner):
         """Return a copy of the options without secrets."""
         return masking.mask(self.argument_spec, options)
 
-    def _build_controller_task(self, open_vaults: contextlib.ExitStack) -> ControllerTask[Any]:
+    def _build_controller_task(self, open_vaults: contextlib.ExitStack) -> ControllerTask[Any, Any]:
         """Validate the options, open the vaults, and return the input for the module's controller-side code.
 
         The vaults are registered with ``open_vaults``, which closes them.
@@ -532,9 +533,7 @@ class LifecycleAction(ModuleRunner):
         """
         if options is None:
             if self.vault_required:
-                raise OptionError(
-                    "vault: is required; for the embedded vault, set vault: {backend: sqlite, path: /path/to/vault.db}"
-                )
+                raise OptionError(MISSING_VAULT)
             return None
         check_mode = self._is_check_mode
         make = self._may_create_vault() or (self.presumes_vault and check_mode)

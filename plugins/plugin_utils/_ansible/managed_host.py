@@ -13,6 +13,8 @@ from typing import Any, Generic, Optional, TypeVar
 from ...module_utils._protocol.step import ReplyT, RequestT, RowT, Step
 from .._state.ledger.undeclared_keys import Coverage
 from .._state.log.task_log import TaskLog
+from .._state.vault.contract import Vault
+from .._state.vault.required import require_vault
 from .host_connection import HostConnection
 from .host_reply import HostReply
 from .hsm_keys import ReadSharedKeys
@@ -36,7 +38,7 @@ class ManagedHost:
     name: str
     all_names: Sequence[str] = field(repr=False)
     connection: HostConnection = field(repr=False)
-    vault: Any
+    vault: Vault | None
     log: TaskLog
     policy: object = field(repr=False)
     check_mode: bool
@@ -48,6 +50,11 @@ class ManagedHost:
     is_issuer: Callable[[str], bool] = field(repr=False)
     show: Callable[[str], None] = field(repr=False)
     warn: Callable[[str], None] = field(repr=False)
+
+    @property
+    def required_vault(self) -> Vault:
+        """The vault, for code that runs only if there is one. Raises OptionError if there is none."""
+        return require_vault(self.vault)
 
 
 @dataclass(frozen=True)

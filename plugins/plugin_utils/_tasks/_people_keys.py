@@ -42,6 +42,7 @@ from .._state.ledger import certificates_in_use, history_requests, standing
 from .._state.ledger.owner_spellings import normalize
 from .._state.ledger.person import Cause
 from .._state.log import event_log, known_heads
+from .._state.vault.contract import Vault
 from .._workflows.people import (
     address_book,
     ca_certificates,
@@ -70,7 +71,7 @@ from .._workflows.people.people_run import PeopleRun, Settings
 from .._workflows.people.plan_inputs import Wanted
 from .._workflows.people.staff_list import StaffList
 
-_Task = ControllerTask[protocol.Options]
+_Task = ControllerTask[protocol.Options, Vault]
 _MAX_NAMED_PEOPLE = 10
 
 

@@ -10,8 +10,9 @@ from ...module_utils._protocol import csr as protocol
 from ...module_utils._protocol.common import TaskResult
 from .._ansible.controller_task import ControllerTask
 from .._lifecycle.operations.requesting import Requesting, request
+from .._state.vault.contract import Vault
 
 
-def run(task: ControllerTask[protocol.Options]) -> TaskResult:
+def run(task: ControllerTask[protocol.Options, Vault | None]) -> TaskResult:
     """Write the task's CSRs."""
     return request(Requesting(task.describe_host(), task.params["keys"])).report()

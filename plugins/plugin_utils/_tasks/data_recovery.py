@@ -15,7 +15,7 @@ summary unnoticed. If the log names the summary, the requester may have changed 
 
 from __future__ import annotations
 
-from typing import cast
+from typing import TypeGuard, cast
 
 from ...module_utils._base.errors import DataError, FormatError, OptionError, StateError
 from ...module_utils._base.formats import canonical, paths
@@ -36,9 +36,10 @@ from . import key_recovery
 _FIRST_BATCH_SIZE = 64
 _MAX_BATCH_SIZE = 1024
 _REPLY_FIELDS = {"unclosed": bool, "summary": str, "other_signer": str, "keys": list, "failed": int}
+_Task = ControllerTask[protocol.Options, Vault | None]
 
 
-def run(task: ControllerTask[protocol.Options]) -> TaskResult:
+def run(task: _Task) -> TaskResult:
     """Have the host decrypt its data, with the keys in the task's options or with those of a recovery request.
 
     Raises:
@@ -52,13 +53,13 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         reply = task.call(protocol.DECRYPT_WITH_KEYS, None)
         return _apply_on_failure(task, dict(reply.raw))
 
-    if task.vault is None or task.params["seal"] is None:
+    if not _has_vault(task) or task.params["seal"] is None:
         raise OptionError("request_id: requires vault, and seal with the directory for the decrypted data")
     result = _decrypt_with_recovery_request(task, request_id)
     return _apply_on_failure(task, result)
 
 
-def _apply_on_failure(task: ControllerTask[protocol.Options], result: TaskResult) -> TaskResult:
+def _apply_on_failure(task: _Task, result: TaskResult) -> TaskResult:
     """Return the task's result, marked as failed if any data was not decrypted and ``on_failure`` is ``fail``."""
     rows: list[protocol.Row] = result["results"]
     failed = sum(row["failed"] for row in rows)
@@ -80,6 +81,10 @@ def _describe_first_failure(rows: list[protocol.Row]) -> str:
         return failure["detail"]
     location = f"{source}, {failure['item']}" if failure["item"] else source
     return f"{location}: {failure['detail']}"
+
+
+def _has_vault(task: _Task) -> TypeGuard[ControllerTask[protocol.Options]]:
+    return task.vault is not None
 
 
 def _decrypt_with_recovery_request(task: ControllerTask[protocol.Options], request_id: str) -> TaskResult:
@@ -196,7 +201,7 @@ def _format_event_detail(request_id: str, summary_digest: str) -> str:
     return f"request {request_id}: summary {summary_digest}"
 
 
-def _validate_reply(task: ControllerTask[protocol.Options], outcome: object) -> protocol.DecryptReply:
+def _validate_reply(task: _Task, outcome: object) -> protocol.DecryptReply:
     """Validate and return the host's reply about a data recovery, because it is written to the shared event log.
 
     Raises:

@@ -60,13 +60,15 @@ from .._state.ledger import alarms, holdings, location_notes
 from .._state.ledger.entries import freezes
 from .._state.ledger.undeclared_keys import Coverage
 from .._state.log import event_log, known_heads
+from .._state.vault.contract import Vault
 
 #: The findings of any kind in the result if all are stored in a file. Ansible takes minutes to pass on many.
 _MAX_RETURNED_FINDINGS = 100
+_Task = ControllerTask[protocol.Options, Vault | None]
 
 
 @pause_garbage_collector()
-def run(task: ControllerTask[protocol.Options]) -> TaskResult:
+def run(task: _Task) -> TaskResult:
     """Audit the keys on all hosts and the central key archive, and store the results in ``outcome_dir`` if it is set.
 
     Raises:
@@ -112,9 +114,7 @@ def read_known_lost_heads(digests: Iterable[str]) -> frozenset[str]:
         ) from error
 
 
-def _store_outcome(
-    task: ControllerTask[protocol.Options], directory: str, outcome: protocol.Outcome, expected_heads: list[Head]
-) -> None:
+def _store_outcome(task: _Task, directory: str, outcome: protocol.Outcome, expected_heads: list[Head]) -> None:
     """Write an audit's results to audit.json and to the history of audits, and a checkpoint of the event log.
 
     With the checkpoint, the next audit detects a rollback of the log. It has the number and digest of the last event,
@@ -123,7 +123,7 @@ def _store_outcome(
     heads = None
     if outcome["vault"] is not None:
         current_head = Head(**outcome["vault"]["head"])
-        lost_heads = event_log.find_missing_heads(task.vault, expected_heads)
+        lost_heads = event_log.find_missing_heads(task.required_vault, expected_heads)
         heads = audit_files.StoredHeads(current_head, tuple(lost_heads))
 
     audit_files.create_private_directory(directory)
@@ -132,7 +132,7 @@ def _store_outcome(
     audit_files.write_files(files)
 
 
-def _mark_limited(task: ControllerTask[protocol.Options], result: protocol.Result) -> protocol.Result:
+def _mark_limited(task: _Task, result: protocol.Result) -> protocol.Result:
     """Return the audit's result, with a note added if Ansible's ``--limit`` restricted it to some hosts.
 
     The stored history of audits shows the restriction too.
@@ -175,7 +175,7 @@ def _list_most_severe(outcome: protocol.Outcome) -> list[protocol.FindingRow]:
     return rows
 
 
-def perform_audit(task: ControllerTask[protocol.Options]) -> protocol.Result:
+def perform_audit(task: _Task) -> protocol.Result:
     """Audit the keys on all hosts and the central key archive, and return all results without writing report files.
 
     With the option ``respond``, this also stores an alarm for each archived key that is used for signing, and blocks
@@ -226,7 +226,7 @@ def perform_audit(task: ControllerTask[protocol.Options]) -> protocol.Result:
     outcome["notes"] += status_notes + disk_messages
     if observed_vault:
         outcome["notes"] += _note_unlisted_hosts(task, observed_vault, host_names, status)
-        outcome["recoveries"] = past_recoveries.read(task.vault, observed_vault.events)
+        outcome["recoveries"] = past_recoveries.read(task.required_vault, observed_vault.events)
     if observed_vault and observed_vault.delivered:
         outcome["people"] = people_rows.list_people(observed_vault.delivered)
         outcome["delivered_certificates"] = people_rows.list_certificates(observed_vault.delivered)
@@ -240,9 +240,7 @@ def _list_locations(items: Iterable[Declaration]) -> list[Coverage]:
     return [item.coverage for item in items if item.has_key]
 
 
-def _read_settings(
-    task: ControllerTask[protocol.Options], declared: Mapping[str, Sequence[Declaration]]
-) -> all_findings.AuditSettings:
+def _read_settings(task: _Task, declared: Mapping[str, Sequence[Declaration]]) -> all_findings.AuditSettings:
     """Load the policy, and collect the options that the audit's checks need."""
     params = task.params
     policy = None
@@ -268,7 +266,7 @@ def _read_settings(
 
 
 def freeze_and_raise_alarms(
-    task: ControllerTask[protocol.Options],
+    task: _Task,
     evidence_by_key: Mapping[str, Sequence[Evidence]],
     observed_vault: ObservedVault,
 ) -> tuple[list[protocol.ResponseRow], Head | None]:
@@ -285,14 +283,14 @@ def freeze_and_raise_alarms(
         if any(piece.proof for piece in evidence):
             proven_key_ids.append(key_id)
 
-    stored_evidence = freezes.read_evidence(task.vault, proven_key_ids)
+    stored_evidence = freezes.read_evidence(task.required_vault, proven_key_ids)
     response = signing_response.plan(evidence_by_key, stored_evidence, observed_vault)
     if task.check_mode:
         return response.rows, None
 
     for key_id, evidence_texts in response.freezes.items():
-        freezes.freeze(task.vault, key_id, signing_response.REASON, evidence_texts)
-    alarms.add(task.vault, dict(response.alarms))
+        freezes.freeze(task.required_vault, key_id, signing_response.REASON, evidence_texts)
+    alarms.add(task.required_vault, dict(response.alarms))
     if not response.alarms:
         return response.rows, None
 
@@ -302,7 +300,7 @@ def freeze_and_raise_alarms(
 
 
 def _read_status(
-    task: ControllerTask[protocol.Options],
+    task: _Task,
     observed_vault: ObservedVault | None,
     hosts: frozenset[str],
     has_responded: bool,
@@ -323,9 +321,9 @@ def _read_status(
     try:
         survey = observed_vault.survey
         if has_responded:  # This audit may have frozen keys since the vault was read.
-            survey = replace(read_survey(task.vault, groups, hosts), slot_notes=survey.slot_notes)
+            survey = replace(read_survey(task.required_vault, groups, hosts), slot_notes=survey.slot_notes)
         status = status_data.read_status(
-            task.vault,
+            task.required_vault,
             survey,
             observed_vault.events,
             hosts,
@@ -341,20 +339,18 @@ def _read_status(
 
 
 def _note_unlisted_hosts(
-    task: ControllerTask[protocol.Options], observed_vault: ObservedVault, hosts: frozenset[str], status: Status | None
+    task: _Task, observed_vault: ObservedVault, hosts: frozenset[str], status: Status | None
 ) -> list[str]:
     """Name the hosts that the inventory lacks. They are no finding, which could fail the audit."""
     if status:
         return unlisted_hosts.format_notes(status["unlisted_hosts"])
     try:
-        return unlisted_hosts.format_notes(unlisted_hosts.read_rows(task.vault, observed_vault.survey, hosts))
+        return unlisted_hosts.format_notes(unlisted_hosts.read_rows(task.required_vault, observed_vault.survey, hosts))
     except VaultForbidden:
         return ["hosts that the inventory lacks: this credential may not list them; use the auditor's"]
 
 
-def _inspect_vault(
-    task: ControllerTask[protocol.Options], hosts: tuple[HostSurvey, ...], settings: all_findings.AuditSettings
-) -> ObservedVault:
+def _inspect_vault(task: _Task, hosts: tuple[HostSurvey, ...], settings: all_findings.AuditSettings) -> ObservedVault:
     """Read the central key archive for the audit, check its event log for a rollback, and remember the last event."""
     params = task.params
     try:
@@ -374,7 +370,7 @@ def _inspect_vault(
     known_problems = [identifier.lower() for identifier in params["known_log_problems"]]
     signing_certificates = read_certificates(params["log_signing_certificates"], "log_signing_certificates")
     observed_vault = vault_facts.read_vault(
-        task.vault,
+        task.required_vault,
         receipts,
         expected_heads,
         known_problems,
@@ -388,15 +384,15 @@ def _inspect_vault(
         observed_vault = replace(observed_vault, findings=observed_vault.findings + rollback_findings)
     task.log.remember_head(Head(*observed_vault.head))
 
-    observed_vault = delivery_findings.add(task.vault, observed_vault, hosts, settings.renewal)
+    observed_vault = delivery_findings.add(task.required_vault, observed_vault, hosts, settings.renewal)
     ca_files = named_cas.read_dates(settings.cas, task.playbook_dir)
-    observed_vault = unresolved_findings.add_vault_facts(task.vault, hosts, observed_vault, ca_files)
+    observed_vault = unresolved_findings.add_vault_facts(task.required_vault, hosts, observed_vault, ca_files)
     expected_keys = _find_expected_keys(task, hosts, observed_vault)
     return replace(observed_vault, expected_keys=expected_keys)
 
 
 def _find_expected_keys(
-    task: ControllerTask[protocol.Options], hosts: tuple[HostSurvey, ...], observed_vault: ObservedVault
+    task: _Task, hosts: tuple[HostSurvey, ...], observed_vault: ObservedVault
 ) -> dict[str, location_notes.KeyIdsByLocation]:
     """Return, by host and key location, the ID of the archived key that should be stored there.
 
@@ -405,7 +401,7 @@ def _find_expected_keys(
     audited_names = {host.name for host in hosts}
     recorded_names = {revisions[-1].host for revisions in observed_vault.records.values()}
     former_names = recorded_names - audited_names - set(task.hosts)
-    recorded_by_host = holdings.find_archived_keys(task.vault, audited_names | former_names)
+    recorded_by_host = holdings.find_archived_keys(task.required_vault, audited_names | former_names)
 
     former_locations = {}
     for name in sorted(former_names):
@@ -424,7 +420,7 @@ def _find_expected_keys(
     return expected_by_host
 
 
-def _find_rollback(task: ControllerTask[protocol.Options], acknowledged: Set[str]) -> list[Finding]:
+def _find_rollback(task: _Task, acknowledged: Set[str]) -> list[Finding]:
     """Return an audit finding if the event log lacks events that this Ansible controller has seen before.
 
     This detects a rollback that neither a host's archive receipt nor an earlier audit reveals.
@@ -433,13 +429,13 @@ def _find_rollback(task: ControllerTask[protocol.Options], acknowledged: Set[str
         acknowledged: The digests of events whose loss the operator has acknowledged.
     """
     try:
-        lost = {head.digest for head in known_heads.find_missing_heads(task.vault)}
+        lost = {head.digest for head in known_heads.find_missing_heads(task.required_vault)}
     except StateError as error:
         return [Finding(PLACE_NOT_AUDITED, location=paths.EVENTS, detail=str(error))]
     if not lost or lost & acknowledged:
         return []
 
-    message = known_heads.explain_rollback(task.vault)
+    message = known_heads.explain_rollback(task.required_vault)
     if not message:
         return []
     return [Finding(LOG_WENT_BACK, location=paths.EVENTS, detail=message, subject=min(lost))]

@@ -29,8 +29,9 @@ from .._ansible.host_reply import KeysFailed, add_warnings, explain_malformed_re
 from .._lifecycle.removal.token_removal import format_hosts
 from .._state.ledger import holders, holdings
 from .._state.ledger.key_evidence import KeyEvidence
+from .._state.vault.contract import Vault
 
-_Task = ControllerTask[protocol.Options]
+_Task = ControllerTask[protocol.Options, Vault | None]
 
 
 def run(task: _Task) -> TaskResult:

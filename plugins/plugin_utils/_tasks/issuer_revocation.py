@@ -20,9 +20,12 @@ from .._certificates.issuer_kinds import registry
 from .._certificates.issuer_kinds.issuer import IssuerContext
 from .._state.ledger import ca_notes, certificate_standing
 from .._state.ledger.entries import reported_revocations
+from .._state.vault.contract import Vault
+
+_Task = ControllerTask[protocol.Options, Vault | None]
 
 
-def run(task: ControllerTask[protocol.Options]) -> TaskResult:
+def run(task: _Task) -> TaskResult:
     """Revoke the certificates that the issuer has issued, and return the outcome for each certificate.
 
     The settings are not validated as a whole: a mistake that only concerns issuing must not delay a revocation.
@@ -44,13 +47,13 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     return add_warnings(result, [*context.warnings, *_record(task, rows)])
 
 
-def record_revoked(task: ControllerTask[protocol.Options]) -> TaskResult:
+def record_revoked(task: _Task) -> TaskResult:
     """Note in the vault that the user's tasks have revoked the certificates."""
     rows = [build_row(revocation_outcomes.read_leaf(text), "revoked") for text in task.params["certificates"]]
     return add_warnings({"changed": True}, _record(task, rows))
 
 
-def _record(task: ControllerTask[protocol.Options], rows: Collection[RevocationRow]) -> list[str]:
+def _record(task: _Task, rows: Collection[RevocationRow]) -> list[str]:
     """Note the revocations in the issuer's answer, and return warnings."""
     digests = reported_revocations.list_digests(rows)
     if not digests:

@@ -28,10 +28,12 @@ from ...module_utils._protocol.common import TaskResult
 from .._ansible.controller_task import ControllerTask
 from .._oversight.report import adoption_text, audit_files
 from .._state.ledger import standing
+from .._state.vault.contract import Vault
 
 _HEADER = "# Written by keyops.lifecycle.adopt, which never replaces this file once you edit it. Checksum: "
 _CHECKSUM = re.compile(re.escape(_HEADER).encode("ascii") + rb"([0-9a-f]{16})\n")
 _MAX_FILE_BYTES = 1 << 26
+_Task = ControllerTask[protocol.Options, Vault | None]
 
 
 @dataclass(frozen=True)
@@ -60,7 +62,7 @@ class _OutputFile:
         return self.checksum != _compute_checksum(body)
 
 
-def run(task: ControllerTask[protocol.Options]) -> TaskResult:
+def run(task: _Task) -> TaskResult:
     """Write a suggested inventory variable ``keyops_keys`` for the keys found on a host to a YAML file.
 
     A file that already has this suggestion is left unchanged.
@@ -118,7 +120,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     return result
 
 
-def _check_search_paths(task: ControllerTask[protocol.Options], search_problems: Sequence[str]) -> list[str]:
+def _check_search_paths(task: _Task, search_problems: Sequence[str]) -> list[str]:
     """Return a warning for each search path that the host reports as missing. The role's default paths are not.
 
     Raises:
@@ -135,9 +137,7 @@ def _check_search_paths(task: ControllerTask[protocol.Options], search_problems:
     return [f"{task.host}: {text}, so it was not searched; {remedy}" for text in missing]
 
 
-def _block_banned_keys(
-    task: ControllerTask[protocol.Options], proposals: list[adoption_text.Proposal]
-) -> list[adoption_text.Proposal]:
+def _block_banned_keys(task: _Task, proposals: list[adoption_text.Proposal]) -> list[adoption_text.Proposal]:
     """Return the inventory entries suggested for a host's existing keys, with compromised keys marked as unusable.
 
     A key is marked if the central key archive lists it as compromised, which keeps it out of the inventory.

@@ -10,8 +10,9 @@ from ...module_utils._protocol import key_certificate as protocol
 from ...module_utils._protocol.common import TaskResult
 from .._ansible.controller_task import ControllerTask
 from .._lifecycle.operations.certification import Certification, certify
+from .._state.vault.contract import Vault
 
 
-def run(task: ControllerTask[protocol.Options]) -> TaskResult:
+def run(task: ControllerTask[protocol.Options, Vault | None]) -> TaskResult:
     """Obtain, validate and install the task's certificates."""
     return certify(Certification(task.describe_host(), task.params["keys"], task.params["presume_requests"])).report()

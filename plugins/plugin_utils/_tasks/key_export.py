@@ -58,6 +58,7 @@ from .._state.ledger import (
     stored_shares,
 )
 from .._state.ledger.commands import format_rotation_option
+from .._state.vault.contract import Vault
 
 if TYPE_CHECKING:  # both are imported lazily below
     from ...module_utils._custody.sealing.post_quantum_layer import KemRecipient
@@ -79,9 +80,10 @@ _FACTS_ROW_FIELDS = {
     "local_certificates": list,
 }
 _MAX_PATH_LENGTH = 4096
+_Task = ControllerTask[protocol.Options, Vault | None]
 
 
-def run(task: ControllerTask[protocol.Options]) -> TaskResult:
+def run(task: _Task) -> TaskResult:
     """Check that the keys may be exported, have the host export them, and record the exports in the vault."""
     owners = export_owners.read(task.params)
     for warning in stray_secrets.list_warnings():
@@ -116,7 +118,7 @@ def _add_owners(
     return {**reply.raw, "results": rows}
 
 
-def _export(task: ControllerTask[protocol.Options], owners: Mapping[str, str]) -> TaskResult:
+def _export(task: _Task, owners: Mapping[str, str]) -> TaskResult:
     """Run the steps for the task's exports, and return the result, which may be a failure.
 
     ``owners`` is by destination.
@@ -158,7 +160,7 @@ def _export(task: ControllerTask[protocol.Options], owners: Mapping[str, str]) -
     return result
 
 
-def _read_requested_addresses(task: ControllerTask[protocol.Options]) -> dict[str, frozenset[str]]:
+def _read_requested_addresses(task: _Task) -> dict[str, frozenset[str]]:
     """Return, by key reference, the addresses that the role's items request. An invalid item blocks no export."""
     try:
         return exported_addresses.read_requested(task.list_declared_keys(declared_owners.OPTIONS))
@@ -167,9 +169,7 @@ def _read_requested_addresses(task: ControllerTask[protocol.Options]) -> dict[st
         return {}
 
 
-def _check_options(
-    task: ControllerTask[protocol.Options], owners: Mapping[str, str], failures: ExportFailures
-) -> dict[str, KemRecipient]:
+def _check_options(task: _Task, owners: Mapping[str, str], failures: ExportFailures) -> dict[str, KemRecipient]:
     """Check the options that only the controller can, and return the post-quantum recipients by destination."""
     kem_recipients = {}
     for position, item in enumerate(task.params["exports"]):
@@ -182,7 +182,7 @@ def _check_options(
     return kem_recipients
 
 
-def _log_failures(task: ControllerTask[protocol.Options], failures: ExportFailures) -> Failure:
+def _log_failures(task: _Task, failures: ExportFailures) -> Failure:
     """Log one event for each class of error, and return the task's failure, which has the class of the first."""
     errors = failed_exports.join_by_class(task.params["exports"], failures)
     for error in errors:
@@ -190,7 +190,7 @@ def _log_failures(task: ControllerTask[protocol.Options], failures: ExportFailur
     return Failure(". ".join(map(str, errors)), Failure.of_error(errors[0]).error_class)
 
 
-def _read_export_rules(task: ControllerTask[protocol.Options]) -> dict[str, Rule]:
+def _read_export_rules(task: _Task) -> dict[str, Rule]:
     """Return, by key usage, the policy's rule on exporting private keys; usages without such a rule are omitted."""
     if task.policy is None:
         return {}
@@ -216,9 +216,7 @@ def _list_exportable_signing_usages(rules: Mapping[str, Rule]) -> list[str]:
     return usages
 
 
-def _list_keys(
-    task: ControllerTask[protocol.Options], request: protocol.ExportRequest, failures: ExportFailures
-) -> list[protocol.FactsRow]:
+def _list_keys(task: _Task, request: protocol.ExportRequest, failures: ExportFailures) -> list[protocol.FactsRow]:
     """Ask the host for the keys of the exports that have not failed."""
     export_count = len(task.params["exports"])
     reply = task.call(
@@ -240,7 +238,7 @@ def _apply_export_rules(
 
 
 def _check_standing(
-    task: ControllerTask[protocol.Options],
+    task: _Task,
     owners: Mapping[str, str],
     keys: Sequence[protocol.FactsRow],
     signing_usages: Sequence[str],
@@ -249,9 +247,9 @@ def _check_standing(
     """Fail the exports with a key that is banned, frozen, or registered with a usage not in ``signing_usages``."""
     key_ids = sorted({key["key_id"] for key in keys})
     standing.require_in_service(task.vault, task.host)
-    banned = records.read_valid(task.vault, standing.find_banned(task.vault, key_ids))
-    registered_usages = signing_register.read_usages(task.vault, key_ids)
-    frozen = freeze_standing.find_frozen(task.vault, key_ids)
+    banned = records.read_valid(task.required_vault, standing.find_banned(task.required_vault, key_ids))
+    registered_usages = signing_register.read_usages(task.required_vault, key_ids)
+    frozen = freeze_standing.find_frozen(task.required_vault, key_ids)
     for key in keys:
         key_id = key["key_id"]
         usage = key["usage"]
@@ -274,7 +272,7 @@ def _check_standing(
 
 
 def _exchange_certificates(
-    task: ControllerTask[protocol.Options], keys: Sequence[protocol.FactsRow], failures: ExportFailures
+    task: _Task, keys: Sequence[protocol.FactsRow], failures: ExportFailures
 ) -> dict[str, list[str]]:
     """Store the chains that the host has for its decryption keys, and return further certificates by key ID."""
     keys = [key for key in keys if key["usage"] in usages.NONSIGNING and key["position"] not in failures]
@@ -285,13 +283,13 @@ def _exchange_certificates(
     for key in keys:
         local.append((key["key_id"], [*map(canonical.decode_base64, key["local_certificates"]), *issuers]))
     if not task.check_mode:
-        delivered_certificates.remember_chains(task.vault, task.host, local)
-    found = delivered_certificates.find(task.vault, dict(local))
+        delivered_certificates.remember_chains(task.required_vault, task.host, local)
+    found = delivered_certificates.find(task.required_vault, dict(local))
     issuer_texts = [pem.write("CERTIFICATE", issuer).decode() for issuer in issuers]
     return {key_id: texts + issuer_texts for key_id, texts in found.items()}
 
 
-def _read_issuers(task: ControllerTask[protocol.Options]) -> list[bytes]:
+def _read_issuers(task: _Task) -> list[bytes]:
     """Return the DER certificates of the host's CAs on the controller. A problem is only a warning."""
     issuers = []
     try:
@@ -376,7 +374,7 @@ def _read_post_quantum_recipients(exports: Iterable[protocol.ExportItem]) -> dic
 
 
 def _record_exports(
-    task: ControllerTask[protocol.Options],
+    task: _Task,
     unrecorded: list[protocol.UnrecordedExport],
     result: TaskResult,
     kem_recipients: Mapping[str, KemRecipient],
@@ -389,7 +387,7 @@ def _record_exports(
         return
     key_ids = {key_id for export in unrecorded for key_id in export["key_ids"]}
     try:
-        certificates_in_use.record_export(task.vault, task.host, key_ids)
+        certificates_in_use.record_export(task.required_vault, task.host, key_ids)
     except VaultForbidden as error:
         task.warn(f"the CAs of the exported certificates were not noted; use the archiver's credential: {error}")
     owners = {row["dest"]: row["key_owner"] for row in result["results"]}
@@ -412,7 +410,7 @@ def _record_exports(
 
 
 def _record_for_owner(
-    task: ControllerTask[protocol.Options],
+    task: _Task,
     owner: str,
     unrecorded: list[protocol.UnrecordedExport],
     kem_recipients: Mapping[str, KemRecipient],
@@ -429,7 +427,9 @@ def _record_for_owner(
     for export in unrecorded:
         for key_id in export["key_ids"]:
             exported_keys.append((key_id, f"{export['format']} {export['dest']}"))
-    task.log.write("export", "success", host_claims.list_event_keys(task.vault, task.host, exported_keys), detail)
+    task.log.write(
+        "export", "success", host_claims.list_event_keys(task.required_vault, task.host, exported_keys), detail
+    )
     if with_password:
         _deliver_passwords(task, owner, with_password, kem_recipients, detail)
 
@@ -437,7 +437,7 @@ def _record_for_owner(
 
 
 def _deliver_passwords(
-    task: ControllerTask[protocol.Options],
+    task: _Task,
     owner: str,
     exports: list[protocol.UnrecordedExport],
     kem_recipients: Mapping[str, KemRecipient],
@@ -448,13 +448,15 @@ def _deliver_passwords(
     for export in exports:
         for key_id in export["key_ids"]:
             keys.append((key_id, f"password of {export['dest']}"))
-    task.log.write("deliver", "success", host_claims.list_event_keys(task.vault, task.host, keys), event_detail)
+    task.log.write(
+        "deliver", "success", host_claims.list_event_keys(task.required_vault, task.host, keys), event_detail
+    )
 
     objects = {}
     for export in exports:
         path = _build_password_path(owner, export)
         objects[path] = _build_password_object(task, owner, export, kem_recipients)
-    task.vault.create(objects)
+    task.required_vault.create(objects)
 
 
 def _build_password_path(owner: str, export: protocol.UnrecordedExport) -> str:
@@ -465,7 +467,7 @@ def _build_password_path(owner: str, export: protocol.UnrecordedExport) -> str:
 
 
 def _build_password_object(
-    task: ControllerTask[protocol.Options],
+    task: _Task,
     owner: str,
     export: protocol.UnrecordedExport,
     kem_recipients: Mapping[str, KemRecipient],

@@ -10,9 +10,10 @@ from ...module_utils._protocol import key_rotation as protocol
 from ...module_utils._protocol.common import TaskResult
 from .._ansible.controller_task import ControllerTask
 from .._lifecycle.rotation import switching
+from .._state.vault.contract import Vault
 
 
-def run(task: ControllerTask[protocol.Options]) -> TaskResult:
+def run(task: ControllerTask[protocol.Options, Vault | None]) -> TaskResult:
     """Replace keys with the successors that are ready or, with ``state: announced``, finish earlier rotations."""
     job = switching.Switching(task.describe_host(), task.params["keys"], task.expected)
     if task.params["state"] == "announced":

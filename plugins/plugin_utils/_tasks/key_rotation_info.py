@@ -28,17 +28,18 @@ from .._custody.archive import lost_keys, short_ids
 from .._lifecycle.rotation import kept_predecessors, planned_keys, rotation_rows
 from .._lifecycle.rotation.planned_keys import InspectedKey, PlannedKey
 from .._state.ledger import known_keys, location_notes, standing
+from .._state.vault.contract import Vault
 from .._state.vault.open import EmptyVault, explain_missing
 
 if TYPE_CHECKING:
     from .._policy.policy_rules import Policy
 
 
-_Task = ControllerTask[protocol.CriteriaOptions]
+_Task = ControllerTask[protocol.CriteriaOptions, Vault | None]
 _InspectionReply = HostReply[InspectionReply, InspectionRow]
 
 
-def run(task: ControllerTask[protocol.Options]) -> TaskResult:
+def run(task: ControllerTask[protocol.Options, Vault | None]) -> TaskResult:
     """Report which keys are due for rotation, which old keys are due for removal, and which keys are lost."""
     criteria = read_criteria(task)
     standing.require_in_service(task.vault, task.host)

@@ -34,12 +34,13 @@ from .._lifecycle.provisioning.service_outcomes import Notification, Verdict, ad
 from .._lifecycle.provisioning.service_states import State
 from .._state.ledger import host_claims
 from .._state.ledger.entries import observed_keys
+from .._state.vault.contract import Vault
 from .._state.vault.open import EmptyVault
 
 if TYPE_CHECKING:
     from .._lifecycle.trust import delivered_crls, members
 
-_Task = ControllerTask[protocol.Options]
+_Task = ControllerTask[protocol.Options, Vault | None]
 
 
 def run(task: _Task) -> TaskResult:
@@ -343,5 +344,5 @@ def _restore(task: _Task, notification: Notification, to_restore: Mapping[str, p
 
 
 def _log_restored(task: _Task, restored: list[tuple[str, str]]) -> None:
-    keys = host_claims.list_event_keys(task.vault, task.host, restored)
+    keys = host_claims.list_event_keys(task.required_vault, task.host, restored)
     task.log.write("rotate", "failed", keys, "the services did not work with the new keys or certificates")

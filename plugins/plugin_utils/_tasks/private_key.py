@@ -14,9 +14,10 @@ from .._custody.archive import presealing
 from .._lifecycle.operations.generation import Generation, generate
 from .._lifecycle.removal import delivery_evidence, retirement_evidence
 from .._lifecycle.removal.derived_removals import DerivedRemoval
+from .._state.vault.contract import Vault
 
 
-def run(task: ControllerTask[protocol.Options]) -> TaskResult:
+def run(task: ControllerTask[protocol.Options, Vault | None]) -> TaskResult:
     """Generate, keep, replace or remove the task's keys."""
     host = task.describe_host()
     retirement = task.params.get("_retirement")

@@ -26,6 +26,7 @@ from .._ansible.controller_task import ControllerTask
 from .._custody.disks import volume_reports
 from .._oversight.host_survey import search_scope
 from .._state.ledger import people, slot_notes, undeclared_keys
+from .._state.vault.contract import Vault
 
 #: The maximum number of rows of each kind without a search. It equals the default of search.max_results.
 _DEFAULT_MAX_ROWS = 5000
@@ -35,9 +36,10 @@ _RECEIPTS_PER_ROW = 4
 _PUBLIC_KEYS_PER_ROW = 3
 #: A certificate is kept by its rotation, as a backup, and by its CA; its key and its CSR may be kept too.
 _KEPT_FILES_PER_ROW = 5
+_Task = ControllerTask[protocol.Options, Vault | None]
 
 
-def run(task: ControllerTask[protocol.Options], disks: Sequence[DiskItem] = ()) -> TaskResult:
+def run(task: _Task, disks: Sequence[DiskItem] = ()) -> TaskResult:
     """Inspect the private keys on the host, and return the result with each list truncated to its allowed length.
 
     ``disks`` has the items of the variable that ``volumes.declared_as`` names.
@@ -72,7 +74,7 @@ def run(task: ControllerTask[protocol.Options], disks: Sequence[DiskItem] = ()) 
 
 
 def _inspect_with_volumes(
-    task: ControllerTask[protocol.Options],
+    task: _Task,
     search: protocol.SearchOptions | None,
     options: protocol.VolumeOptions,
     disks: Sequence[DiskItem],
@@ -92,7 +94,7 @@ def _inspect_with_volumes(
     return {**result, "volumes": volumes}
 
 
-def _list_waiting(task: ControllerTask[protocol.Options]) -> list[str]:
+def _list_waiting(task: _Task) -> list[str]:
     """Return the paths of the files and pages that the vault lists as waiting on this host."""
     if task.vault is None:
         return []
@@ -103,7 +105,7 @@ def _list_waiting(task: ControllerTask[protocol.Options]) -> list[str]:
     return paths
 
 
-def _list_undeclared_files(task: ControllerTask[protocol.Options]) -> list[str]:
+def _list_undeclared_files(task: _Task) -> list[str]:
     """Return the paths of the keys that the vault places on this host, and that the task does not name."""
     if task.vault is None:
         return []

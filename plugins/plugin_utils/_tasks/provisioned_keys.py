@@ -50,8 +50,9 @@ from .._lifecycle.provisioning.provisioning_pass import PassSettings
 from .._lifecycle.rotation import due_warnings
 from .._state.ledger import location_notes
 from .._state.ledger.entries import managed_keys, owner_notes
+from .._state.vault.contract import Vault
 
-_Task = ControllerTask[Options]
+_Task = ControllerTask[Options, Vault | None]
 #: In the first step these are mistakes in the inventory, which stop the task before anything has changed.
 _MISTAKES: ErrorClasses = (*HOST_WIDE, OptionError, PolicyRefused)
 
@@ -306,7 +307,7 @@ def _warn_of_clones(task: _Task, outcome: PassOutcome, certificates: Mapping[str
     return cloned_keys.warn(context, task.params["generate"], outcome, certificates)
 
 
-def compare_addresses(task: ControllerTask[object], items: Iterable[Mapping[str, object]]) -> list[str]:
+def compare_addresses(task: ControllerTask[object, Vault | None], items: Iterable[Mapping[str, object]]) -> list[str]:
     """Return a warning for each of the host's email addresses for which another host has another decryption key."""
     if task.vault is None:
         return []

@@ -30,9 +30,12 @@ from .._lifecycle.trust import ca_reports, delivered_crls
 from .._state.ledger import ca_notes, certificate_standing, known_cas, standing
 from .._state.ledger.entries import reported_revocations
 from .._state.ledger.entries.ca_copies import CaCopy
+from .._state.vault.contract import Vault
+
+_Task = ControllerTask[protocol.Options, Vault | None]
 
 
-def run(task: ControllerTask[protocol.Options], lists_revoked: bool = False) -> TaskResult:
+def run(task: _Task, lists_revoked: bool = False) -> TaskResult:
     """Revoke certificates on the CA's host. Raise HostFailed, with ``results``, if any revocation failed.
 
     With ``lists_revoked``, the rest of the run learns all that the CA has revoked.
@@ -100,14 +103,14 @@ def run(task: ControllerTask[protocol.Options], lists_revoked: bool = False) -> 
     return add_warnings(result, warnings)
 
 
-def _awaits_renewal(task: ControllerTask[protocol.Options], failure: TaskResult) -> bool:
+def _awaits_renewal(task: _Task, failure: TaskResult) -> bool:
     """Return whether a failure is that of an expired or uncertified CA which a real run would have renewed."""
     if not task.check_mode or failure.get("error_class") not in (OptionError.__name__, FileMissing.__name__):
         return False
     return ca_lineages.has_overdue_renewal(ca_lineages.name_ca(task.host, task.params["certificate"]))
 
 
-def _update_online_copy(task: ControllerTask[protocol.Options]) -> list[str]:
+def _update_online_copy(task: _Task) -> list[str]:
     """Store the dates of a new CRL in the vault's copy of an online CA, if there is one. Return warnings."""
     copy = absent_cas.read_copy(task.vault, task.host, task.params["key"])
     if copy is None or copy.is_offline:
@@ -116,7 +119,7 @@ def _update_online_copy(task: ControllerTask[protocol.Options]) -> list[str]:
     return absent_cas.keep_copy(task.vault, task.host, task.params, reported)
 
 
-def _handle_absence(task: ControllerTask[protocol.Options], failure: TaskResult) -> TaskResult:
+def _handle_absence(task: _Task, failure: TaskResult) -> TaskResult:
     """Return the result of a routine renewal whose CA is absent, or raise HostFailed if it cannot wait."""
     params = task.params
     name = f"{params['certificate']} on {task.host}"
@@ -149,9 +152,7 @@ def _handle_absence(task: ControllerTask[protocol.Options], failure: TaskResult)
     return add_warnings(unchanged, warnings)
 
 
-def report_to_members(
-    play: PlayAccess, ca: InventoryCa, renews: bool, task: ControllerTask[protocol.Options]
-) -> TaskResult:
+def report_to_members(play: PlayAccess, ca: InventoryCa, renews: bool, task: _Task) -> TaskResult:
     """Return a CA's certificates and CRLs for its members. With ``renews``, first sign the CRLs that are due."""
 
     def renew() -> TaskResult:
@@ -165,9 +166,7 @@ def report_to_members(
     return ca_reports.gather(ca_reports.Visit(ca, task.vault, task.check_mode, read, renew if renews else None))
 
 
-def renew_if_needed(
-    play: PlayAccess, ca: InventoryCa, needed: Collection[str], task: ControllerTask[protocol.Options]
-) -> TaskResult:
+def renew_if_needed(play: PlayAccess, ca: InventoryCa, needed: Collection[str], task: _Task) -> TaskResult:
     """Sign a CA's due CRLs if it has a key with a ``needed`` identifier. The result has all its ``ca_ids``."""
     try:
         ca_ids = ca_reports.list_identifiers(_read_copy(task))
@@ -181,12 +180,12 @@ def renew_if_needed(
     return {**run(replace(task, send=send)), "ca_ids": sorted(ca_ids)}
 
 
-def _read_copy(task: ControllerTask[protocol.Options]) -> CaCopy:
+def _read_copy(task: _Task) -> CaCopy:
     reply = task.call(protocol.COPY, None, offline=True)  # the copy of an online CA would have only its dates
     return absent_cas.parse_copy(task.host, task.params, reply.raw.get("ca_copy"))
 
 
-def revoke_at_declared_ca(play: PlayAccess, ca: InventoryCa, task: ControllerTask[protocol.Options]) -> TaskResult:
+def revoke_at_declared_ca(play: PlayAccess, ca: InventoryCa, task: _Task) -> TaskResult:
     """Revoke at any CA of the inventory. No issuer may name its records, so a missing CRL is not started anew."""
     if task.vault and ca.host:
         standing.require_in_service(task.vault, ca.host)

@@ -76,9 +76,10 @@ from .._lifecycle.rotation.rotation_progress import Progress
 from .._lifecycle.rotation.rotation_state import RotationState
 from .._state.ledger import location_notes, slot_notes
 from .._state.ledger.entries import owner_notes, token_users
+from .._state.vault.contract import Vault
 from . import key_rotation_info, provisioned_keys
 
-_Task = ControllerTask[Options]
+_Task = ControllerTask[Options, Vault | None]
 
 
 def run(

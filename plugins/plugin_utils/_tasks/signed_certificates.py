@@ -32,9 +32,12 @@ from .._certificates import (
 )
 from .._items import purpose_names, short_form
 from .._state.ledger import certificate_standing
+from .._state.vault.contract import Vault
+
+_Task = ControllerTask[protocol.Options, Vault | None]
 
 
-def run(task: ControllerTask[protocol.Options]) -> TaskResult:
+def run(task: _Task) -> TaskResult:
     """Issue certificates on the CA's host."""
     try:
         return _issue(task)
@@ -43,7 +46,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         raise
 
 
-def run_at_declared_ca(play: PlayAccess, task: ControllerTask[protocol.Options]) -> TaskResult:
+def run_at_declared_ca(play: PlayAccess, task: _Task) -> TaskResult:
     """Issue certificates with a CA that the run should have created by now, and explain why if it has not."""
     try:
         return run(task)
@@ -58,7 +61,7 @@ def run_at_declared_ca(play: PlayAccess, task: ControllerTask[protocol.Options])
         raise FileMissing(f"the CA certificate {certificate} does not exist: {cause}") from error
 
 
-def _issue(task: ControllerTask[protocol.Options]) -> TaskResult:
+def _issue(task: _Task) -> TaskResult:
     csrs = task.params["requests"]
     if task.policy is None or not csrs:
         return _sign(task, csrs)
@@ -81,7 +84,7 @@ def _issue(task: ControllerTask[protocol.Options]) -> TaskResult:
     return add_warnings(_sign(task, csrs), warnings)
 
 
-def _read_ca(task: ControllerTask[protocol.Options]) -> protocol.CaRow:
+def _read_ca(task: _Task) -> protocol.CaRow:
     """Return the host's description of the CA."""
     rows = task.call(protocol.DESCRIBE, None, requests=[], renewals=[]).results
     with explain_malformed_reply("its CA"):
@@ -91,7 +94,7 @@ def _read_ca(task: ControllerTask[protocol.Options]) -> protocol.CaRow:
     return rows[0]
 
 
-def _sign_renewals(task: ControllerTask[protocol.Options], refused_row: IssuedRow) -> TaskResult:
+def _sign_renewals(task: _Task, refused_row: IssuedRow) -> TaskResult:
     """Sign only the renewals, and return a result in which each other CSR has ``refused_row``."""
     csrs = task.params["requests"]
     renewals = set(task.params["renewals"])
@@ -117,7 +120,7 @@ def _read_purpose_and_names(params: protocol.Options) -> tuple[list[str], list[s
     return purposes, purpose_names.list_alt_names(names)
 
 
-def _sign(task: ControllerTask[protocol.Options], csrs: Sequence[str]) -> TaskResult:
+def _sign(task: _Task, csrs: Sequence[str]) -> TaskResult:
     warnings: list[str] = []
     purposes, names = _read_purpose_and_names(task.params)
     has_notes = task.vault is not None and certificate_standing.has_revocations(task.vault)

@@ -10,11 +10,9 @@ from ...module_utils._protocol import vault_certificates as protocol
 from ...module_utils._protocol.common import TaskResult
 from .._ansible.controller_task import ControllerTask
 from .._certificates import pki_engine
+from .._state.vault.servers.server import Server
 
 
-def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """Have the task's CSRs signed by the PKI secrets engine of an OpenBao or HashiCorp Vault server.
-
-    For this module, ``task.vault`` is the server's HTTP client (``Server``).
-    """
+def run(task: ControllerTask[protocol.Options, Server]) -> TaskResult:
+    """Have the task's CSRs signed by the PKI secrets engine of an OpenBao or HashiCorp Vault server."""
     return pki_engine.sign(task.vault, task.params, task.check_mode)

@@ -43,7 +43,7 @@ _PROGRESS_INTERVAL = 10.0
 _Counts = Mapping[str, ObjectCounts]
 
 
-def run(task: ControllerTask[protocol.Options]) -> TaskResult:
+def run(task: ControllerTask[protocol.Options, NamedVault]) -> TaskResult:
     """Copy the source vault to the destination, verify the copy, and record the migration in both event logs.
 
     Args:
@@ -154,7 +154,7 @@ def _find_migration_head(source: NamedVault, destination: NamedVault) -> Head | 
     return head
 
 
-def _record_migration(task: ControllerTask[protocol.Options], counts: _Counts) -> Head:
+def _record_migration(task: ControllerTask[protocol.Options, NamedVault], counts: _Counts) -> Head:
     """Append an event that records the migration to the source vault's log, and return its number and digest.
 
     ``counts`` has the numbers of objects by path prefix, whose total the event states.

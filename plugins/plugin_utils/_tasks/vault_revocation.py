@@ -10,8 +10,9 @@ from ...module_utils._protocol import vault_revocation as protocol
 from ...module_utils._protocol.common import TaskResult
 from .._ansible.controller_task import ControllerTask
 from .._certificates import pki_revocation
+from .._state.vault.servers.server import Server
 
 
-def run(task: ControllerTask[protocol.Options]) -> TaskResult:
+def run(task: ControllerTask[protocol.Options, Server]) -> TaskResult:
     """Revoke the certificates that the PKI engine has issued, and return the outcome for each certificate."""
     return pki_revocation.revoke(task.vault, task.params["mount"], task.params["certificates"], task.check_mode)

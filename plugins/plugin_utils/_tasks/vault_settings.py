@@ -66,7 +66,7 @@ class Setting:
     at_least: bool
 
 
-def run(task: ControllerTask[protocol.Options]) -> TaskResult:
+def run(task: ControllerTask[protocol.Options, Server]) -> TaskResult:
     """Apply settings (policies, roles, mounts, audit devices) to an OpenBao or HashiCorp Vault server.
 
     If the options ask for it, also store the instructions for recovering keys without this software there, and check
@@ -78,7 +78,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         DeclarativeOnly: The server accepts audit devices only from its configuration file.
         VaultError: The server refuses a setting. The settings before it have been applied.
     """
-    server: Server = task.vault
+    server = task.vault
     mount = server.options.mount
     first_segment = mount.strip("/").split("/")[0]
     if first_segment in _RESERVED_MOUNTS:

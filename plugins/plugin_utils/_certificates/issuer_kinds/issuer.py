@@ -95,7 +95,7 @@ class IssuerContext:
         check_mode: Whether to predict a revocation. Nothing is issued in check mode.
     """
 
-    vault: Any
+    vault: Vault | None
     playbook_dir: str
     call: CallStep = field(repr=False)
     warnings: list[str] = field(default_factory=list)
@@ -116,7 +116,7 @@ class CrlContext:
         scope: A name that only the hosts of this play with the same vault share; empty if there is none.
     """
 
-    vault: Any
+    vault: Vault | None
     playbook_dir: str
     check_mode: bool
     warnings: list[str] = field(default_factory=list)

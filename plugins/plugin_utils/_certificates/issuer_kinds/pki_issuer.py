@@ -115,7 +115,7 @@ def _connect(vault_options: _ServerOptions | None, context: IssuerContext) -> It
     from ..._state.vault.servers.server import Server
     from ..._state.vault.servers.server_options import read_server_options
 
-    if vault_options is None and hasattr(context.vault, "server"):
+    if vault_options is None and context.vault is not None and hasattr(context.vault, "server"):
         yield context.vault.server
         return
     if vault_options is None or not backends.select(vault_options).has_server_api:

@@ -38,10 +38,12 @@ def register(host: ManagedHost, keys: Sequence[SigningKeyFacts], proofs: Mapping
     """
     entries = [_build_entry(host.name, key, proofs[key["key_id"]]) for key in keys if key["key_id"] in proofs]
     try:
-        signing_register.register_and_log(host.vault, host.log, entries)
+        signing_register.register_and_log(host.required_vault, host.log, entries)
     except (AlgorithmUnavailable, VaultForbidden, VaultMoved, VaultReadOnly) as error:
         return [explain_unregistered(key["key"], str(error)) for key in keys]
-    signing_conflicts.require_not_archived(host.vault, host.log, {entry.key_id: entry.public_key for entry in entries})
+    signing_conflicts.require_not_archived(
+        host.required_vault, host.log, {entry.key_id: entry.public_key for entry in entries}
+    )
     unproven = [key["key"] for key in keys if key["key_id"] not in proofs]
     return [explain_unregistered(location, "it could not sign a proof") for location in unproven]
 

@@ -168,7 +168,11 @@ def _read_string_mapping(reply: AnyHostReply, name: str) -> dict[str, str]:
 
 
 def find_expected_keys(
-    vault: Vault, host: str, keys: Iterable[str], expected: Mapping[str, str] | None = None, others: Iterable[str] = ()
+    vault: Vault | None,
+    host: str,
+    keys: Iterable[str],
+    expected: Mapping[str, str] | None = None,
+    others: Iterable[str] = (),
 ) -> ExpectedKeys:
     """Return the archived keys that the vault expects on a host, and at the paths or URIs in ``keys`` in particular.
 
@@ -176,7 +180,9 @@ def find_expected_keys(
         expected: The result of ``location_notes.find_expected`` for the host, if the caller already has it.
         others: The host's other declared locations, whose keys are not those of ``keys``.
     """
-    if expected is None:
+    if vault is None:
+        expected = {}
+    elif expected is None:
         expected = location_notes.find_expected(vault, host)
 
     keys = list(keys)

@@ -159,7 +159,7 @@ def archive(job: Archiving, facts: HostReply[protocol.FactsReply, protocol.Facts
     _record_absent_agents(host, settings)
     groups, recipients, layer_warnings = read_groups(settings)
     if placement.expected is None:
-        prefetching.fetch_host(host.vault, host.name)
+        prefetching.fetch_host(host.required_vault, host.name)
     standing.require_in_service(host.vault, host.name)
     locations = [item["key"] for item in job.items]
     expected = lost_keys.find_expected_keys(
@@ -204,16 +204,18 @@ def archive(job: Archiving, facts: HostReply[protocol.FactsReply, protocol.Facts
     refuse_agent_keys(rows[len(reply.results) :], groups, recipients)
 
     register_warnings = _register_other_keys(job, reply.relay.get("signing_keys", ()))
-    vault_facts = keys_in_vault.read(host.vault, _read_public_keys(rows))  # 2
+    vault_facts = keys_in_vault.read(host.required_vault, _read_public_keys(rows))  # 2
     heads = reply.relay.get("heads", [])
     if not vault_facts.list_latest():
-        vault_guard.require_known_receipts(host.vault, heads, host.name, host.inventory)
+        vault_guard.require_known_receipts(host.required_vault, heads, host.name, host.inventory)
     _record_absent_agents(host, settings, vault_facts.list_latest())
-    log_warnings = vault_guard.warn_of_lost_heads(host.vault, heads)
+    log_warnings = vault_guard.warn_of_lost_heads(host.required_vault, heads)
     warnings = [*reply.warnings, *layer_warnings, *log_warnings, *policy_warnings, *register_warnings]
 
     certificates = {key_id: _decode_certificates(encoded) for key_id, encoded in reply.relay["certificates"].items()}
-    unconfirmed = new_agents.read_unconfirmed(host.vault, groups, settings["recovery_groups"] or [], vault_facts)
+    unconfirmed = new_agents.read_unconfirmed(
+        host.required_vault, groups, settings["recovery_groups"] or [], vault_facts
+    )
     warnings += unconfirmed.warnings
     spec = ArchiveSpec(
         settings["key_owner"],
@@ -228,7 +230,7 @@ def archive(job: Archiving, facts: HostReply[protocol.FactsReply, protocol.Facts
     if job.owners:
         key_owners: list[str | None] = [job.owners[str(row["key_id"])] for row in rows]
     else:
-        owned = former_owners.keep(host.vault, host.name, job.items, rows, vault_facts, settings["key_owner"])
+        owned = former_owners.keep(host.required_vault, host.name, job.items, rows, vault_facts, settings["key_owner"])
         job = replace(job, items=owned.items)
         warnings += owned.warnings
         key_owners = [item["key_owner"] for item in owned.items]
@@ -252,7 +254,7 @@ def archive(job: Archiving, facts: HostReply[protocol.FactsReply, protocol.Facts
 
     pending = list_to_seal(decisions)
     if pending:
-        event_log.require_not_migrated(host.vault)
+        event_log.require_not_migrated(host.required_vault)
     located = [decision for decision in decisions if decision.row["key_id"] and _is_expected_at_location(decision)]
     displaced, location_warnings = _compare_locations(host, located, vault_facts, expected)
     if not expected.on_host and not job.owners:
@@ -270,7 +272,7 @@ def archive(job: Archiving, facts: HostReply[protocol.FactsReply, protocol.Facts
     if any(row["container"] == "age" for row in rows):
         not_in_use = reply.relay.get("not_in_use", [])
         outcome = replace(
-            outcome, recipients=age_identities.list_recipients(host.vault, decisions, written, not_in_use)
+            outcome, recipients=age_identities.list_recipients(host.required_vault, decisions, written, not_in_use)
         )
     if must_fail:
         outcome = replace(outcome, failure=archive_results.describe_refused_identities(refused))
@@ -296,7 +298,7 @@ def _register_other_keys(job: Archiving, reported: Iterable[protocol.SigningKeyF
     keys = [key for key in reported if key["key"] in job.other_files]
     if not keys or job.host.check_mode:
         return []
-    keys = late_registration.select_unknown(job.host.vault, keys)
+    keys = late_registration.select_unknown(job.host.required_vault, keys)
     if not keys:
         return []
     items: list[protocol.KeyItem] = []
@@ -325,11 +327,11 @@ def _find_being_destroyed(
     Only keys that are due to be archived again are looked up, so that other runs need no further requests.
     """
     due_ids = [decision.key_id for decision in list_to_seal(decisions) if vault_facts.list_valid(decision.key_id)]
-    marked = destroyed_archives.find_marked(job.host.vault, [*due_ids, *job.certified_ids])
+    marked = destroyed_archives.find_marked(job.host.required_vault, [*due_ids, *job.certified_ids])
     if not marked:
         return frozenset()
     try:
-        return frozenset(find_approved_for_destruction(job.host.vault, marked))
+        return frozenset(find_approved_for_destruction(job.host.required_vault, marked))
     except VaultForbidden:
         # An archiver cannot read whether a hold has stopped the destruction, and a held key must stay recoverable.
         return frozenset()
@@ -386,18 +388,18 @@ def _record_locations(
     unchanged_ids = [decision.key_id for decision in located if decision.state == "archived"]
     revisions_by_key = {key_id: vault_facts.list_valid(key_id) for key_id in unchanged_ids}
     try:
-        key_holders.record_holder(host.vault, host.name, revisions_by_key)
+        key_holders.record_holder(host.required_vault, host.name, revisions_by_key)
         if len(unchanged_ids) < len(located):  # a run that archives nothing stays cheap
             _index_hosts(host)
     except VaultForbidden:
         return [lost_keys.FORBIDDEN_WARNING]
-    return lost_keys.record_locations(host.vault, host.name, key_ids_by_location, expected)
+    return lost_keys.record_locations(host.required_vault, host.name, key_ids_by_location, expected)
 
 
 def _index_hosts(host: ManagedHost) -> None:
     """Have one worker of the run index the inventory's new hosts. If it fails, readers ask them until the next run."""
-    if run_notes.claim(f"index of {' '.join(host.all_names)} in {host.vault.address}"):
-        key_holders.index_hosts(host.vault, host.all_names)
+    if run_notes.claim(f"index of {' '.join(host.all_names)} in {host.required_vault.address}"):
+        key_holders.index_hosts(host.required_vault, host.all_names)
 
 
 def _record_absent_agents(host: ManagedHost, settings: RecoveryGroupOptions, revisions: Iterable[Record] = ()) -> None:
@@ -407,7 +409,7 @@ def _record_absent_agents(host: ManagedHost, settings: RecoveryGroupOptions, rev
     records) list, but the inventory no longer does.
     """
     if not host.check_mode:
-        absence_recording.record_absent(host.vault, settings["recovery_groups"] or [], revisions)
+        absence_recording.record_absent(host.required_vault, settings["recovery_groups"] or [], revisions)
 
 
 def _add_further_keys(
@@ -493,7 +495,7 @@ def _seal_and_store_batch(
     objects = {}
     for sealed_key in sealed.values():
         objects.update(new_archives.build_vault_objects(sealed_key))
-    host.vault.create(stored_shares.add_layers(objects, recipients))  # 4
+    host.required_vault.create(stored_shares.add_layers(objects, recipients))  # 4
     new_records = new_archives.build_records(host.name, items, batch, sealed)
     written, head = _add_records(host, new_records, event_detail)
 
@@ -557,8 +559,8 @@ def _add_records(host: ManagedHost, new_records: list[Record], event_detail: str
     Returns:
         The records with their revision numbers, by key ID; and the event's number and digest.
     """
-    written = records.add_many(host.vault, new_records)
-    signing_conflicts.require_not_registered(host.vault, host.log, written)  # 5
+    written = records.add_many(host.required_vault, new_records)
+    signing_conflicts.require_not_registered(host.required_vault, host.log, written)  # 5
 
     archived = [(key_id, f"record {revision.number}") for key_id, revision in written.items()]
     head = host.log.write("archive", "success", archived, event_detail, new_keys=True)
@@ -682,7 +684,7 @@ def _record_refusals(
 
     # An old key stays for years, and its refusal would fill the log.
     old_with_alarm = [decision for decision in refused_old if decision.is_alarm]
-    refusal_records.log_refusals(host.vault, host.log, refused + old_with_alarm, event_detail)
+    refusal_records.log_refusals(host.required_vault, host.log, refused + old_with_alarm, event_detail)
 
     signing_keys = list_to_register(decisions, vault_facts)
     if not signing_keys:
@@ -690,5 +692,5 @@ def _record_refusals(
     items = [job.items[decision.index] for decision in signing_keys]
     request = protocol.ProveRequest(key_ids=[decision.key_id for decision in signing_keys])
     reply = job.sealer.prove(request, items)
-    proof_warnings = refusal_records.register_signing_keys(host.vault, host.log, signing_keys, reply["proofs"])
+    proof_warnings = refusal_records.register_signing_keys(host.required_vault, host.log, signing_keys, reply["proofs"])
     return warnings + proof_warnings

@@ -79,7 +79,7 @@ def enrol(job: DiskEnrolment, volumes: object = None, rotation: Rotation | None 
     if disks:
         standing.require_in_service(host.vault, host.name)
     if not host.check_mode:
-        state.save(host.vault, host.name)
+        state.save(host.required_vault, host.name)
 
     facts, warnings = _read_key_facts(job, disks, rotation)
     disk_plans.plan(disks, facts, rotation or Rotation())  # 2
@@ -94,7 +94,7 @@ def enrol(job: DiskEnrolment, volumes: object = None, rotation: Rotation | None 
     if not (rotation and rotation.is_partial):
         state.exposed_ids = _find_exposed(host, state, rotation)
         notes = state.list_undeclared_notes()
-        warnings += undeclared_disks.check(host.connection.call, host.vault, host.name, notes, host.check_mode)
+        warnings += undeclared_disks.check(host.connection.call, host.required_vault, host.name, notes, host.check_mode)
 
     return disk_results.build(host.name, state, disks, warnings)
 
@@ -112,7 +112,7 @@ def _inspect(job: DiskEnrolment, volumes: object) -> HostDisks:
     items = job.items
     inspected = declared_disks.list_to_inspect(items)
     devices = [item["device"] for item in inspected]
-    notes = slot_notes.read(host.vault, [host.name])[host.name]
+    notes = slot_notes.read(host.required_vault, [host.name])[host.name]
     if volumes is not None:
         state = HostDisks(items, slot_checks.read_volumes(volumes, devices), notes)
         if not state.has_unsaved_notes:
@@ -156,7 +156,7 @@ def _find_due_releases(host: ManagedHost, disks: Sequence[Disk], key_ids: Sequen
     host_time = disks[0].volume.get("now", "")
     due = []
     warnings = []
-    for key_id, release in released_disk_keys.find_released(host.vault, key_ids).items():
+    for key_id, release in released_disk_keys.find_released(host.required_vault, key_ids).items():
         if release.is_open:
             continue
         if release.expires <= host_time:
@@ -188,7 +188,7 @@ def _find_exposed(host: ManagedHost, state: HostDisks, rotation: Rotation | None
         return set()
     exposed = set(standing.find_banned(host.vault, key_ids))
     if rotation:
-        exposed.update(released_disk_keys.find_released(host.vault, key_ids))
+        exposed.update(released_disk_keys.find_released(host.required_vault, key_ids))
     return exposed
 
 
@@ -225,7 +225,7 @@ def _refuse_stale_vault(host: ManagedHost, state: HostDisks, disks: Sequence[Dis
     # Imported here: few runs remove a keyslot, and it would add about 100 ms to each.
     from ..removal import keyslot_removal
 
-    keyslot_removal.refuse_stale_vault(host.vault, affected)
+    keyslot_removal.refuse_stale_vault(host.required_vault, affected)
 
 
 def _enrol(job: DiskEnrolment, state: HostDisks, disks: Sequence[Disk]) -> list[str]:
@@ -252,7 +252,7 @@ def _require_writable_vault(host: ManagedHost) -> None:
     if isinstance(host.vault, EmptyVault):
         remedy = offer("create it with the playbook provision", "run", playbook="provision")
         raise OptionError(f"keyops_disks: the vault does not exist. Correct keyops_vault, or {remedy}")
-    host.vault.require_writable()
+    host.required_vault.require_writable()
 
 
 def _archive_and_add(job: DiskEnrolment, state: HostDisks, disks: Sequence[Disk]) -> None:
@@ -270,7 +270,7 @@ def _archive_and_add(job: DiskEnrolment, state: HostDisks, disks: Sequence[Disk]
         key_id = disk.new_key["key_id"]
         state.add_note(disk, key_id, sealed_keys[key_id])
         event_keys.append((key_id, f"enrolled: {disk.item['device']}, because {disk.reason}"))
-    state.save(host.vault, host.name)
+    state.save(host.required_vault, host.name)
     if event_keys:
         host.log.write("provision", "success", event_keys)
 
@@ -291,7 +291,7 @@ def _remove_old_slots(job: DiskEnrolment, state: HostDisks, disks: Sequence[Disk
     from ..removal import keyslot_removal
 
     if not host.check_mode:
-        host.vault.require_writable()
+        host.required_vault.require_writable()
     # In check mode, a disk that needs a new key has not got it yet.
     enrolled = [disk for disk in pending if not (host.check_mode and disk.reason)]
     keyslot_removal.refuse_unrecoverable(host, job.settings["recovery_groups"] or [], state, enrolled)
@@ -304,4 +304,4 @@ def _remove_old_slots(job: DiskEnrolment, state: HostDisks, disks: Sequence[Disk
             event_keys.append((slot["key_id"], f"keyslot {slot['number']} removed: {disk.item['device']}"))
     if event_keys and not host.check_mode:
         host.log.write("provision", "success", event_keys)
-        state.save(host.vault, host.name)
+        state.save(host.required_vault, host.name)

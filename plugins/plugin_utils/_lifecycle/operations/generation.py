@@ -116,8 +116,8 @@ def _generate(job: Generation) -> Outcome[protocol.Row]:
             post_quantum.require_library(item["algorithm"] or "", item["key"])
     writes_vault = host.vault is not None and not host.check_mode
     if writes_vault:
-        host.vault.require_writable()  # 1
-        absence_recording.record_absent(host.vault, job.recovery_groups)
+        host.required_vault.require_writable()  # 1
+        absence_recording.record_absent(host.required_vault, job.recovery_groups)
     if any(item["state"] == "present" for item in job.items):
         standing.require_in_service(host.vault, host.name)
 
@@ -178,7 +178,7 @@ def _generate(job: Generation) -> Outcome[protocol.Row]:
                 freed[found.location.text] = found.former_id if is_archived else ""
         given_up = [item["key"] for item in job.items if item["shared_hsm"] and held.get(item["key"]) == ""]
         freed.update(dict.fromkeys(_select_successors(given_up, expected.on_host), ""))
-        warnings = lost_keys.record_locations(host.vault, host.name, freed, expected)
+        warnings = lost_keys.record_locations(host.required_vault, host.name, freed, expected)
         removed = [row["key"] for row in reply.results if row["state"] == "absent"]
         warnings += observed_keys.forget(host.vault, host.name, removed, declared)
         outcome = outcome.add_warnings(warnings)
@@ -302,7 +302,7 @@ def _check_bans_and_replacements(host: ManagedHost, reply: _Reply) -> list[str]:
     if not host.check_mode:
         encoded = _get_relay(reply).get("certificates")
         certificates = key_notes.decode_certificates(host.name, encoded, set(key_ids.values()))
-        key_notes.add_certificates(host.vault, certificates)
+        key_notes.add_certificates(host.required_vault, certificates)
 
     try:
         standing.require_not_banned(host.vault, key_ids)
@@ -315,7 +315,7 @@ def _check_bans_and_replacements(host: ManagedHost, reply: _Reply) -> list[str]:
     return [
         f"{location}: this key was replaced by a rotation and has reappeared, probably from a backup. Replace it "
         f"again with the playbook rotate and {format_rotation_option(key_id)}"
-        for key_id, location in replaced_keys.find_reappeared(host.vault, host.name, found).items()
+        for key_id, location in replaced_keys.find_reappeared(host.required_vault, host.name, found).items()
     ]
 
 
@@ -520,7 +520,7 @@ def _release_identities(
     released = {key: "" for key in identities if key in expected.on_host}
     if not released or host.check_mode:
         return expected
-    for warning in lost_keys.record_locations(host.vault, host.name, released, expected):
+    for warning in lost_keys.record_locations(host.required_vault, host.name, released, expected):
         host.warn(warning)
     remaining = {key: key_id for key, key_id in expected.on_host.items() if key not in released}
     return replace(expected, on_host=remaining)
@@ -593,7 +593,7 @@ def _check_signing_keys(job: Generation, reply: _Reply) -> None:
         _register_signing_keys(job, reply, signing_keys)
 
     public_keys = {key_id: _decode_pem(cast(str, row["public_key"])) for key_id, (row, _usage) in signing_keys.items()}
-    require_not_archived(host.vault, host.log, public_keys)
+    require_not_archived(host.required_vault, host.log, public_keys)
 
 
 def _register_signing_keys(
@@ -602,14 +602,14 @@ def _register_signing_keys(
     """Add those of the host's signing keys to the signing register that it lacks."""
     host = job.host
     # Reading the entries leaves them in the cache for the search for clones.
-    unregistered = signing_keys.keys() - signing_register.read_claimed_hosts(host.vault, signing_keys).keys()
+    unregistered = signing_keys.keys() - signing_register.read_claimed_hosts(host.required_vault, signing_keys).keys()
     proofs = _gather_proofs(job, reply, sorted(unregistered))
     now = times.format_time(times.now())
     entries = []
     for key_id, proof in proofs.items():
         row, usage = signing_keys[key_id]
         entries.append(_build_register_entry(host.name, row, usage, now, proof))
-    signing_register.register_and_log(host.vault, host.log, entries)
+    signing_register.register_and_log(host.required_vault, host.log, entries)
 
 
 def _find_signing_keys(

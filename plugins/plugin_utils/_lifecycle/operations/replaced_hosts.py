@@ -34,9 +34,9 @@ def list_warnings(host: ManagedHost, decisions: Sequence[ArchiveDecision]) -> li
     if not former_hosts:
         return []
 
-    expected = holdings.find_archived_keys(host.vault, former_hosts)
+    expected = holdings.find_archived_keys(host.required_vault, former_hosts)
     key_ids = {key_id for keys in expected.values() for key_id in keys.values()}
-    archives = records.read_valid(host.vault, key_ids - {decision.row["key_id"] for decision in decisions})
+    archives = records.read_valid(host.required_vault, key_ids - {decision.row["key_id"] for decision in decisions})
     left = differences.LeftKeys(expected, archives)
     now = times.format_time(times.now())
     found = [key for location, owner in owners.items() for key in left.match(host.name, location, owner, now)]
@@ -51,12 +51,14 @@ def list_warnings(host: ManagedHost, decisions: Sequence[ArchiveDecision]) -> li
 
 def _find_former_hosts(host: ManagedHost, owners: Iterable[str]) -> set[str]:
     """Return the hosts outside the inventory that have archived keys for these owners."""
-    topic = f"former hosts in {host.vault.address}"
+    topic = f"former hosts in {host.required_vault.address}"
     with run_notes.lock(topic):
         if run_notes.read(topic):
             return {name for owner in owners for name in run_notes.read(f"{topic} of {owner}")}
 
-        index = differences.index_former_hosts(records.iterate_all_valid(host.vault), [host.name, *host.all_names])
+        index = differences.index_former_hosts(
+            records.iterate_all_valid(host.required_vault), [host.name, *host.all_names]
+        )
         for owner, names in index.items():
             for name in names:
                 run_notes.add(f"{topic} of {owner}", name)

@@ -61,8 +61,10 @@ def _examine(
     from ..._custody.recoverability import single_keys
 
     archived_ids = {key_id for key in keys for key_id in key.archived_ids}
-    obstacles = single_keys.explain_obstacles(host.vault, recovery_groups, host.read_inventory_groups, archived_ids)
-    due_crls = undeclared_keys.describe_due_crls(host.vault, keys)
+    obstacles = single_keys.explain_obstacles(
+        host.required_vault, recovery_groups, host.read_inventory_groups, archived_ids
+    )
+    due_crls = undeclared_keys.describe_due_crls(host.required_vault, keys)
     files = [key.file for key in keys if key.file and (key.archived_ids or key.location in due_crls)]
     exists, warnings = _check_presence(host, files)
 

@@ -131,8 +131,7 @@ class ProvisioningPass:
     def _build_facts_request(self) -> key_archive.FactsRequest:
         host = self._host
         keys = [item["key"] for item in self._items["key_archive"]]
-        known = {} if host.vault is None else self._placement.expected
-        belonging = lost_keys.find_expected_keys(host.vault, host.name, keys, known)
+        belonging = lost_keys.find_expected_keys(host.vault, host.name, keys, self._placement.expected)
         declared = [*keys, *self._placement.reserved_locations]
         reserved = lost_keys.find_reserved(host.vault, host.name, declared, belonging.on_host)
         return key_archive.FactsRequest(belongs=sorted(belonging.in_task), reserved=reserved)
@@ -347,7 +346,7 @@ class ProvisioningPass:
         marked_ids: Collection[str] = ()
         if self._host.check_mode:  # it predicts only that a key whose destruction has begun gets no new certificate
             key_ids = [row["key_id"] for row in archived.rows if row["key"] in newly_certified and row["key_id"]]
-            marked_ids = destroyed_archives.find_marked(self._host.vault, key_ids)
+            marked_ids = destroyed_archives.find_marked(self._host.required_vault, key_ids)
             if not marked_ids:
                 return
         again = self._archive(marked_ids)

@@ -44,8 +44,6 @@ def find_skipped(
     existing = connection.find_existing([path for path in paths.values() if path])
     reply = inspection.detach() if inspection else None
     rows = dict(zip(orders, reply.results)) if reply else {}
-    if host.vault is None:
-        expected = {}
     archived = lost_keys.find_expected_keys(host.vault, host.name, list(paths), expected).in_task
 
     skipped = {}

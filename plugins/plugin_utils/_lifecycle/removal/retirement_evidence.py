@@ -32,7 +32,7 @@ def collect(host: ManagedHost, rows: Sequence[Row], waived: Collection[str]) -> 
                 other_holders[old["key"]] = tuple(old["_other_holders"])
     bans = {ban.key_id: ban for ban in derived_removals.find_bans(host.vault, set(key_ids.values()), stolen=())}
     # Check mode predicts the removal before the retirement is recorded.
-    is_retired = host.check_mode or standing.read_hosts(host.vault, [host.name])[host.name].is_retired
+    is_retired = host.check_mode or standing.read_hosts(host.required_vault, [host.name])[host.name].is_retired
 
     removals = {}
     for location, key_id in key_ids.items():

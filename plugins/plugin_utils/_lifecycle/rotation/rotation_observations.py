@@ -160,7 +160,7 @@ def _store_certificate(state: RotationState, row: CheckedRow) -> None:
     """Store a certificate that this run has not installed and the vault may lack, so that it can be revoked."""
     certificate = key_notes.parse_certificate(state.host.name, bytes.fromhex(row["leaf"] or ""))
     if certificate and certificate.key_id == row["key_id"]:
-        key_notes.add_certificates(state.host.vault, [certificate])
+        key_notes.add_certificates(state.host.required_vault, [certificate])
 
 
 def _read_certificate(row: CheckedRow) -> Certificate | None:

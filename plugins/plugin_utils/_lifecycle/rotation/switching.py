@@ -303,8 +303,8 @@ def _store_certificates(host: ManagedHost, rows: Iterable[CheckedRow]) -> None:
             if certificate:
                 certificates.append(certificate)
                 chains.append([certificate.der, *row["verdict"].delivered_chain])
-    key_notes.add_certificates(host.vault, certificates)
-    ca_chains.add(host.vault, host.name, chains)
+    key_notes.add_certificates(host.required_vault, certificates)
+    ca_chains.add(host.required_vault, host.name, chains)
 
 
 def _finish_rotations(job: Switching, reply: _InspectionReply, rows: list[CheckedRow]) -> Switched:
@@ -426,7 +426,7 @@ def _record_locations(job: Switching, rows: Sequence[protocol.Row]) -> list[str]
 
     archived_ids = set(known.on_host.values())
     moved = {location: key_id for location, key_id in key_ids_by_location.items() if key_id in archived_ids}
-    return lost_keys.record_locations(host.vault, host.name, moved, known)
+    return lost_keys.record_locations(host.required_vault, host.name, moved, known)
 
 
 def _list_replacements(
@@ -440,7 +440,7 @@ def _list_replacements(
     key_ids: list[str] = []
     for row in rows:
         key_ids.extend(get_key_ids(row))
-    own_ids = host_claims.find_keys_of_host(host.vault, host.name, key_ids, revisions)
+    own_ids = host_claims.find_keys_of_host(host.required_vault, host.name, key_ids, revisions)
 
     replacements = []
     for row in rows:

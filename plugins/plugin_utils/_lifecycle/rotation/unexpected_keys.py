@@ -64,6 +64,6 @@ def _read_recorded(state: RotationState, locations: Collection[str]) -> dict[str
     archived = lost_keys.find_expected_keys(host.vault, host.name, locations, state.expected, declared).in_task
     recorded = {}
     if any(KeyLocation.parse(location).may_have_other_users and location not in archived for location in locations):
-        journal = holdings.find_token_keys(host.vault, host.name).current
+        journal = holdings.find_token_keys(host.required_vault, host.name).current
         recorded = {location: journal[stored] for location, stored in spellings.match(declared, journal).items()}
     return {**recorded, **archived}

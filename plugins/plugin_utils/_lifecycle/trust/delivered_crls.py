@@ -69,8 +69,8 @@ class UsedCrls(TypedDict):
 
 def list_used(host: ManagedHost) -> TaskResult:
     """Return the key identifiers of the CAs whose CRLs must not expire."""
-    used = certificates_in_use.find_used_crls(host.vault, host.all_names)
-    users = certificates_in_use.find_unknown_crl_users(host.vault, RunHosts(host.all_names, seen=[host.name]))
+    used = certificates_in_use.find_used_crls(host.required_vault, host.all_names)
+    users = certificates_in_use.find_unknown_crl_users(host.required_vault, RunHosts(host.all_names, seen=[host.name]))
     unknown_users = {ca_id: sorted(hosts) for ca_id, hosts in users.items()}
     return {"changed": False, **UsedCrls(ca_ids=sorted(used), unknown_users=unknown_users)}
 
@@ -111,7 +111,7 @@ def plan(station: Station, host: ManagedHost, is_local: bool) -> TaskResult:
     return {"changed": bool(upkeep.renewed_crls), "warnings": upkeep.warnings, **remaining}
 
 
-def list_known_ids(vault: Vault, ca: InventoryCa) -> set[str]:
+def list_known_ids(vault: Vault | None, ca: InventoryCa) -> set[str]:
     """Return the key identifiers that a CA had when a run last reached it. An online CA may have further ones."""
     copy = ca_copies.read(vault, ca.host, ca.options["key"])
     return ca_reports.list_identifiers(copy) if copy else set()

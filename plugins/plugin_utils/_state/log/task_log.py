@@ -16,6 +16,7 @@ from ....module_utils._base.errors import KeyopsError, RecoveryError, Refusal, S
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._pki.statements.codec import Head
 from ..vault.contract import Vault
+from ..vault.required import require_vault
 from . import acceptances, event_log, known_heads
 
 
@@ -23,7 +24,7 @@ from . import acceptances, event_log, known_heads
 class TaskLog:
     """A writer for the event log that adds the actor, host and signature of one task to each event."""
 
-    vault: Vault
+    vault: Vault | None
     actor: str
     host: str
     signing_key: Any = field(repr=False)
@@ -50,7 +51,7 @@ class TaskLog:
                 moved to another vault.
         """
         head = event_log.append(
-            self.vault,
+            require_vault(self.vault),
             action=action,
             outcome=outcome,
             keys=[(key_id, escape_controls(text)) for key_id, text in keys],
@@ -71,12 +72,13 @@ class TaskLog:
         Args:
             binds_copies: Whether every copy of the vault must have the event, and not only the vault at this address.
         """
-        self.vault.evidence.last_seen = head
+        vault = require_vault(self.vault)
+        vault.evidence.last_seen = head
         if self.check_mode:
             return
 
         try:
-            known_heads.remember(self.vault, head, binds_copies)
+            known_heads.remember(vault, head, binds_copies)
         except StateError as error:
             self.warn(str(error))
 
@@ -85,14 +87,15 @@ class TaskLog:
 
         A controller without state takes the operator's word for it, because hosts' receipts may reveal the rollback.
         """
-        lost = known_heads.find_unaccepted_heads(self.vault)
-        if not lost and (known_heads.was_known(self.vault) or acceptances.is_recorded(self.vault)):
+        vault = require_vault(self.vault)
+        lost = known_heads.find_unaccepted_heads(vault)
+        if not lost and (known_heads.was_known(vault) or acceptances.is_recorded(vault)):
             return False
         if not self.check_mode:
             losses = [acceptances.describe_loss(head) for head in lost]
             finding = losses[-1] if losses else "this controller remembers no head"
             self.write(acceptances.ROLLBACK, "success", [("", loss) for loss in losses], f"{finding}: {reason}")
-            known_heads.forget(self.vault, lost)
+            known_heads.forget(vault, lost)
         return True
 
     @contextmanager

@@ -37,7 +37,9 @@ def record(host: ManagedHost, settings: Settings, people: People, warnings: list
         return people
 
     found = set()
-    for certificate in unexpired_certificates.read(host.vault, records.read_valid(host.vault, key_ids), key_ids):
+    for certificate in unexpired_certificates.read(
+        host.required_vault, records.read_valid(host.required_vault, key_ids), key_ids
+    ):
         serial = str(certificate.description["serial"]).lstrip("0")
         if certificate.digest == digests[certificate.key_id] and (serial, certificate.key_id) in revoked:
             found.add(certificate.key_id)

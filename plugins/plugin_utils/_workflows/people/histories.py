@@ -101,7 +101,7 @@ class Histories:
         everyone = self.run.everyone
         unfinished = [(person, delivery) for person, delivery in self.run.list_deliveries() if delivery.is_in_progress]
         waiting = [person for person, delivery in unfinished if delivery.is_history]
-        return ArchivedKeys(self.run.host.vault, Concerned(waiting, everyone), everyone)
+        return ArchivedKeys(self.run.vault, Concerned(waiting, everyone), everyone)
 
     def _complete_keys(self, person: Person, delivery: Delivery) -> list[DeliveredKey]:
         """Return a history's keys, to which a run with the order adds all that the person has today."""
@@ -134,7 +134,7 @@ class Histories:
 
     def _drop_unavailable(self, person: Person, keys: Sequence[DeliveredKey]) -> list[DeliveredKey]:
         """Return the keys without those that no quorum may release, or whose owner the row no longer names."""
-        vault = self.run.host.vault
+        vault = self.run.vault
         key_ids = [key.key_id for key in keys]
         owners = set(map(normalize, [person.id, *person.former_owners]))
         causes = {
@@ -160,7 +160,7 @@ class Histories:
     @cached_property
     def _logged_recoveries(self) -> frozenset[str]:
         host = self.run.host
-        movements = key_movements.read(host.vault, [host.name]).hosts[host.name]
+        movements = key_movements.read(host.required_vault, [host.name]).hosts[host.name]
         return movements.recovered - movements.removed
 
     def _build_request(self, person: Person, delivery: Delivery, owner: str) -> protocol.HistoryRequest:
@@ -185,7 +185,7 @@ class Histories:
     def _find_caution(self, person: Person, delivery: Delivery, keys: Sequence[DeliveredKey]) -> str:
         """Return why one of these keys may not be the person's; otherwise ""."""
         revisions: list[Record] = []
-        for of_key in records.read_valid(self.run.host.vault, [key.key_id for key in keys]).values():
+        for of_key in records.read_valid(self.run.vault, [key.key_id for key in keys]).values():
             revisions += of_key
         addresses_by_doubt = {
             "an address that is now another person's": self._list_foreign_addresses(person, revisions),
@@ -209,7 +209,7 @@ class Histories:
         return sorted(foreign)
 
     def _build_parcel(self, person: Person, delivery: Delivery) -> Parcel:
-        vault = self.run.host.vault
+        vault = self.run.vault
         key_ids = [key.key_id for key in delivery.keys]
         certificates = delivered_certificates.find(vault, key_ids)
         packed = []

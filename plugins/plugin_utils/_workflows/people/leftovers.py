@@ -52,7 +52,7 @@ def _warn_of_unwanted_requests(run: PeopleRun) -> None:
             if delivery.has_file or delivery.token in continued:
                 continue
             if delivery.is_in_progress or run.observed.get_work(delivery) is not None:
-                requests = unwanted_requests.find_of_delivery(run.host.vault, delivery)
+                requests = unwanted_requests.find_of_delivery(run.vault, delivery)
                 for step in unwanted_requests.list_steps(requests):
                     run.warnings.append(f"{prefix}{planned.after.id}: the delivery is withdrawn. {step}")
 
@@ -66,7 +66,7 @@ def _warn_of_abandoned_requests(run: PeopleRun) -> None:
             continue
         key_ids = {key_id for location, key_id in work["keys"].items() if delivery.has_abandoned(location)}
         if key_ids:
-            requests = unwanted_requests.find_of_keys(run.host.vault, [delivery.station], key_ids)
+            requests = unwanted_requests.find_of_keys(run.vault, [delivery.station], key_ids)
             for step in unwanted_requests.list_steps(requests):
                 run.warnings.append(f"{prefix}{person.id}: an entry of keyops_people_keys has changed. {step}")
 
@@ -96,7 +96,7 @@ def _remove_keys(run: PeopleRun) -> None:
     if not removals:
         return
 
-    archives = KeyEvidence(run.host.vault, [removal.key_id for removal in removals.values()]).archives
+    archives = KeyEvidence(run.vault, [removal.key_id for removal in removals.values()]).archives
     # A kill may have come between a key's archive and its receipt. Only a certificate shows that both exist.
     certified = {key_id for key_id, revisions in archives.items() if any(record.certificates for record in revisions)}
     recoverable = certified - run.observed.facts.defects.keys()
@@ -117,8 +117,8 @@ def _forget_missing_keys(run: PeopleRun) -> None:
         return
     host = run.host
     run.warnings += observed_keys.forget(host.vault, host.name, missing, missing)
-    expected = location_notes.find_expected(host.vault, host.name)
-    location_notes.record_changes(host.vault, host.name, dict.fromkeys(missing, ""), expected)
+    expected = location_notes.find_expected(host.required_vault, host.name)
+    location_notes.record_changes(host.required_vault, host.name, dict.fromkeys(missing, ""), expected)
     run.changed = True
 
 

@@ -102,7 +102,7 @@ def provision(
 
     connection = ProvisioningConnection(run.send, [])
     host = replace(run.host, connection=connection)
-    placement = Placement(location_notes.find_expected(host.vault, host.name))
+    placement = Placement(location_notes.find_expected(host.required_vault, host.name))
     settings = PassSettings(run.settings.archiving, placement)
     outcome = first_pass.provision(first_pass.Provisioning(host, connection, lists, settings)).outcome
     run.warnings += connection.warnings
@@ -139,9 +139,9 @@ def provision(
 
     installed = outcome.certified.installed if outcome.certified else {}
     certificates_in_use.record_delivery(
-        host.vault, host.name, map(observed_certificates.read_certificate, installed.values())
+        host.required_vault, host.name, map(observed_certificates.read_certificate, installed.values())
     )
-    known = delivered_certificates.find(host.vault, list(key_ids.values())) if complete else {}
+    known = delivered_certificates.find(host.required_vault, list(key_ids.values())) if complete else {}
     parcels = [_build_parcel(run, job, key_ids, installed, known) for job in complete]
     return _select_own_keys(run, [parcel for parcel in parcels if parcel])
 
@@ -169,7 +169,7 @@ def _record_owners(run: PeopleRun, jobs: Sequence[Job], key_ids: Mapping[str, st
             if run.settings.entries[entry].usage in SIGNING:
                 owners[paths.key] = job.person.id
     locations = {key_id: location for location, key_id in key_ids.items()}
-    owner_notes.record(run.host.vault, run.host.name, locations, owners)
+    owner_notes.record(run.vault, run.host.name, locations, owners)
 
 
 def _list_held(job: Job, outcome: PassOutcome) -> tuple[HeldRequest, ...]:
@@ -247,7 +247,7 @@ def _build_parcel(
         packed.append(
             PackedKey(key=paths.key, key_id=key_id, usage=usage, certificate=paths.certificate, more_certificates=more)
         )
-    keys = delivered_keys.add_issuers(run.host.vault, delivered)
+    keys = delivered_keys.add_issuers(run.vault, delivered)
     return Parcel(job.person.normalized_id, replace(job.delivery, keys=keys), packed)
 
 
@@ -257,7 +257,7 @@ def _select_own_keys(run: PeopleRun, parcels: Sequence[Parcel]) -> list[Parcel]:
     So a key that was put there is not handed over, and a signing key reaches no second file.
     """
     key_ids = [key["key_id"] for parcel in parcels for key in parcel.keys]
-    locations = holders.find_origins(KeyEvidence(run.host.vault, key_ids))
+    locations = holders.find_origins(KeyEvidence(run.vault, key_ids))
 
     own = []
     for parcel in parcels:

@@ -89,7 +89,7 @@ def observe(
 ) -> Observed:
     """Return what the vault and the station have. ``inspected`` is None if the station has not answered."""
     station = inspected or _build_empty_station()
-    expected = location_notes.find_expected(host.vault, host.name) if inspected else {}
+    expected = location_notes.find_expected(host.required_vault, host.name) if inspected else {}
     return Observed(
         now,
         host.name,
@@ -99,7 +99,7 @@ def observe(
         _find_other_stations(host, people),
         expected,
         _find_origins(host, station, expected),
-        forgotten_keys=forgotten_keys.find(host.vault, station, people, wanted.staff.rows),
+        forgotten_keys=forgotten_keys.find(host.required_vault, station, people, wanted.staff.rows),
         is_station_known=inspected is not None,
     )
 
@@ -166,7 +166,7 @@ def add_earlier_keys(host: ManagedHost, observed: Observed, wanted: Wanted, warn
     if not affected:
         return observed
 
-    known = KnownKeys(host.vault, host.all_names, Concerned(list(affected.values()), everyone))
+    known = KnownKeys(host.required_vault, host.all_names, Concerned(list(affected.values()), everyone))
     earlier = {}
     for person_id, owner in affected.items():
         key_ids, spared = own_keys.select_earlier(known, owner.id, owner.former_owners)
@@ -186,7 +186,7 @@ def _find_origins(
     key_ids = {key_id for location, key_id in expected.items() if location.startswith(station["work_directory"])}
     for work in station["work"].values():
         key_ids.update(filter(None, work["keys"].values()))
-    return holders.find_origins(KeyEvidence(host.vault, key_ids))
+    return holders.find_origins(KeyEvidence(host.required_vault, key_ids))
 
 
 def _find_other_stations(host: ManagedHost, people: People) -> set[str]:
@@ -194,7 +194,7 @@ def _find_other_stations(host: ManagedHost, people: People) -> set[str]:
     for person in people.by_id.values():
         stations.update(delivery.station for delivery in person.deliveries)
     others = stations.intersection(host.all_names) - {host.name}
-    return others - standing.find_out_of_service(host.vault, others)
+    return others - standing.find_out_of_service(host.required_vault, others)
 
 
 def add_archived_keys(
@@ -218,7 +218,9 @@ def add_archived_keys(
         return observed
 
     concerned = Concerned(rows_to_compare, observed.people.by_id)
-    archived = ArchivedKeys(host.vault, concerned, {*observed.people.by_id, *(row.normalized_id for row in rows)})
+    archived = ArchivedKeys(
+        host.required_vault, concerned, {*observed.people.by_id, *(row.normalized_id for row in rows)}
+    )
     warnings += _warn_of_other_owners(archived, rows_to_compare)
     if not new_rows:
         return observed

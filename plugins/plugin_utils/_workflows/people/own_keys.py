@@ -73,13 +73,13 @@ class SelectedKeys:
         self.certificates: dict[str, list[Certificate]] = {}
         for person in people:
             self.certificates.update({revocation.key_id: [] for revocation in person.revocations})
-        self._evidence = KeyEvidence(run.host.vault, self.certificates)
-        for certificate in unexpired_certificates.read(run.host.vault, self._evidence.archives, self.certificates):
+        self._evidence = KeyEvidence(run.vault, self.certificates)
+        for certificate in unexpired_certificates.read(run.vault, self._evidence.archives, self.certificates):
             self.certificates[certificate.key_id].append(certificate)
 
     @cached_property
     def _owners(self) -> dict[str, set[str]]:
-        return ownerships.find_owners(self._run.host.vault, self._evidence)
+        return ownerships.find_owners(self._run.vault, self._evidence)
 
     @cached_property
     def _origins(self) -> dict[str, set[tuple[str, str]]]:

@@ -167,7 +167,7 @@ def _log_exports(run: PeopleRun, written: Sequence[Written]) -> None:
         for key_id, path in item.delivery.files_by_key_id.items():
             keys.append((key_id, f"pkcs12 {posixpath.basename(path)}"))
     if keys:
-        event_keys = host_claims.list_event_keys(run.host.vault, run.host.name, keys)
+        event_keys = host_claims.list_event_keys(run.vault, run.host.name, keys)
         run.host.log.write("export", "success", event_keys, "files for people")
 
 

@@ -18,6 +18,7 @@ from ..._ansible.host_reply import SendStep, explain_malformed_reply
 from ..._ansible.managed_host import ManagedHost
 from ..._state.ledger.entries import person_notes
 from ..._state.ledger.person import Delivery, Person
+from ..._state.vault.contract import Vault
 from . import profiles
 from .key_entries import KeyEntry
 from .plan_inputs import Observed, Wanted
@@ -69,6 +70,11 @@ class PeopleRun:
         self.people = {person_id: planned.before for person_id, planned in self.plan.people.items()}
 
     @property
+    def vault(self) -> Vault:
+        """The vault, which every run for people has."""
+        return self.host.required_vault
+
+    @property
     def everyone(self) -> dict[str, Person]:
         """The latest state of all people, also of those outside the plan, by normalized ID."""
         return {**self.observed.people.by_id, **self.people}
@@ -77,7 +83,7 @@ class PeopleRun:
         """Store the states that have changed, except in check mode. Each must derive from that in ``people``."""
         changed = [person for person in people if person != self.people[person.normalized_id]]
         if changed and not self.host.check_mode:
-            changed = person_notes.add(self.host.vault, changed)
+            changed = person_notes.add(self.vault, changed)
         self.people.update({person.normalized_id: person for person in changed})
         self.changed |= bool(changed)
 

@@ -42,7 +42,7 @@ def update(run: PeopleRun, outcomes: Sequence[Mapping[str, Any]] | None, serials
     for person in pending:
         certificates = _list_certificates(person.revocations, selected)
         own_serials = revocations.drop_other_serials(serials, serials, certificates)
-        status = revocations.group_by_status(run.host.vault, certificates, outcomes or (), own_serials)
+        status = revocations.group_by_status(run.vault, certificates, outcomes or (), own_serials)
         stolen = [revocation for revocation in person.revocations if revocation.reason == KEY_COMPROMISE]
         _record(run, person, certificates, status, is_theft=bool(stolen))
 
@@ -84,7 +84,7 @@ def _record(
         run.host.log.write("compromise", "alarm", event_keys, f"key owner {person.id}")
     else:
         run.host.log.write("departure", "success", event_keys, f"key owner {person.id}")
-    revocations.record(run.host.vault, certificates, status)
+    revocations.record(run.vault, certificates, status)
     run.changed = True
 
 
@@ -116,5 +116,5 @@ def _drop_finished(run: PeopleRun, person: Person, selected: SelectedKeys, finis
 
     is_of_departure = any(revocation.digest for revocation in person.revocations)
     if is_of_departure and not unfinished and not run.host.check_mode:
-        departures.set_unfinished(run.host.vault, person.id, False)
+        departures.set_unfinished(run.vault, person.id, False)
     return replace(person, revocations=tuple(unfinished))

@@ -33,7 +33,7 @@ def apply(run: PeopleRun) -> None:
         if planned.before.left and not planned.after.left:
             _record_return(run, planned.after)
         elif _has_longer_history(planned) and not run.host.check_mode:
-            departures.set_unfinished(run.host.vault, planned.after.id, True)
+            departures.set_unfinished(run.vault, planned.after.id, True)
 
     people = [planned.after for planned in run.plan.people.values()]
     if any(person.revocations for person in people):
@@ -53,7 +53,7 @@ def _has_longer_history(planned: PersonPlan) -> bool:
 def _build_departure(run: PeopleRun, person: Person, reason: str) -> Departure:
     host = run.host
     options = IncidentOptions(recovery_groups=[], reason=reason, revoked=[], revoked_by_hand=[])
-    return Departure(host.vault, host.log, person.normalized_id, options, host.check_mode, host.inventory)
+    return Departure(host.required_vault, host.log, person.normalized_id, options, host.check_mode, host.inventory)
 
 
 def _record_return(run: PeopleRun, person: Person) -> None:
@@ -75,7 +75,7 @@ def _ban_lost_keys(run: PeopleRun, person: Person) -> None:
     reason = f"{person.id} has lost a device: {reasons[-1]}"
     if not run.host.check_mode:
         run.host.log.write("compromise", "alarm", [(key_id, "banned") for key_id in key_ids], reason)
-        bans.add(run.host.vault, dict.fromkeys(key_ids, ""), reason)
+        bans.add(run.vault, dict.fromkeys(key_ids, ""), reason)
     run.changed = True
     run.record_event("Keys banned", [person.id])
 
@@ -85,7 +85,7 @@ def _record_departures(run: PeopleRun) -> None:
     leavers = [planned.after for planned in run.plan.people.values() if planned.row and planned.after.left]
     if not leavers:
         return
-    unfinished = set(departures.list_unfinished(run.host.vault))
+    unfinished = set(departures.list_unfinished(run.vault))
     to_record = []
     for person in (run.people[leaver.normalized_id] for leaver in leavers):
         is_new = person.normalized_id not in run.observed.people.departed
@@ -105,7 +105,7 @@ def _record_departures(run: PeopleRun) -> None:
         return
 
     stored = {person_id: person for person_id, person in run.everyone.items() if person.revision}
-    known = KnownKeys(run.host.vault, run.host.all_names, Concerned(to_record, stored))
+    known = KnownKeys(run.vault, run.host.all_names, Concerned(to_record, stored))
     for person in to_record:
         _record_departure(run, person, known)
 

@@ -39,12 +39,12 @@ def add_facts(host: ManagedHost, settings: Settings, observed: Observed) -> Obse
     expiries = {}
     for name, entry in settings.entries.items():
         issuer = registry.load(entry.get_issuer(settings.issuer))
-        ca = issuer.find_present_ca(host.playbook_dir, host.vault)
+        ca = issuer.find_present_ca(host.playbook_dir, host.required_vault)
         issuers[name] = EntryIssuer(issuer.identify(), ca.ca_id if ca else "")
         if ca:
             expiries[name] = times.parse(ca.not_after)
 
-    facts = delivered_keys.read(host.vault, observed.people.by_id.values(), issuers, observed.origins)
+    facts = delivered_keys.read(host.required_vault, observed.people.by_id.values(), issuers, observed.origins)
     certificates = _find_signing_certificates(host, observed)
     signing = {certificate.key_id: ArchiveDefect.SIGNS for certificate in certificates}
     facts = replace(facts, defects={**facts.defects, **signing}, issuer_expiries=expiries)
@@ -58,16 +58,16 @@ def _find_signing_certificates(host: ManagedHost, observed: Observed) -> list[Ce
         for delivery in person.deliveries:
             delivered += [key for key in delivery.keys if key.digest and not key.signs]
     key_ids = {key.key_id for key in delivered}.union(observed.origins)
-    return signing_certificates.find(host.vault, host.name, key_ids, [key.digest for key in delivered])
+    return signing_certificates.find(host.required_vault, host.name, key_ids, [key.digest for key in delivered])
 
 
 def respond(run: PeopleRun) -> None:
     """Freeze the archived keys that can sign, record the issuers for the status, and report on the plan."""
     host = run.host
-    signing_certificates.raise_alarms(host.vault, host.log, run.observed.signing_certificates)
-    run.warnings += signing_certificates.list_warnings(host.vault, run.observed.signing_certificates)
+    signing_certificates.raise_alarms(host.required_vault, host.log, run.observed.signing_certificates)
+    run.warnings += signing_certificates.list_warnings(host.required_vault, run.observed.signing_certificates)
     if not host.check_mode:
-        entry_issuers.record(host.vault, host.name, run.observed.facts.issuers)
+        entry_issuers.record(host.required_vault, host.name, run.observed.facts.issuers)
     _stop_refused_deliveries(run)
     _warn_of_waiting_renewals(run)
 

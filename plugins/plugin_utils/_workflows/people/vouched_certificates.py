@@ -84,7 +84,7 @@ def read(run: PeopleRun, candidates: Mapping[str, Candidate]) -> dict[str, str]:
 
 
 def _read_from_vault(run: PeopleRun, candidates: Mapping[str, Candidate]) -> dict[str, Certificate]:
-    vault = run.host.vault
+    vault = run.vault
     key_ids = {candidate.key.key_id for candidate in candidates.values()}
     stored = unexpired_certificates.read(vault, records.read_valid(vault, key_ids), key_ids)
     by_digest = {certificate.digest: certificate for certificate in stored}
@@ -107,7 +107,7 @@ def _select_issued(run: PeopleRun, certificates: Mapping[str, Certificate]) -> l
         _warn(run, list(certificates), _NOT_VERIFIED)
         return list(certificates)
 
-    chains = delivered_certificates.find(run.host.vault, {certificate.key_id for certificate in certificates.values()})
+    chains = delivered_certificates.find(run.vault, {certificate.key_id for certificate in certificates.values()})
     noted = [pem.read_single_block(text, pem.CERTIFICATE) for text in itertools.chain.from_iterable(chains.values())]
     cas = root_paths.list_vouched_cas(authentic, noted)
     issued = []
