@@ -6,6 +6,8 @@
 
 from __future__ import annotations
 
+import fnmatch
+import itertools
 import re
 import subprocess
 from collections.abc import Iterator
@@ -37,6 +39,17 @@ _NAMED = re.compile(r"\bdocs/[\w/-]+\.\w+")
 _COMMENT = re.compile(r'""".*?"""|#[^\n]*', re.DOTALL)
 #: A file of the source, with as many of its folders as the text gives; "NAME.py" stands for any.
 _SOURCE = re.compile(r"(?<![\w*/.<>{}$-])(?!(?:[\w.-]+/)*NAME\.)(?:[\w.-]+/)*[\w-]+\.(?:py|pl|j2|css|js)\b(?![\w/])")
+#: The pages that describe the source tree.
+_TREE_PAGES = ["CONTRIBUTING.md", "docs/architecture.md"]
+_TREE_PAGES += [str(page.relative_to(CHECKOUT)) for page in PAGES if page.is_relative_to(CHECKOUT / "docs/internals")]
+_INLINE_CODE = re.compile(r"`[^`]+`")
+_WORD = re.compile(r"[\w./*-]+")
+#: A word with a slash, with a file's suffix, or with the underscore of a private directory.
+_TREE_NAME = re.compile(r".*\w/.*|.+\.(?:py|yml|md|j2|toml|json|txt|sh)|_[a-z]\w*")
+#: How the paths begin that are not in the tree: absolute paths, built files, and prefixes in the vault.
+_OUTSIDE_TREE = ("/", ".build/", "freezes/", "places/", "signing/")
+#: The file that the reader of CONTRIBUTING.md writes as an exercise.
+_EXERCISE = "changelogs/fragments/mailto-names.yml"
 
 
 @pytest.mark.parametrize("page", page_tables.PAGES)
@@ -132,6 +145,51 @@ def test_named_source_files_exist() -> None:
     named = [(path, name) for path in FILES if path.suffix in {".md", ".py"} for name in _SOURCE.findall(prose(path))]
     assert len(named) > 100
     assert [f"{path.relative_to(CHECKOUT)}: {name}" for path, name in named if name not in endings] == []
+
+
+@pytest.fixture(scope="module")
+def tree_names() -> set[str]:
+    """Every file and directory, with any number of its parents, and the name of every Python module."""
+    names = {path.stem for path in FILES if path.suffix == ".py"}
+    for path in FILES:
+        parts = path.relative_to(CHECKOUT).parts
+        for start, end in itertools.combinations(range(len(parts) + 1), 2):
+            names.add("/".join(parts[start:end]))
+    return names
+
+
+@pytest.fixture(scope="module")
+def private_functions() -> set[str]:
+    sources = [path.read_text() for path in FILES if path.suffix == ".py" and path.is_relative_to(CHECKOUT / "plugins")]
+    return set(re.findall(r"def (_\w+)", "\n".join(sources)))
+
+
+def find_stale_names(pieces: list[str], known: set[str]) -> set[str]:
+    """Return the names of files and directories in these pieces of code that are unknown. "NAME" stands for any."""
+    stale = set()
+    for word in _WORD.findall("\n".join(pieces)):
+        word = word.removeprefix("./").rstrip(".")
+        if not _TREE_NAME.fullmatch(word) or word.startswith(_OUTSIDE_TREE) or word == _EXERCISE:
+            continue
+        pattern = word.rstrip("/").replace("NAME", "*")
+        if pattern not in known and not fnmatch.filter(known, pattern):
+            stale.add(word)
+    return stale
+
+
+@pytest.mark.parametrize("page", _TREE_PAGES)
+def test_diagrams_and_code_name_files_and_directories_that_exist(page, tree_names, private_functions) -> None:
+    text = (CHECKOUT / page).read_text()
+    in_blocks = find_stale_names(_CODE.findall(text), tree_names)
+    # Only a sentence may name a function: in a diagram, a function _archive would hide that the directory is gone.
+    in_sentences = find_stale_names(_INLINE_CODE.findall(_CODE.sub("", text)), tree_names) - private_functions
+    assert sorted(in_blocks | in_sentences) == []
+
+
+def test_stale_names_of_every_form_are_found(tree_names) -> None:
+    stale = {"_gone", "plugins/gone/", "_state/sealing", "gone.yml", "plugins/gone/NAME.py"}
+    present = {"_state", "plugins/action/", "_state/vault", "galaxy.yml", "plugins/action/NAME.py", ".build/venv"}
+    assert find_stale_names([", ".join(stale | present)], tree_names) == stale
 
 
 def test_every_module_role_and_playbook_has_its_row() -> None:
