@@ -7,18 +7,23 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
 
 from ....module_utils._base.formats import times
 from ....module_utils._pki.statements.event_statement import Event
 from ....module_utils._protocol.archive_status import (
     AgentRow,
+    CertificateSummary,
     DepositRow,
+    DifferenceRow,
     KeyCounts,
     LetterRow,
+    NextStepRow,
     RetirementRow,
     Status,
     TallyRow,
+    UnlistedHostRow,
     VolumeSummary,
 )
 from ..._custody.approvals import mailbox
@@ -52,6 +57,61 @@ FORMAT = "keyops-status/1"
 _MAX_EXAMPLES = 3
 
 
+@dataclass(frozen=True)
+class _AlreadyRead:
+    """The facts that the caller of ``read_status`` has read. Each that is None must still be read."""
+
+    certificates: certificate_states.CertificateReport | None
+    disks: VolumeSummary | None
+    differences: Sequence[Difference] | None
+    open_steps: Sequence[Obligation] | None
+    delivered: Deliveries | None
+
+
+@dataclass(frozen=True)
+class _Facts:
+    """What the status needs from the vault, in addition to the survey.
+
+    Attributes:
+        stale: The warning that the vault may be out of date, or None.
+        alarm_reasons: By key ID, the evidence that an archived key also signs.
+        open_steps: What incidents still lack.
+        history_requests: The IDs of the open recovery requests for people's own earlier keys.
+        data_requests: The IDs of the open recovery requests for people's data.
+        undeclared: By key ID, the host and location of each undeclared key that cannot be recovered.
+    """
+
+    time: str
+    address: str
+    stale: str | None
+    retirements: Sequence[RevisionRetirement]
+    alarm_reasons: Mapping[str, str]
+    open_steps: Sequence[Obligation]
+    delivered: Deliveries
+    activity: Activity
+    certificates: certificate_states.CertificateReport
+    disks: VolumeSummary
+    differences: list[DifferenceRow]
+    unlisted_hosts: list[UnlistedHostRow]
+    letters: list[LetterRow]
+    history_requests: Collection[str]
+    data_requests: Collection[str]
+    undeclared: Mapping[str, tuple[str, str]]
+
+
+@dataclass(frozen=True)
+class _KeyTallies:
+    """The members of the status that group the archived keys by a cause, a host or a reason."""
+
+    not_recoverable: list[TallyRow]
+    written_off: list[TallyRow]
+    at_risk: list[TallyRow]
+    without_host: list[TallyRow]
+    former_agents: list[TallyRow]
+    holds: list[TallyRow]
+    freezes: list[TallyRow]
+
+
 def read_status(
     vault: Vault,
     survey: Survey,
@@ -67,6 +127,10 @@ def read_status(
 ) -> Status:
     """Return a vault's status: the recoverability of its keys, its agents, unfinished work and recommended actions.
 
+    1. Read the facts that the caller has not read yet. No later step uses the vault.
+    2. Describe them.
+    3. Recommend the next steps.
+
     Args:
         survey: The recoverability of every archived key.
         events: The entries of the event log; at least those that ``activity.read_events`` returns.
@@ -79,85 +143,140 @@ def read_status(
         delivered: Likewise, the people and the delivered certificates.
         items: What the inventory declares. Without it, every key counts as declared.
     """
-    roster = survey.roster
-    archived = [item for item in survey.keys.values() if not item.key.is_destroyed]
-    keys_per_agent: Counter[str] = Counter()
-    for item in archived:
-        keys_per_agent.update(_collect_holder_ids(item))
+    known = _AlreadyRead(certificates, disks, differences, open_steps, delivered)
+    facts = _read_facts(vault, survey, events, hosts, inventory, items or InventoryItems(), known)  # 1
+    status = _describe_status(facts, survey, hosts)  # 2
+    status["next"] = _recommend_steps(status, facts, survey, hosts, inventory)  # 3
+    return status
 
-    unrecoverable = [item for item in archived if item.needs_attention]
-    at_risk = [item for item in archived if item.risks]
-    hostless = [item for item in archived if item.key.is_host_missing(hosts) and not item.is_written_off]
-    retirements = revision_retirement.read(vault, find_obsolete(vault, survey), roster)
-    waiting = [retirement for retirement in retirements if retirement.is_waiting]
+
+def _read_facts(
+    vault: Vault,
+    survey: Survey,
+    events: Sequence[Event],
+    hosts: Collection[str],
+    inventory: Sequence[str],
+    items: InventoryItems,
+    known: _AlreadyRead,
+) -> _Facts:
+    """Read everything that the status needs from the vault, except what is ``known``."""
+    retirements = revision_retirement.read(vault, find_obsolete(vault, survey), survey.roster)
     alarm_reasons = read_alarms(vault, survey, events)
+    differences = known.differences
     if differences is None:
         differences = key_differences.find(vault, survey, events, hosts)
+    open_steps = known.open_steps
     if open_steps is None:
         open_steps = incident_steps.find(vault, survey, hosts)
-    if delivered is None:
-        delivered = deliveries.read(vault, survey.archives, events)
+    delivered = known.delivered or deliveries.read(vault, survey.archives, events)
     activity = read_activity(vault, survey, events, delivered.people)
-    items = items or InventoryItems()
-    if certificates is None:
-        certificates = certificate_states.read_report(vault, hosts, events, delivered.in_use, items)
+    certificates = known.certificates or certificate_states.read_report(vault, hosts, events, delivered.in_use, items)
 
-    status: Status = {
+    open_requests = {request["id"] for request in activity.requests}
+    return _Facts(
+        time=times.format_time(times.now()),
+        address=vault.address,
+        stale=_explain_stale_vault(vault) or lost_bans.explain(vault, events),
+        retirements=retirements,
+        alarm_reasons=alarm_reasons,
+        open_steps=open_steps,
+        delivered=delivered,
+        activity=activity,
+        certificates=certificates,
+        disks=known.disks or volume_states.summarize(volume_states.read_rows(vault, survey, hosts)),
+        differences=key_differences.describe(vault, differences, survey, inventory, items),
+        unlisted_hosts=unlisted_hosts.read_rows(vault, survey, hosts),
+        letters=_describe_letters(vault, _select_waiting(retirements), open_requests),
+        history_requests=delivery_steps.find_history_requests(vault, delivered.people, activity.requests),
+        data_requests=delivery_steps.find_data_requests(vault, delivered.people, activity.requests),
+        undeclared=items.find_unrecoverable(vault, survey, hosts),
+    )
+
+
+def _describe_status(facts: _Facts, survey: Survey, hosts: Collection[str]) -> Status:
+    """Return the status without its next steps."""
+    roster = survey.roster
+    archived = [item for item in survey.keys.values() if not item.key.is_destroyed]
+    tallies = _tally_archived_keys(archived, roster, hosts)
+    return {
         "format": FORMAT,
-        "time": times.format_time(times.now()),
-        "vault": vault.address,
-        "stale": _explain_stale_vault(vault) or lost_bans.explain(vault, events),
+        "time": facts.time,
+        "vault": facts.address,
+        "stale": facts.stale,
         "counts": _count_keys_by_state(archived, len(survey.keys)),
-        "certificates": certificates.summary,
-        "delivered": deliveries.summarize(delivered),
-        "disks": disks or volume_states.summarize(volume_states.read_rows(vault, survey, hosts)),
-        "differences": key_differences.describe(vault, differences, survey, inventory, items),
-        "unfinished_departures": [step.person for step in open_steps if step.kind is Kind.FINISH_DEPARTURE],
-        "not_recoverable": _tally_keys(_pair_with_causes(unrecoverable, roster)),
-        "written_off": _tally_keys((str(item.key.write_off), item) for item in archived if item.is_written_off),
-        "alarms": _tally_keys((reason, survey.keys[key_id]) for key_id, reason in alarm_reasons.items()),
-        "at_risk": _tally_keys(_pair_with_causes(at_risk, roster)),
-        "without_host": _tally_keys((item.key.revisions[-1].host, item) for item in hostless),
-        "unlisted_hosts": unlisted_hosts.read_rows(vault, survey, hosts),
-        "former_agents": _tally_keys((", ".join(item.former_quorum), item) for item in archived if item.former_quorum),
-        "holds": _tally_keys(_pair_with_hold_reasons(archived)),
-        "freezes": _tally_keys((item.key.freeze.reason, item) for item in archived if item.key.freeze),
-        "agents": [_describe_agent(agent, keys_per_agent[agent.agent_id]) for agent in roster.agents],
-        "requests": activity.requests,
-        "decisions": activity.decisions,
-        "retirements": [_describe_retirement(retirement, roster) for retirement in retirements],
-        "letters": _describe_letters(vault, waiting, {request["id"] for request in activity.requests}),
-        "deposits": list(_describe_deposits(survey, activity)),
-        "drill": activity.drill,
-        "problems": [*roster.problems, *_describe_invalid_objects(survey, activity, delivered)],
+        "certificates": _omit_stations(facts.certificates.summary, facts.delivered),
+        "delivered": deliveries.summarize(facts.delivered),
+        "disks": facts.disks,
+        "differences": facts.differences,
+        "unfinished_departures": [step.person for step in facts.open_steps if step.kind is Kind.FINISH_DEPARTURE],
+        "not_recoverable": tallies.not_recoverable,
+        "written_off": tallies.written_off,
+        "alarms": _tally_keys((reason, survey.keys[key_id]) for key_id, reason in facts.alarm_reasons.items()),
+        "at_risk": tallies.at_risk,
+        "without_host": tallies.without_host,
+        "unlisted_hosts": facts.unlisted_hosts,
+        "former_agents": tallies.former_agents,
+        "holds": tallies.holds,
+        "freezes": tallies.freezes,
+        "agents": _describe_agents(roster, archived),
+        "requests": facts.activity.requests,
+        "decisions": facts.activity.decisions,
+        "retirements": [_describe_retirement(retirement, roster) for retirement in facts.retirements],
+        "letters": facts.letters,
+        "deposits": list(_describe_deposits(survey, facts.activity)),
+        "drill": facts.activity.drill,
+        "problems": [*roster.problems, *_describe_invalid_objects(survey, facts.activity, facts.delivered)],
         "next": [],
     }
 
-    stations = {row["host"] for row in delivered.rows}
-    unrecorded = status["certificates"]["unrecorded_hosts"]
-    status["certificates"]["unrecorded_hosts"] = [host for host in unrecorded if host not in stations]
 
+def _recommend_steps(
+    status: Status, facts: _Facts, survey: Survey, hosts: Collection[str], inventory: Sequence[str]
+) -> list[NextStepRow]:
+    """Return the actions that the operator should take next."""
     waiting_key_ids: set[str] = set()
-    for retirement in waiting:
+    for retirement in _select_waiting(facts.retirements):
         waiting_key_ids.update(retirement.key_ids)
-    incidents = incident_steps.recommend(open_steps, hosts, inventory)
-    for_owners = delivery_steps.recommend(delivered, inventory)
-    history_requests = delivery_steps.find_history_requests(vault, delivered.people, activity.requests)
-    data_requests = delivery_steps.find_data_requests(vault, delivered.people, activity.requests)
-    undeclared = items.find_unrecoverable(vault, survey, hosts)
-    status["next"] = next_steps.list_steps(
+    return next_steps.list_steps(
         status,
         survey,
         inventory,
         waiting_key_ids,
-        incidents,
-        for_owners,
-        history_requests,
-        data_requests,
-        certificates,
-        undeclared,
+        incident_steps.recommend(facts.open_steps, hosts, inventory),
+        delivery_steps.recommend(facts.delivered, inventory),
+        facts.history_requests,
+        facts.data_requests,
+        facts.certificates,
+        facts.undeclared,
     )
-    return status
+
+
+def _select_waiting(retirements: Iterable[RevisionRetirement]) -> list[RevisionRetirement]:
+    """Return the destructions of obsolete key shares that only a waiting period still delays."""
+    return [retirement for retirement in retirements if retirement.is_waiting]
+
+
+def _omit_stations(summary: CertificateSummary, delivered: Deliveries) -> CertificateSummary:
+    """Remove the stations from the summary's hosts without recorded certificates, and return the summary."""
+    stations = {row["host"] for row in delivered.rows}
+    summary["unrecorded_hosts"] = [host for host in summary["unrecorded_hosts"] if host not in stations]
+    return summary
+
+
+def _tally_archived_keys(archived: Sequence[Recoverability], roster: Roster, hosts: Collection[str]) -> _KeyTallies:
+    """Group the archived keys by each condition that the status reports."""
+    unrecoverable = [item for item in archived if item.needs_attention]
+    at_risk = [item for item in archived if item.risks]
+    hostless = [item for item in archived if item.key.is_host_missing(hosts) and not item.is_written_off]
+    return _KeyTallies(
+        not_recoverable=_tally_keys(_pair_with_causes(unrecoverable, roster)),
+        written_off=_tally_keys((str(item.key.write_off), item) for item in archived if item.is_written_off),
+        at_risk=_tally_keys(_pair_with_causes(at_risk, roster)),
+        without_host=_tally_keys((item.key.revisions[-1].host, item) for item in hostless),
+        former_agents=_tally_keys((", ".join(item.former_quorum), item) for item in archived if item.former_quorum),
+        holds=_tally_keys(_pair_with_hold_reasons(archived)),
+        freezes=_tally_keys((item.key.freeze.reason, item) for item in archived if item.key.freeze),
+    )
 
 
 def _pair_with_causes(keys: Iterable[Recoverability], roster: Roster) -> Iterator[tuple[str, Recoverability]]:
@@ -269,6 +388,14 @@ def _tally_keys(pairs: Iterable[tuple[str, Recoverability]]) -> list[TallyRow]:
         if len(row["examples"]) < _MAX_EXAMPLES:
             row["examples"].append(explanations.format_key_name(assessed.key))
     return sorted(rows.values(), key=lambda row: (-row["key_count"], row["text"]))
+
+
+def _describe_agents(roster: Roster, archived: Iterable[Recoverability]) -> list[AgentRow]:
+    """Return the status report's entry for each recovery agent."""
+    keys_per_agent: Counter[str] = Counter()
+    for item in archived:
+        keys_per_agent.update(_collect_holder_ids(item))
+    return [_describe_agent(agent, keys_per_agent[agent.agent_id]) for agent in roster.agents]
 
 
 def _describe_agent(agent: Agent, key_count: int) -> AgentRow:
