@@ -111,6 +111,21 @@ class KeyPlan:
         return "; ".join(reason.text for reason in self.reasons)
 
 
+@dataclass(frozen=True)
+class _Defects:
+    """What is wrong with an existing key.
+
+    Attributes:
+        of_key: The reasons to replace the key.
+        of_certificate: The reasons to renew its certificate.
+        is_unusable: The key is banned, or its own certificate is revoked, so it never gets another certificate.
+    """
+
+    of_key: list[Reason]
+    of_certificate: list[Reason]
+    is_unusable: bool
+
+
 def plan_key(options: KeyOptions, host: HostFacts, vault: VaultFacts, criteria: Criteria) -> KeyPlan:
     """Return the state and the next step of one key."""
     if host.key_id is None:
@@ -144,59 +159,91 @@ def _warn_of_archive(key: KeyFacts, reason: Reason) -> str:
 def _choose_step(
     key: KeyFacts, reasons: list[Reason], host: HostFacts, vault: VaultFacts, criteria: Criteria
 ) -> KeyPlan:
-    """Plan an existing key from the checks that it has failed."""
+    """Plan an existing key from the checks that it has failed. The first rule that applies decides.
+
+    1. A key that has been switched only needs its rotation finished, and a stolen predecessor is left for removal.
+    2. A certificate that the operator has supplied is installed.
+    3. A key that cannot have a successor, or must not be replaced on its token, gets at most a new certificate.
+    4. A rotation that has started continues.
+    5. Any other key is left as it is, certified again or rotated.
+    """
     options = key.options
-    revocation = host.certificate.revocation if host.certificate else None
-    is_revoked = revocation is RevocationCause.OWN
+    defects = _sort_reasons(key, reasons, host)
+    plan = _build_idle_plan(key, defects, host, criteria.now)
+
+    if host.is_switched:  # 1
+        return replace(plan, state="switched", step=NextStep.FINISH)
+    if host.is_predecessor and host.key_id in criteria.compromised and not host.successor:
+        return KeyPlan("current", generated=key.generated)  # predecessor_plans.py has it removed
+    if host.supplied and not options.can_certify and all(reason.futility for reason in defects.of_key):  # 2
+        without_supplied = _choose_step(key, reasons, replace(host, supplied=None), vault, criteria)
+        return _plan_supplied(without_supplied, options, host.supplied, host.certificate, criteria.now)
+    location = KeyLocation.parse(options.key)
+    if not location.kind.can_rename(location.text):  # 3
+        return _plan_key_selected_by_id(plan, options, host, defects.of_key, defects.is_unusable, criteria)
+    if host.has_fixed_name:
+        return _plan_key_with_fixed_name(plan, options, host, defects.of_key)
+    if vault.token_refusal:
+        return _plan_key_on_shared_token(plan, vault.token_refusal)
+    if host.successor:  # 4
+        return _plan_successor(plan, options, host, host.successor, vault, criteria)
+    return _plan_replaceable_key(plan, options, defects, host, vault)  # 5
+
+
+def _sort_reasons(key: KeyFacts, reasons: list[Reason], host: HostFacts) -> _Defects:
+    """Divide the failed checks into those of the key and those of its certificate."""
+    options = key.options
     key_reasons = due_reasons.select(reasons, due_reasons.OUTDATED)
     if options.is_ca and not due_reasons.select(reasons, [Check.NAMED]):
         key_reasons = [replace(reason, futility=_explain_kept_ca_key(key.key_id)) for reason in key_reasons]
     key_reasons += due_reasons.select(reasons, due_reasons.EXPOSED)
+
     certificate_reasons = due_reasons.select(reasons, due_reasons.OF_CERTIFICATE)
     if host.has_other_certificate and not options.can_certify:
         futility = f"No service can load the two. {_offer_manual_certificate(options)}"
         certificate_reasons.append(
             Reason(Check.UNCERTIFIED, f"{options.certificate} is the certificate of another key", futility=futility)
         )
-    is_invalid = _is_outside_validity(host.certificate, criteria.now)
-    plan = KeyPlan(
-        state="current",
-        reasons=(*key_reasons, *certificate_reasons),
-        generated=key.generated,
-        is_urgent=is_invalid or revocation is not None or host.has_other_certificate or key.is_banned,
-        is_banned=key.is_banned,
-    )
-    if options.can_certify and not (key.is_banned or is_revoked):
-        plan = replace(plan, renewable_reasons=tuple(reason for reason in certificate_reasons if not reason.futility))
+    is_revoked = host.certificate is not None and host.certificate.revocation is RevocationCause.OWN
+    return _Defects(key_reasons, certificate_reasons, is_unusable=is_revoked or key.is_banned)
 
-    if host.is_switched:
-        return replace(plan, state="switched", step=NextStep.FINISH)
-    if host.is_predecessor and host.key_id in criteria.compromised and not host.successor:
-        return KeyPlan("current", generated=key.generated)  # predecessor_plans.py has it removed
-    if host.supplied and not options.can_certify and all(reason.futility for reason in key_reasons):
-        without_supplied = _choose_step(key, reasons, replace(host, supplied=None), vault, criteria)
-        return _plan_supplied(without_supplied, options, host.supplied, host.certificate, criteria.now)
-    location = KeyLocation.parse(options.key)
-    if not location.kind.can_rename(location.text):
-        is_unusable = is_revoked or key.is_banned
-        return _plan_key_selected_by_id(plan, options, host, key_reasons, is_unusable, criteria)
-    if host.has_fixed_name:
-        return _plan_key_with_fixed_name(plan, options, host, key_reasons)
-    if vault.token_refusal:
-        can_renew = options.can_certify and not (is_revoked or key.is_banned)
-        if can_renew and any(not reason.futility for reason in certificate_reasons):
-            warning = f"{vault.token_refusal}. Its certificate is renewed instead, as with reuse_key: true"
-            return replace(plan, state="renew", step=NextStep.CERTIFY, warnings=(warning,))
-        return replace(plan, state="shared", problem=vault.token_refusal)
-    if host.successor:
-        return _plan_successor(plan, options, host, host.successor, vault, criteria)
+
+def _build_idle_plan(key: KeyFacts, defects: _Defects, host: HostFacts, now: datetime.datetime) -> KeyPlan:
+    """Return a plan that has the key's reasons and urgency, and no step yet."""
+    has_revocation = host.certificate is not None and host.certificate.revocation is not None
+    is_rejected = _is_outside_validity(host.certificate, now) or has_revocation or host.has_other_certificate
+    renewable_reasons: tuple[Reason, ...] = ()
+    if key.options.can_certify and not defects.is_unusable:
+        renewable_reasons = tuple(reason for reason in defects.of_certificate if not reason.futility)
+    return KeyPlan(
+        state="current",
+        reasons=(*defects.of_key, *defects.of_certificate),
+        generated=key.generated,
+        is_urgent=is_rejected or key.is_banned,
+        is_banned=key.is_banned,
+        renewable_reasons=renewable_reasons,
+    )
+
+
+def _plan_key_on_shared_token(plan: KeyPlan, refusal: KeyopsError) -> KeyPlan:
+    """Plan a key that must not be replaced, because undeclared hosts use its token."""
+    if plan.renewable_reasons:
+        warning = f"{refusal}. Its certificate is renewed instead, as with reuse_key: true"
+        return replace(plan, state="renew", step=NextStep.CERTIFY, warnings=(warning,))
+    return replace(plan, state="shared", problem=refusal)
+
+
+def _plan_replaceable_key(
+    plan: KeyPlan, options: KeyOptions, defects: _Defects, host: HostFacts, vault: VaultFacts
+) -> KeyPlan:
+    """Plan a key that could have a successor, and has none yet."""
     if all(reason.futility for reason in plan.reasons):
         return _plan_without_renewal(plan, options, host)
-    is_only_retry = all(reason.futility or reason.check is Check.ROLLED_BACK for reason in certificate_reasons)
+    is_only_retry = all(reason.futility or reason.check is Check.ROLLED_BACK for reason in defects.of_certificate)
     keeps_key = options.reuse_key or host.certificate is None or is_only_retry
-    if keeps_key and all(reason.futility for reason in key_reasons):
+    if keeps_key and all(reason.futility for reason in defects.of_key):
         return _plan_renewal(plan, options)
-    if not key.is_banned and may_split_shared_key(options, host.usage) and (vault.using_hosts or vault.former_hosts):
+    if not plan.is_banned and may_split_shared_key(options, host.usage) and (vault.using_hosts or vault.former_hosts):
         return replace(plan, state="shared", problem=_explain_sharing(options, vault))
     return _unless_obstructed(replace(plan, state="due", step=NextStep.PREPARE), host)
 

@@ -307,10 +307,51 @@ def _store_certificates(host: ManagedHost, rows: Iterable[CheckedRow]) -> None:
     ca_chains.add(host.required_vault, host.name, chains)
 
 
+@dataclass(frozen=True)
+class _OldKeys:
+    """The keys that the finished rotations have replaced, and what the vault has about them.
+
+    Attributes:
+        replaced: Each old key, with the location at which it was in use.
+        archived: The IDs of those that have archive records.
+        obstacles: By location, why a signing key stays on its token.
+    """
+
+    replaced: Sequence[tuple[protocol.PredecessorRow, str]]
+    bans: list[RemovalEvidence]
+    revisions: RevisionsByKey
+    archived: frozenset[str]
+    obstacles: Mapping[str, token_removal.Obstacle]
+
+
 def _finish_rotations(job: Switching, reply: _InspectionReply, rows: list[CheckedRow]) -> Switched:
-    """Have the host finish its rotations and destroy the old signing keys, now that the services use the new keys."""
+    """Have the host finish its rotations and destroy the old signing keys, now that the services use the new keys.
+
+    1. Read what the vault has about the old keys.
+    2. Decide which of them the host will destroy. Check mode ends here.
+    3. Record the replacements and the destructions in the vault, before any key is destroyed.
+    4. Have the host finish.
+    """
     host = job.host
     switched = [old_ca_keys.mark_predecessors(row, host.is_issuer) for row in rows if row["state"] == "switched"]
+    old_keys = _read_old_keys(job, switched)  # 1
+
+    destroyed = _select_destroyed(old_keys, job.stolen)  # 2
+    diff = [_build_diff(old["key"], old["key_id"], None) for old, _location in destroyed]
+    if host.check_mode or not switched:
+        predicted = [_predict_row(row) for row in rows]
+        return replace(Switched.of_reply(reply), changed=bool(switched), rows=predicted, diff=diff)
+
+    _record_finished(job, switched, destroyed, old_keys.revisions)  # 3
+
+    final_reply = job.call(protocol.ANNOUNCED, _build_announcement(old_keys))  # 4
+    results = rotation_rows.check_result_rows(job.items, final_reply)
+    return replace(Switched.of_reply(final_reply), rows=results, diff=diff)
+
+
+def _read_old_keys(job: Switching, switched: Sequence[CheckedRow]) -> _OldKeys:
+    """Read the bans, the archive records and the other users of the keys that these switches have replaced."""
+    host = job.host
     bans = _check_old_keys(job, switched)
     replaced = []
     for row in switched:
@@ -321,36 +362,51 @@ def _finish_rotations(job: Switching, reply: _InspectionReply, rows: list[Checke
     archived = frozenset(key_id for key_id, series in revisions.items() if series)
     signing_keys = {old["key"]: old["key_id"] for old, _location in replaced if only_signs(old, archived)}
     obstacles = token_removal.find_obstacles(host.vault, [host.name], host.all_names, signing_keys)
+    return _OldKeys(replaced, bans, revisions, archived, obstacles)
 
-    diff = []
-    destructions = []
-    for old, location in replaced:
-        if not only_signs(old, archived) or not old["replaced"] or old["key"] in obstacles:
+
+def _select_destroyed(old_keys: _OldKeys, stolen: Collection[str]) -> list[tuple[protocol.PredecessorRow, str]]:
+    """Return the old keys that the host will destroy, each with the location at which it was in use."""
+    destroyed = []
+    for old, location in old_keys.replaced:
+        if not only_signs(old, old_keys.archived) or not old["replaced"] or old["key"] in old_keys.obstacles:
             continue
-        expected = [ProvenSuccessor, ReportedTheft] if old["key_id"] in job.stolen else [ProvenSuccessor]
+        expected = [ProvenSuccessor, ReportedTheft] if old["key_id"] in stolen else [ProvenSuccessor]
         if removal_reasons.would_suffice(expected, is_ca=old["is_ca"], only_signs=True):
-            diff.append(_build_diff(old["key"], old["key_id"], None))
-            destructions.append((old["key_id"], f"destroyed: {location}"))
+            destroyed.append((old, location))
+    return destroyed
 
-    if host.check_mode or not switched:
-        predicted = [_predict_row(row) for row in rows]
-        return replace(Switched.of_reply(reply), changed=bool(switched), rows=predicted, diff=diff)
 
-    if host.vault:
-        key_notes.add_replacements(host.vault, host.name, [_describe_switch(row) for row in switched])
-        shared = _list_shared(job)
-        finished = {row["key"]: str(row["key_id"]) for row in switched if row["key"] in shared}
-        token_users.record(host.vault, host.name, finished)
-    if host.vault and destructions:  # the event is written before the keys are destroyed
+def _record_finished(
+    job: Switching,
+    switched: Sequence[CheckedRow],
+    destroyed: Sequence[tuple[protocol.PredecessorRow, str]],
+    revisions: RevisionsByKey,
+) -> None:
+    """Note the replacements in the vault, if there is one, and log the keys that are about to be destroyed."""
+    host = job.host
+    if not host.vault:
+        return
+    key_notes.add_replacements(host.vault, host.name, [_describe_switch(row) for row in switched])
+    shared = _list_shared(job)
+    finished = {row["key"]: str(row["key_id"]) for row in switched if row["key"] in shared}
+    token_users.record(host.vault, host.name, finished)
+    if destroyed:
+        destructions = [(old["key_id"], f"destroyed: {location}") for old, location in destroyed]
         event_keys = host_claims.list_event_keys(host.vault, host.name, destructions, revisions)
         host.log.write("rotate", "success", event_keys)
-    ca_keys = [old["key_id"] for old, _location in replaced if old["is_ca"]]
-    request = protocol.AnnouncedRequest(recorded=sorted(archived), bans=removal_evidence.encode(bans), ca_keys=ca_keys)
-    if obstacles:
-        request["shared"] = [obstacle.key_id for obstacle in obstacles.values()]
-    final_reply = job.call(protocol.ANNOUNCED, request)
-    results = rotation_rows.check_result_rows(job.items, final_reply)
-    return replace(Switched.of_reply(final_reply), rows=results, diff=diff)
+
+
+def _build_announcement(old_keys: _OldKeys) -> protocol.AnnouncedRequest:
+    """Return the facts from which the host decides which old keys it destroys."""
+    request = protocol.AnnouncedRequest(
+        recorded=sorted(old_keys.archived),
+        bans=removal_evidence.encode(old_keys.bans),
+        ca_keys=[old["key_id"] for old, _location in old_keys.replaced if old["is_ca"]],
+    )
+    if old_keys.obstacles:
+        request["shared"] = [obstacle.key_id for obstacle in old_keys.obstacles.values()]
+    return request
 
 
 def _read_revisions(host: ManagedHost, key_ids: Iterable[str | None]) -> RevisionsByKey:
