@@ -10,16 +10,41 @@ call changes the certificate's names (role_names.py). A lost key is not skipped,
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass
 
 from ....module_utils._base.errors import KeyopsError
-from ....module_utils._protocol import csr, key_certificate
+from ....module_utils._protocol import csr, key_certificate, private_key
 from ....module_utils._protocol.provisioned_keys import Options
 from ..._ansible.managed_host import ManagedHost
 from ..._certificates import issued, role_names
 from ..._custody.archive import lost_keys
 from ..._items.declarations import Declaration
 from .provisioning_connection import ProvisioningConnection
+
+
+@dataclass(frozen=True)
+class _Specs:
+    """By key, the options with which provisioning would generate a key, create its CSR and order its certificate."""
+
+    generated: Mapping[str, private_key.KeyItem]
+    csrs: Mapping[str, csr.KeyItem]
+    orders: Mapping[str, key_certificate.KeyItem]
+
+
+@dataclass(frozen=True)
+class _Facts:
+    """What the host and the vault have of the items of roles.
+
+    Attributes:
+        missing: The keys that do not exist on the host.
+        archived: The keys that the vault expects there.
+        inspections: By key, the host's report on the certificate, if provisioning would order one.
+    """
+
+    missing: Collection[str]
+    archived: Collection[str]
+    inspections: Mapping[str, key_certificate.InspectionRow]
 
 
 def find_skipped(
@@ -29,39 +54,69 @@ def find_skipped(
     declared: Sequence[Declaration],
     expected: Mapping[str, str] | None,
 ) -> dict[str, str]:
-    """Return, by the key of each item to skip, the warning. A host with items of roles is called once for this."""
+    """Return, by the key of each item to skip, the warning.
+
+    1. Select the items of roles whose keys provisioning would generate.
+    2. Read what the host and the vault have of them. A host with such items is called once for this.
+    3. Decide for each item.
+    """
     generated = {item["key"]: item for item in params["generate"] if item["state"] == "present"}
-    items = [item for item in declared if item.role and item.key in generated]
+    items = [item for item in declared if item.role and item.key in generated]  # 1
     if not items:
         return {}
-    csrs = {item["key"]: item for item in params["request"]}
     keys = {item.key for item in items}
-    orders = {str(item["key"]): item for item in params["certify"] if item["key"] in keys}
-    # A key without a file counts as existing once it has a CSR.
-    paths = {item.key: item.location.file or item.request.get("path") for item in items}
+    specs = _Specs(
+        generated=generated,
+        csrs={item["key"]: item for item in params["request"]},
+        orders={str(item["key"]): item for item in params["certify"] if item["key"] in keys},
+    )
 
-    inspection = connection.attach(key_certificate.INSPECT, None, list(orders.values())) if orders else None
-    existing = connection.find_existing([path for path in paths.values() if path])
-    reply = inspection.detach() if inspection else None
-    rows = dict(zip(orders, reply.results)) if reply else {}
-    archived = lost_keys.find_expected_keys(host.vault, host.name, list(paths), expected).in_task
+    facts = _read_facts(host, connection, items, specs.orders, expected)  # 2
 
     skipped = {}
     for item in items:
-        is_missing = bool(paths[item.key]) and paths[item.key] not in existing
-        if is_missing and item.key in archived and generated[item.key]["lost"] != "replace":
-            continue
-        row = rows.get(item.key)
-        if row and (row["certificate"] or row["error"]):
-            has_other_names = _has_other_names(row, csrs[item.key], orders[item.key]["issuer_id"])
-            warning = role_names.explain_kept_names(host.name, item) if has_other_names else None
-        elif is_missing and (row or item.key not in archived):
-            warning = role_names.explain_missing(host.name, item, "key")
-        else:
-            warning = role_names.explain_missing(host.name, item, "certificate") if row else None
+        warning = _explain_skipping(host.name, item, specs, facts)  # 3
         if warning:
             skipped[item.key] = warning
     return skipped
+
+
+def _read_facts(
+    host: ManagedHost,
+    connection: ProvisioningConnection,
+    items: Sequence[Declaration],
+    orders: Mapping[str, key_certificate.KeyItem],
+    expected: Mapping[str, str] | None,
+) -> _Facts:
+    """Ask the host for the items' keys and certificates, and then the vault for the keys that it expects."""
+    # A key without a file counts as existing once it has a CSR.
+    paths = {item.key: item.location.file or item.request.get("path") for item in items}
+    inspection = connection.attach(key_certificate.INSPECT, None, list(orders.values())) if orders else None
+    existing = connection.find_existing([path for path in paths.values() if path])
+    reply = inspection.detach() if inspection else None
+    inspections = dict(zip(orders, reply.results)) if reply else {}
+    missing = {key for key, path in paths.items() if path and path not in existing}
+
+    if host.vault is None:
+        expected = {}
+    archived = lost_keys.find_expected_keys(host.vault, host.name, list(paths), expected).in_task
+    return _Facts(missing, archived, inspections)
+
+
+def _explain_skipping(host_name: str, item: Declaration, specs: _Specs, facts: _Facts) -> str | None:
+    """Return the warning for an item that must be left to its role, or None if provisioning handles it."""
+    is_missing = item.key in facts.missing
+    is_archived = item.key in facts.archived
+    if is_missing and is_archived and specs.generated[item.key]["lost"] != "replace":
+        return None
+
+    row = facts.inspections.get(item.key)
+    if row and (row["certificate"] or row["error"]):
+        has_other_names = _has_other_names(row, specs.csrs[item.key], specs.orders[item.key]["issuer_id"])
+        return role_names.explain_kept_names(host_name, item) if has_other_names else None
+    if is_missing and (row or not is_archived):
+        return role_names.explain_missing(host_name, item, "key")
+    return role_names.explain_missing(host_name, item, "certificate") if row else None
 
 
 def _has_other_names(row: key_certificate.InspectionRow, item: csr.KeyItem, issuer_id: str | None) -> bool:

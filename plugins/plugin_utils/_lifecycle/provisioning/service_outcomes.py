@@ -19,7 +19,7 @@ A notification has one or two rounds. In the second, the services are notified o
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, TypedDict
 
@@ -115,6 +115,14 @@ class Round:
     overdue: Mapping[str, str] = field(default_factory=dict)
     unanswered: Mapping[str, str] = field(default_factory=dict)
 
+    def get_state(self, unit: str) -> State:
+        """Return a unit's final state."""
+        return self.after.get(unit, Observation(State.UNKNOWN)).state
+
+    def is_up(self, unit: str) -> bool:
+        """Return whether a unit is running or reloading in the end."""
+        return self.get_state(unit) in (State.RUNNING, State.RELOADING)
+
 
 @dataclass(frozen=True)
 class Verdict:
@@ -135,6 +143,41 @@ class Verdict:
     is_stopped: bool
     verifies: bool
     is_undecided: bool
+
+
+@dataclass(frozen=True)
+class _Units:
+    """The services and parts of one key, by whether a round can show that they work.
+
+    Attributes:
+        late: By name, the message of each that has missed a deadline, or is busy with an earlier action.
+        undecided: Those of the late units and their parts that must be running.
+        unknown: By name, why the service manager cannot report a service's state.
+        expected: All others that must be running.
+    """
+
+    late: Mapping[str, str]
+    undecided: Sequence[str]
+    unknown: Mapping[str, str]
+    expected: Sequence[str]
+
+
+@dataclass(frozen=True)
+class _Faults:
+    """The units of one key that a round has found at fault.
+
+    Attributes:
+        skipped: Those that were not notified, because they did not finish an earlier reload.
+        unfinished: Those that are still reloading.
+        failed: The name and the message of each whose reload or restart has failed.
+        crashing: Those that have exited, and that systemd has restarted.
+    """
+
+    skipped: Sequence[str]
+    unfinished: Sequence[str]
+    failed: Sequence[tuple[str, str]]
+    stopped: Sequence[str]
+    crashing: Sequence[str]
 
 
 def start(rows: list[Row]) -> Notification:
@@ -290,55 +333,83 @@ def read_round(observed: Mapping[str, Any]) -> Round:
 
 
 def evaluate(row: Row, notification: Notification, outcome: Round) -> Verdict:
-    """Return the outcome of one key's notification."""
-    services = list_services([row])
-    units = notification["expected"].get(row["key"], [])
-    late = {**outcome.unanswered, **outcome.overdue, **notification["busy"]}
-    late = {name: message for name, message in late.items() if name in (*services, *units)}
-    undecided = [*late, *list_expected_parts(notification, late)]
-    unknown = [name for name in services if name in notification["unknown"] and name not in late]
-    expected = [name for name in units if name not in unknown and name not in undecided]
-    skipped = [name for name in expected if name in outcome.skipped]
-    failures = {**dict.fromkeys(notification["failed_earlier"], "after a run had stopped waiting"), **outcome.failures}
-    failed = [name for name in units if name in failures and name not in unknown]
-    states = {name: outcome.after.get(name, Observation(State.UNKNOWN)).state for name in units}
-    stopped = [name for name in expected if states[name] not in (State.RUNNING, State.RELOADING)]
-    crashing = [name for name in expected if name in outcome.exited and name not in stopped]
-    unfinished = []
-    if row["key"] in notification["unverified"]:  # otherwise, verify shows whether the reload has taken effect
-        unfinished = [name for name in expected if states[name] is State.RELOADING and name not in skipped]
+    """Return the outcome of one key's notification.
 
-    messages = []
-    for name in unknown:
-        remedy = offer("install it, or correct its name", "correct")
-        messages.append(f"the service {name} cannot be notified ({notification['unknown'][name]}); {remedy}")
-    for name in skipped:
-        messages.append(f"the service {name} cannot be notified (it {_STILL_RELOADING}); restart it if it is stuck")
-    for name in unfinished:
-        messages.append(f"{name} {_STILL_RELOADING}; restart it if it is stuck")
-    for name in failed:
-        messages.append(f"the reload or restart of {name} failed ({failures[name]})")
-    for name in stopped:
-        messages.append(f"{name} is not running")
-    for name in crashing:
-        messages.append(f"{name} is not running steadily (it has exited, and systemd has restarted it)")
+    1. Set aside the units about which the round shows nothing, because they are late or unknown.
+    2. Find the faults of the others.
+    3. Describe the faults, and then the missed deadlines.
+    """
+    units = _sort_units(row, notification, outcome)  # 1
+    faults = _find_faults(row["key"], units, notification, outcome)  # 2
+
+    messages = _describe_faults(units.unknown, faults)  # 3
     if outcome.task_failure:
         messages.append(outcome.task_failure)
-    is_undecided = bool(late) and not messages
-    if late:
-        findings = "; ".join(f"{name} {message}" for name, message in late.items())
+    is_undecided = bool(units.late) and not messages
+    if units.late:
+        findings = "; ".join(f"{name} {message}" for name, message in units.late.items())
         messages.append(f"{findings}. {_AFTER_DEADLINE}")
 
-    is_down = bool(stopped or crashing)
-    is_unavailable = any(states[name] not in (State.RUNNING, State.RELOADING) for name in units if name in undecided)
+    is_down = bool(faults.stopped or faults.crashing)
+    blames_key = bool(faults.failed) or is_down
     return Verdict(
         tuple(messages),
-        blames_key=bool(failed) or is_down,
-        is_down=is_down or is_unavailable,
-        is_stopped=bool(services) and not expected,
-        verifies=not (unknown or skipped or failed or is_down or late),
+        blames_key=blames_key,
+        is_down=is_down or not all(outcome.is_up(name) for name in units.undecided),
+        is_stopped=bool(list_services([row])) and not units.expected,
+        verifies=not (units.unknown or units.late or faults.skipped or blames_key),
         is_undecided=is_undecided,
     )
+
+
+def _sort_units(row: Row, notification: Notification, outcome: Round) -> _Units:
+    """Sort a key's services and their parts by whether the round can show that they work."""
+    services = list_services([row])
+    required = notification["expected"].get(row["key"], [])
+    late = {**outcome.unanswered, **outcome.overdue, **notification["busy"]}
+    late = {name: message for name, message in late.items() if name in (*services, *required)}
+    undecided = [*late, *list_expected_parts(notification, late)]
+    unknown = [name for name in services if name in notification["unknown"] and name not in late]
+    return _Units(
+        late=late,
+        undecided=[name for name in required if name in undecided],
+        unknown={name: notification["unknown"][name] for name in unknown},
+        expected=[name for name in required if name not in unknown and name not in undecided],
+    )
+
+
+def _find_faults(key: str, units: _Units, notification: Notification, outcome: Round) -> _Faults:
+    """Return what has gone wrong with a key's units. A failed action counts even if its unit is late."""
+    required = notification["expected"].get(key, [])
+    failures = {**dict.fromkeys(notification["failed_earlier"], "after a run had stopped waiting"), **outcome.failures}
+    failed = [(name, failures[name]) for name in required if name in failures and name not in units.unknown]
+    skipped = [name for name in units.expected if name in outcome.skipped]
+    stopped = [name for name in units.expected if not outcome.is_up(name)]
+    crashing = [name for name in units.expected if name in outcome.exited and name not in stopped]
+    unfinished = []
+    if key in notification["unverified"]:  # otherwise, verify shows whether the reload has taken effect
+        reloading = [name for name in units.expected if outcome.get_state(name) is State.RELOADING]
+        unfinished = [name for name in reloading if name not in skipped]
+    return _Faults(skipped=skipped, unfinished=unfinished, failed=failed, stopped=stopped, crashing=crashing)
+
+
+def _describe_faults(unknown: Mapping[str, str], faults: _Faults) -> list[str]:
+    """Return a message for each unknown service and each fault."""
+    messages = []
+    for name, reason in unknown.items():
+        remedy = offer("install it, or correct its name", "correct")
+        messages.append(f"the service {name} cannot be notified ({reason}); {remedy}")
+    for name in faults.skipped:
+        messages.append(f"the service {name} cannot be notified (it {_STILL_RELOADING}); restart it if it is stuck")
+    for name in faults.unfinished:
+        messages.append(f"{name} {_STILL_RELOADING}; restart it if it is stuck")
+    for name, failure in faults.failed:
+        messages.append(f"the reload or restart of {name} failed ({failure})")
+    for name in faults.stopped:
+        messages.append(f"{name} is not running")
+    for name in faults.crashing:
+        messages.append(f"{name} is not running steadily (it has exited, and systemd has restarted it)")
+    return messages
 
 
 def find_restore_obstacle(previous: Previous, vault: Vault | None) -> str | None:
