@@ -101,22 +101,12 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[str, RevocationRow]:
 def _process_certificates(
     task: HostTask[protocol.Options], ca: CertificateAuthority, others: Sequence[CertificateAuthority]
 ) -> FlowResult[str, RevocationRow]:
-    """Do the module's work with one key of the CA, or raise NotesNeeded before anything is recorded."""
+    """Do the module's work with one key of the CA, or raise NotesNeeded before anything is recorded.
+
+    A failure is reported in the rows of the certificates. It is raised only if there are no certificates.
+    """
     certificates = read_certificates(task.params["certificates"])
-    rows = {}
-    revocable = {}
-    for der in certificates:
-        try:
-            certificate = x509_loading.load_certificate(der)
-        except FormatError:
-            rows[der] = build_row(der, "unknown", "the library cryptography cannot parse it, so no CA can be verified")
-            continue
-        if not ca.has_signed(certificate):  # 1
-            rows[der] = build_row(der, "unknown")
-        elif _read_key_id(certificate) == ca.key_id:
-            rows[der] = build_row(der, "failed", "a CA cannot revoke itself; remove it from the trust stores")
-        else:
-            revocable[der] = certificate
+    revocable, rows = _select_revocable(ca, certificates)  # 1
 
     extra: Mapping[str, object] = {}
     changed = False
@@ -127,14 +117,9 @@ def _process_certificates(
     if revocable or (not certificates and _needs_crl(task, ca)):
         try:
             had_records = records.is_in_use()
-            changed, newly_listed, extra = _revoke(task, ca, others, list(revocable.values()), warnings)
+            changed, newly_listed, extra = _revoke(task, ca, others, list(revocable.values()), warnings)  # 2, 3
             has_new_records = not had_records
-            new_serials = {int(revocation.serial, 16) for revocation in newly_listed}
-            for der, certificate in revocable.items():
-                rows[der] = build_row(der, "revoked", changed=certificate.serial_number in new_serials)
-                if certificate.issuer != ca.chain[0].subject:
-                    _subject, name_id = ca_replies.hash_names(der)
-                    rows[der]["crl"] = records.locate_under_name(name_id, CRL_PEM)
+            rows.update(_describe_revoked(ca, records, revocable, newly_listed))
         except _CrlWithheld as refusal:
             if not certificates:
                 raise StateError(str(refusal)) from None
@@ -155,6 +140,44 @@ def _process_certificates(
     if ca.former_names:
         extra = {**extra, "former_crls": former_names.list_crls(ca, records)}
     return FlowResult(changed, results, relay=error_class, warnings=warnings, extra=extra)
+
+
+def _select_revocable(
+    ca: CertificateAuthority, certificates: Sequence[bytes]
+) -> tuple[dict[bytes, x509.Certificate], dict[bytes, RevocationRow]]:
+    """Return, by DER, the certificates that this key of the CA can revoke, and the rows of all others."""
+    revocable = {}
+    rows = {}
+    for der in certificates:
+        try:
+            certificate = x509_loading.load_certificate(der)
+        except FormatError:
+            rows[der] = build_row(der, "unknown", "the library cryptography cannot parse it, so no CA can be verified")
+            continue
+        if not ca.has_signed(certificate):
+            rows[der] = build_row(der, "unknown")
+        elif _read_key_id(certificate) == ca.key_id:
+            rows[der] = build_row(der, "failed", "a CA cannot revoke itself; remove it from the trust stores")
+        else:
+            revocable[der] = certificate
+    return revocable, rows
+
+
+def _describe_revoked(
+    ca: CertificateAuthority,
+    records: Records,
+    revoked: Mapping[bytes, x509.Certificate],
+    newly_listed: Sequence[Revocation],
+) -> dict[bytes, RevocationRow]:
+    """Return, by DER, the row of each revoked certificate. One under a former name of the CA names its own CRL."""
+    new_serials = {int(revocation.serial, 16) for revocation in newly_listed}
+    rows = {}
+    for der, certificate in revoked.items():
+        rows[der] = build_row(der, "revoked", changed=certificate.serial_number in new_serials)
+        if certificate.issuer != ca.chain[0].subject:
+            _subject, name_id = ca_replies.hash_names(der)
+            rows[der]["crl"] = records.locate_under_name(name_id, CRL_PEM)
+    return rows
 
 
 def _needs_crl(task: HostTask[protocol.Options], ca: CertificateAuthority) -> bool:

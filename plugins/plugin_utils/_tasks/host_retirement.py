@@ -20,7 +20,7 @@ Hosts that exist have a task each. One task retires all that have left the inven
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence, Set
+from collections.abc import Callable, Collection, Mapping, Sequence, Set
 from dataclasses import dataclass, field, replace
 from functools import partial
 
@@ -34,6 +34,7 @@ from ...module_utils._protocol.common import TaskResult
 from .._ansible import hsm_keys, named_hosts
 from .._ansible.controller_task import ControllerTask
 from .._ansible.host_reply import explain_malformed_reply
+from .._ansible.hsm_keys import SharedKey
 from .._custody.recoverability.survey import Survey, read_survey
 from .._items.declarations import Declaration
 from .._lifecycle.removal import token_removal
@@ -132,6 +133,46 @@ class _CheckedHost:
     retiring: ending_keys.RetiringHost
     spared: Set[str]
     outliving: Mapping[str, str]
+
+
+@dataclass(frozen=True)
+class _TokenSharing:
+    """Which of a retiring host's keys are on tokens that other hosts use.
+
+    Attributes:
+        declarations: What the inventory declares with ``shared_hsm``.
+        obstacles: By location, why a key stays on its token.
+        on_shared_hsms: By key ID, the declaration under which the host has or had each key on a shared HSM.
+    """
+
+    declarations: token_removal.Declarations
+    obstacles: Mapping[str, token_removal.Obstacle]
+    on_shared_hsms: Mapping[str, SharedKey]
+
+
+@dataclass(frozen=True)
+class _DividedKeys:
+    """The keys that were found on a retiring host, by what happens to them.
+
+    Attributes:
+        present: The IDs of the host's own keys that were found, whether they are removed or not.
+        staying: The paths of the keys that the retirement does not concern.
+        shared: By location, why a key stays on its token.
+        ca_keys: The keys that stay because they are keys of CAs.
+        kept_files: By path, the key files that stay for other hosts.
+    """
+
+    to_remove: Sequence[retiring_keys.KeyToRemove]
+    present: set[str]
+    staying: Sequence[str]
+    shared: Mapping[str, token_removal.Obstacle]
+    ca_keys: Sequence[retiring_keys.KeyToRemove]
+    kept_files: Mapping[str, foreign_keys.KeptFile] = field(default_factory=dict)
+
+    def keep_files(self, kept_files: Mapping[str, foreign_keys.KeptFile]) -> _DividedKeys:
+        """Return the division in which these files are not removed."""
+        to_remove = [item for item in self.to_remove if item.key.path not in kept_files]
+        return replace(self, to_remove=to_remove, kept_files=kept_files)
 
 
 def run(task: ControllerTask[protocol.Options], inventory: foreign_keys.Inventory | None = None) -> TaskResult:
@@ -308,62 +349,120 @@ def _plan_removal(
 ) -> _CheckedHost:
     """Check that a host's retirement loses no key, and add to the plan what is removed and what stays.
 
+    1. Select the host's keys among those that were found.
+    2. Read which of them are on tokens that other hosts use. Those stay, and so do the keys of CAs.
+    3. Read which of the remaining files other hosts need. Those stay too.
+    4. Require that every other key, and each earlier key of the host, can be recovered.
+    5. Add the outcome to the plan.
+
     Args:
         proven: The IDs of the keys whose possession it has proven.
         declared: The host's items, if they are known.
     """
-    kept = retiring_keys.list_items_that_keep(declared)
     params = task.params
-    selection = retiring_keys.select(search, proven, params["expendable"])
-    selection.staying += [item.key.path for item in selection.to_remove if item.is_kept_predecessor(kept)]
-    keys_to_remove = [item for item in selection.to_remove if not item.is_kept_predecessor(kept)]
-    locations = {item.key.path: item.key.key_id for item in keys_to_remove if item.key.key_id}
-    own = hsm_keys.read_items(item.options for item in declared).union(task.read_shared_keys(host))
-    declarations = token_removal.Declarations(own, task.read_shared_keys, covers_successors=True)
-    shared = token_removal.find_obstacles(task.vault, states.keys(), task.hosts, locations, declarations)
-    on_shared_hsms = shared_hsm_keys.find(task.vault, HistoryIndex(task.vault), host, task.hosts, task.read_shared_keys)
-    successors = _find_shared_successors(keys_to_remove, shared, on_shared_hsms.keys())
-    keys_to_remove = [item for item in keys_to_remove if item.key.path not in successors]
-    selection.staying += [item.key.path for item in keys_to_remove if item.may_be_another_hosts(shared, proven)]
-    keys_to_remove = [item for item in keys_to_remove if not item.may_be_another_hosts(shared, proven)]
-    shared.update(successors)
-    present = {item.key.key_id for item in keys_to_remove if item.key.key_id}
-    cas = retiring_cas.divide(keys_to_remove, declared, task.is_issuer)
-    ca_ids = {str(item.key.key_id) for item in cas.kept}
-    keys_to_remove = [item for item in cas.to_remove if item.key.path not in shared]
-    kept_files = ownership.find_kept_files(keys_to_remove)
-    keys_to_remove = [item for item in keys_to_remove if item.key.path not in kept_files]
-    unrecoverable = retiring_keys.list_unrecoverable(survey, proven - present)
-    if params["found"] is not None:
+    is_searched = params["found"] is not None
+    selection = _select_keys(search, proven, declared, params["expendable"])  # 1
+    sharing = _read_token_sharing(task, states, host, declared, selection.to_remove)  # 2
+    keys = _divide_keys(selection, sharing, proven, declared, task.is_issuer)
+    keys = keys.keep_files(ownership.find_kept_files(keys.to_remove))  # 3
+
+    unrecoverable = retiring_keys.list_unrecoverable(survey, proven - keys.present)  # 4
+    if is_searched:
         # Once the retirement is recorded, the keys that were removed have passed this check, or were waived.
         blocking = [] if states[host].is_retired else unrecoverable
         retiring_keys.require_recoverable(
-            task.vault, params["recovery_groups"], keys_to_remove, selection.obstacles, blocking
+            task.vault, params["recovery_groups"], keys.to_remove, selection.obstacles, blocking
         )
 
-    for item in keys_to_remove:
-        other_holders = ownership.list_other_holders(str(item.key.key_id))
-        plan.keys_to_remove.append(replace(item, other_holders=other_holders))
-    plan.shared.update(shared)
-    plan.kept_files += kept_files.values()
-    plan.keeps_state |= bool(kept_files) or ownership.has_foreign_receipts()
+    _add_keys(plan, keys, ownership)  # 5
     plan.missing += [key.path for key in search.absent]
-    plan.staying += selection.staying
     plan.omissions += selection.omissions
-    plan.ca_keys += [retiring_cas.explain_kept(item) for item in cas.kept if item.key.path not in shared]
     plan.unrecoverable += unrecoverable
     plan.volumes += retiring_keys.describe_volumes(survey, host)
-    plan.warnings += retiring_keys.warn_of_banned_keys(task.vault, search, set(selection.staying))
+    plan.warnings += retiring_keys.warn_of_banned_keys(task.vault, search, set(keys.staying))
 
-    retiring = ending_keys.RetiringHost(host, proven, present, on_shared_hsms, is_searched=params["found"] is not None)
-    left_to_sharers = {obstacle.key_id for path, obstacle in shared.items() if declarations.select_own(path)}
-    outliving = dict.fromkeys(ca_ids, retiring_cas.OUTLIVING)
-    outliving.update({obstacle.key_id: obstacle.explain_certificates() for obstacle in shared.values()})
-    for file in kept_files.values():
-        left_to_sharers.add(file.key_id)
+    retiring = ending_keys.RetiringHost(host, proven, keys.present, sharing.on_shared_hsms, is_searched=is_searched)
+    return _CheckedHost(retiring, _collect_spared_ids(keys, sharing.declarations), _explain_outliving(keys, ownership))
+
+
+def _select_keys(
+    search: HostSurvey, proven: frozenset[str], declared: Sequence[Declaration], waived: Collection[str]
+) -> retiring_keys.Selection:
+    """Sort the locations of a retiring host. The predecessors of an item with ``old_keys: keep`` stay."""
+    kept = retiring_keys.list_items_that_keep(declared)
+    selection = retiring_keys.select(search, proven, waived)
+    predecessors = [item.key.path for item in selection.to_remove if item.is_kept_predecessor(kept)]
+    to_remove = [item for item in selection.to_remove if not item.is_kept_predecessor(kept)]
+    return replace(selection, to_remove=to_remove, staying=[*selection.staying, *predecessors])
+
+
+def _read_token_sharing(
+    task: ControllerTask[protocol.Options],
+    states: _States,
+    host: str,
+    declared: Sequence[Declaration],
+    keys: Sequence[retiring_keys.KeyToRemove],
+) -> _TokenSharing:
+    """Read from the inventory and the vault which of a host's keys other hosts use on a token."""
+    locations = {item.key.path: item.key.key_id for item in keys if item.key.key_id}
+    own = hsm_keys.read_items(item.options for item in declared).union(task.read_shared_keys(host))
+    declarations = token_removal.Declarations(own, task.read_shared_keys, covers_successors=True)
+    obstacles = token_removal.find_obstacles(task.vault, states.keys(), task.hosts, locations, declarations)
+    on_shared_hsms = shared_hsm_keys.find(task.vault, HistoryIndex(task.vault), host, task.hosts, task.read_shared_keys)
+    return _TokenSharing(declarations, obstacles, on_shared_hsms)
+
+
+def _divide_keys(
+    selection: retiring_keys.Selection,
+    sharing: _TokenSharing,
+    proven: frozenset[str],
+    declared: Sequence[Declaration],
+    is_issuer: Callable[[str], bool],
+) -> _DividedKeys:
+    """Decide which of the selected keys stay on a shared token or for a CA, and which are removed."""
+    successors = _find_shared_successors(selection.to_remove, sharing.obstacles, sharing.on_shared_hsms.keys())
+    candidates = [item for item in selection.to_remove if item.key.path not in successors]
+    foreign_paths = [item.key.path for item in candidates if item.may_be_another_hosts(sharing.obstacles, proven)]
+    own_keys = [item for item in candidates if not item.may_be_another_hosts(sharing.obstacles, proven)]
+    shared = {**sharing.obstacles, **successors}
+    cas = retiring_cas.divide(own_keys, declared, is_issuer)
+    return _DividedKeys(
+        to_remove=[item for item in cas.to_remove if item.key.path not in shared],
+        present={item.key.key_id for item in own_keys if item.key.key_id},
+        staying=[*selection.staying, *foreign_paths],
+        shared=shared,
+        ca_keys=cas.kept,
+    )
+
+
+def _add_keys(plan: _Plan, keys: _DividedKeys, ownership: foreign_keys.Ownership) -> None:
+    """Add to the plan which of a host's keys are removed, and which stay."""
+    for item in keys.to_remove:
+        other_holders = ownership.list_other_holders(str(item.key.key_id))
+        plan.keys_to_remove.append(replace(item, other_holders=other_holders))
+    plan.shared.update(keys.shared)
+    plan.kept_files += keys.kept_files.values()
+    plan.keeps_state |= bool(keys.kept_files) or ownership.has_foreign_receipts()
+    plan.staying += keys.staying
+    plan.ca_keys += [retiring_cas.explain_kept(item) for item in keys.ca_keys if item.key.path not in keys.shared]
+
+
+def _collect_spared_ids(keys: _DividedKeys, declarations: token_removal.Declarations) -> set[str]:
+    """Return the IDs of the keys that do not end with the host, because they are left to a CA or to other hosts."""
+    spared = {str(item.key.key_id) for item in keys.ca_keys}
+    spared.update(obstacle.key_id for path, obstacle in keys.shared.items() if declarations.select_own(path))
+    spared.update(file.key_id for file in keys.kept_files.values())
+    return spared
+
+
+def _explain_outliving(keys: _DividedKeys, ownership: foreign_keys.Ownership) -> dict[str, str]:
+    """Return, by key ID, why a key is not removed."""
+    outliving = {str(item.key.key_id): retiring_cas.OUTLIVING for item in keys.ca_keys}
+    outliving.update({obstacle.key_id: obstacle.explain_certificates() for obstacle in keys.shared.values()})
+    for file in keys.kept_files.values():
         if not ownership.list_other_holders(file.key_id):  # otherwise ending_keys.py gives the reason
             outliving[file.key_id] = f"the key stays for {token_removal.format_hosts(file.users)}"
-    return _CheckedHost(retiring, ca_ids | left_to_sharers, outliving)
+    return outliving
 
 
 def _find_shared_successors(

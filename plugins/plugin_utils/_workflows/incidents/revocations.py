@@ -41,6 +41,25 @@ class Unrevoked:
         return f"{self.certificate.summary}: {self.problem}"
 
 
+@dataclass(frozen=True)
+class _Evidence:
+    """What is known about the revocation of one certificate.
+
+    Attributes:
+        outcome: The result of the role certify's attempt to revoke it; empty without one.
+        is_revoked_by_hand: The operator has given its serial number.
+        is_recorded: The vault has a record of its revocation.
+        is_noted: It has such a record, and the CA does not withhold its CRL.
+        is_in_use: Its key is in use, so it must not be revoked yet.
+    """
+
+    outcome: Mapping[str, Any]
+    is_revoked_by_hand: bool
+    is_recorded: bool
+    is_noted: bool
+    is_in_use: bool
+
+
 @dataclass
 class RevocationStatus:
     """Certificates, grouped by their revocation status.
@@ -132,6 +151,10 @@ def group_by_status(
 ) -> RevocationStatus:
     """Sort certificates into those revoked, still to revoke, waiting for a new key, and self-signed.
 
+    1. Check the operator's serial numbers.
+    2. Read which revocations the vault has recorded.
+    3. Sort each certificate by what is known about it.
+
     Args:
         outcomes: The results of the attempts by the role certify to revoke them, one per certificate.
         manual_serials: The serial numbers of the certificates that the operator has had revoked.
@@ -141,6 +164,30 @@ def group_by_status(
         OptionError: None of the certificates has one of the operator's serial numbers.
     """
     serials = {_normalize_serial(serial) for serial in manual_serials}
+    _require_known_serials(serials, certificates)  # 1
+
+    digests = (certificate.digest for certificate in certificates)
+    recorded = certificate_standing.find_revoked_in_incidents(vault, digests)  # 2
+    noted = recorded - certificate_standing.find_withheld(vault, recorded)
+
+    outcomes_by_digest = {outcome.get("digest"): outcome for outcome in outcomes}
+    status = RevocationStatus()
+    for certificate in certificates:  # 3
+        evidence = _Evidence(
+            outcome=outcomes_by_digest.get(certificate.digest, {}),
+            is_revoked_by_hand=_normalize_serial(certificate.description["serial"]) in serials,
+            is_recorded=certificate.digest in recorded,
+            is_noted=certificate.digest in noted,
+            is_in_use=certificate.key_id in keys_in_use,
+        )
+        _add_certificate(status, certificate, evidence)
+        if certificate.digest in status.finished and not certificate.description["self_signed"]:
+            status.ca_ids[certificate.digest] = Leaf(certificate.der).ca_id
+    return status
+
+
+def _require_known_serials(serials: set[str], certificates: Iterable[Certificate]) -> None:
+    """Raise OptionError if one of these normalized serial numbers belongs to none of the certificates."""
     known_serials = {_normalize_serial(certificate.description["serial"]) for certificate in certificates}
     unknown_serials = serials - known_serials
     if unknown_serials:
@@ -148,51 +195,45 @@ def group_by_status(
         mistake = offer(f"no valid certificate of these keys has the serial number {serial}", "correct")
         raise OptionError(f"revoked_by_hand: {mistake}. Correct it, or omit it if the certificate has expired")
 
-    outcomes_by_digest = {outcome.get("digest"): outcome for outcome in outcomes}
-    recorded = certificate_standing.find_revoked_in_incidents(
-        vault, (certificate.digest for certificate in certificates)
-    )
-    noted = recorded - certificate_standing.find_withheld(vault, recorded)
-    result = RevocationStatus()
-    for certificate in certificates:
-        if certificate.description["ca"]:
-            result.ca_key_ids.add(certificate.key_id)
 
-        outcome = outcomes_by_digest.get(certificate.digest, {})
-        if outcome.get("crl"):
-            result.crls.add(escape_controls(str(outcome["crl"])))
-        is_noted = certificate.digest in noted
-        is_revoked_by_issuer = outcome.get("state") == "revoked"
-        if is_revoked_by_issuer or _normalize_serial(certificate.description["serial"]) in serials:
-            result.done.append(certificate.summary)
-            result.finished.add(certificate.digest)
-            if not is_noted:
-                result.newly_revoked[certificate.digest] = "issuer" if is_revoked_by_issuer else "operator"
-        elif outcome.get("recorded"):
-            result.unpublished.append(Unrevoked(certificate, str(outcome.get("problem"))))
-            if certificate.digest not in recorded:  # any later run may publish it, so the vault must know of it now
-                result.newly_revoked[certificate.digest] = "issuer"
-        elif is_noted:
-            _add_noted(result, certificate, outcome, certificate.key_id in keys_in_use)
-        elif certificate.description["self_signed"]:
-            result.self_signed.append(certificate.summary)
-            result.finished.add(certificate.digest)
-        elif certificate.key_id in keys_in_use:
-            result.waiting.append(certificate.summary)
-        else:
-            result.to_revoke.append(pem.write("CERTIFICATE", certificate.der).decode())
-            if outcome.get("state") == "failed":
-                problem = outcome.get("problem")
-            else:
-                problem = "no issuer of the inventory can revoke it"
-                if outcome.get("problem"):
-                    problem += f" ({outcome['problem']})"
-            result.by_hand.append(Unrevoked(certificate, str(problem)))
+def _add_certificate(status: RevocationStatus, certificate: Certificate, evidence: _Evidence) -> None:
+    """Add a certificate to the first group that applies to it."""
+    outcome = evidence.outcome
+    if certificate.description["ca"]:
+        status.ca_key_ids.add(certificate.key_id)
+    if outcome.get("crl"):
+        status.crls.add(escape_controls(str(outcome["crl"])))
 
-    for certificate in certificates:
-        if certificate.digest in result.finished and not certificate.description["self_signed"]:
-            result.ca_ids[certificate.digest] = Leaf(certificate.der).ca_id
-    return result
+    is_revoked_by_issuer = outcome.get("state") == "revoked"
+    if is_revoked_by_issuer or evidence.is_revoked_by_hand:
+        status.done.append(certificate.summary)
+        status.finished.add(certificate.digest)
+        if not evidence.is_noted:
+            status.newly_revoked[certificate.digest] = "issuer" if is_revoked_by_issuer else "operator"
+    elif outcome.get("recorded"):
+        status.unpublished.append(Unrevoked(certificate, str(outcome.get("problem"))))
+        if not evidence.is_recorded:  # any later run may publish it, so the vault must know of it now
+            status.newly_revoked[certificate.digest] = "issuer"
+    elif evidence.is_noted:
+        _add_noted(status, certificate, outcome, evidence.is_in_use)
+    elif certificate.description["self_signed"]:
+        status.self_signed.append(certificate.summary)
+        status.finished.add(certificate.digest)
+    elif evidence.is_in_use:
+        status.waiting.append(certificate.summary)
+    else:
+        status.to_revoke.append(pem.write("CERTIFICATE", certificate.der).decode())
+        status.by_hand.append(Unrevoked(certificate, _explain_unrevoked(outcome)))
+
+
+def _explain_unrevoked(outcome: Mapping[str, Any]) -> str:
+    """Return why no issuer has revoked a certificate."""
+    if outcome.get("state") == "failed":
+        return str(outcome.get("problem"))
+    problem = "no issuer of the inventory can revoke it"
+    if outcome.get("problem"):
+        problem += f" ({outcome['problem']})"
+    return problem
 
 
 def _add_noted(status: RevocationStatus, certificate: Certificate, outcome: Mapping[str, Any], is_in_use: bool) -> None:
