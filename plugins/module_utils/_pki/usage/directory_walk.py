@@ -17,6 +17,7 @@ Archiving walks the directories of keys (directory_certificates.py), and discove
 
 from __future__ import annotations
 
+import enum
 import os
 import stat
 import time
@@ -96,6 +97,44 @@ WalkItem = Union[File, Unreadable, DirectorySummary]
 #: Device and inode.
 _Identity = tuple[int, int]
 _Queue = list[tuple[str, _Identity]]
+
+
+class _Link(enum.Enum):
+    """What a walk does with a symbolic link."""
+
+    FOLLOW = enum.auto()
+    #: It is not followed, and the directory's summary counts it.
+    COUNT = enum.auto()
+    #: Its target is in the same directory, and is read under its own name.
+    IGNORE = enum.auto()
+
+
+class _Tally:
+    """What has been found in one directory so far. See ``DirectorySummary``."""
+
+    def __init__(self) -> None:
+        self.fully_read = True
+        self.has_files = False
+        self.links = 0
+        self.mount_points = 0
+
+    @property
+    def needs_summary(self) -> bool:
+        """Whether any files, links or mount points were found."""
+        return bool(self.has_files or self.links or self.mount_points)
+
+    def note_link(self, link: _Link) -> None:
+        """Note a symbolic link, whether it is followed or not."""
+        self.fully_read = False
+        if link is _Link.COUNT:
+            self.links += 1
+
+    def note_file(self, result: File | Unreadable) -> None:
+        """Note a file that was read, or could not be read."""
+        if isinstance(result, File):
+            self.has_files = True
+        if isinstance(result, Unreadable) or result.is_truncated:
+            self.fully_read = False
 
 
 class Walk:
@@ -233,33 +272,27 @@ class Walk:
 
         Read errors are yielded too, and finally a summary with the numbers of skipped links and mount points.
         """
-        fully_read = True
-        has_files = False
-        links = 0
-        mount_points = 0
+        tally = _Tally()
         with os.scandir(dir_fd) as entries:
             for entry in entries:
                 name = entry.name
                 flags = portability.READ_FLAGS
                 if self._excludes is not None and self._excludes(path, name):
-                    fully_read = False
+                    tally.fully_read = False
                     continue
 
                 if entry.is_file(follow_symlinks=False):
                     flags |= os.O_NOFOLLOW
                 elif entry.is_symlink():
-                    fully_read = False
-                    if not (self._every_name and _points_to_file(entry)):
-                        if not self._every_name or _points_outside_directory(path, name):
-                            links += 1
+                    link = self._classify_link(path, entry)
+                    tally.note_link(link)
+                    if link is not _Link.FOLLOW:
                         continue
-                    if not _points_outside_directory(path, name):
-                        continue  # the target is in this directory, and is read under its own name
                 else:
                     if queue is not None and entry.is_dir(follow_symlinks=False):
                         is_mount_point = self._queue_subdirectory(path, entry, device, queue)
                         if is_mount_point:
-                            mount_points += 1
+                            tally.mount_points += 1
                     continue
 
                 if was_read:
@@ -270,16 +303,21 @@ class Walk:
 
                 self.files += 1
                 result = self._read_file(dir_fd, path, name, flags)
-                if result is None:
-                    continue
-                if isinstance(result, File):
-                    has_files = True
-                if isinstance(result, Unreadable) or result.is_truncated:
-                    fully_read = False
-                yield result
+                if result is not None:
+                    tally.note_file(result)
+                    yield result
 
-        if has_files or links or mount_points:
-            yield DirectorySummary(path, fully_read, links, mount_points)
+        if tally.needs_summary:
+            yield DirectorySummary(path, tally.fully_read, tally.links, tally.mount_points)
+
+    def _classify_link(self, directory: str, link: os.DirEntry[str]) -> _Link:
+        """Decide what to do with a symbolic link. Only one to a file in another directory is ever followed."""
+        if not self._every_name:
+            return _Link.COUNT
+        is_file = _points_to_file(link)
+        if not _points_outside_directory(directory, link.name):
+            return _Link.IGNORE
+        return _Link.FOLLOW if is_file else _Link.COUNT
 
     def _queue_subdirectory(self, parent: str, entry: os.DirEntry[str], device: int, queue: _Queue) -> bool:
         """Queue a subdirectory for the walk. Return True only if it is skipped as a mount point to be reported.

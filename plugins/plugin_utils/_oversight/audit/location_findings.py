@@ -57,6 +57,9 @@ _UNSUPPORTED = (
 def evaluate(hosts: Sequence[HostSurvey], vault: ObservedVault | None, inventory: Sequence[str]) -> Iterator[Finding]:
     """Yield the findings that follow from the state of each location.
 
+    1. Report what is unreadable or was not searched on each host.
+    2. Report the recorded keys that the hosts lack.
+
     Args:
         inventory: The inventory sources, for the ``-i`` options of the command that recovers a lost key.
     """
@@ -65,35 +68,42 @@ def evaluate(hosts: Sequence[HostSurvey], vault: ObservedVault | None, inventory
         existing_key_ids.update(key.key_id for key in host.keys)
 
     for host in hosts:
-        unreached: list[str] = []
-        skipped: dict[str, list[str]] = {}
-        for location in host.locations:
-            if isinstance(location, IdentifiedKey):
-                continue  # the rules about keys apply, in the other files of this directory
-            elif isinstance(location, UnreadableKey):
-                if location.kept_as != EXPORT:  # Only the key's owner has the password of an exported file.
-                    yield _report_unreadable(location)
-            elif isinstance(location, AbsentKey):
-                continue  # add_differences has compared it with the vault
-            elif location.extent is Extent.HOST:
-                yield Finding(finding_kinds.HOST_NOT_AUDITED, host.name, detail=location.reason)
-            elif location.extent is Extent.BEYOND_LIMIT:
-                yield _report_limit(host)
-            elif location.extent is Extent.NAMED_KEY:
-                if not location.is_store_present:
-                    unreached.append(location.path)
-                skipped.setdefault(location.path, []).append(location.reason)
-            elif location.extent is Extent.SKIPPED:
-                if location.path:  # the host's entry in the report lists the others
-                    skipped.setdefault(location.path, []).append(location.reason)
-            else:
-                reject_unknown(location.extent)
-
-        unchecked = _find_unchecked(host, unreached, existing_key_ids, vault) if vault and unreached else set()
-        for path, reasons in skipped.items():
-            yield _report_skipped(host, path, reasons, location_notes.normalize(path) in unchecked)
+        yield from _evaluate_host(host, existing_key_ids, vault)  # 1
     if vault and vault.differences:
-        yield from _report_differences(hosts, existing_key_ids, vault, inventory)
+        yield from _report_differences(hosts, existing_key_ids, vault, inventory)  # 2
+
+
+def _evaluate_host(
+    host: HostSurvey, existing_key_ids: Collection[str | None], vault: ObservedVault | None
+) -> Iterator[Finding]:
+    """Yield the findings about one host's locations. ``existing_key_ids`` has the keys of all audited hosts."""
+    unreached: list[str] = []
+    skipped: dict[str, list[str]] = {}
+    for location in host.locations:
+        if isinstance(location, IdentifiedKey):
+            continue  # the rules about keys apply, in the other files of this directory
+        elif isinstance(location, UnreadableKey):
+            if location.kept_as != EXPORT:  # Only the key's owner has the password of an exported file.
+                yield _report_unreadable(location)
+        elif isinstance(location, AbsentKey):
+            continue  # add_differences has compared it with the vault
+        elif location.extent is Extent.HOST:
+            yield Finding(finding_kinds.HOST_NOT_AUDITED, host.name, detail=location.reason)
+        elif location.extent is Extent.BEYOND_LIMIT:
+            yield _report_limit(host)
+        elif location.extent is Extent.NAMED_KEY:
+            if not location.is_store_present:
+                unreached.append(location.path)
+            skipped.setdefault(location.path, []).append(location.reason)
+        elif location.extent is Extent.SKIPPED:
+            if location.path:  # the host's entry in the report lists the others
+                skipped.setdefault(location.path, []).append(location.reason)
+        else:
+            reject_unknown(location.extent)
+
+    unchecked = _find_unchecked(host, unreached, existing_key_ids, vault) if vault and unreached else set()
+    for path, reasons in skipped.items():
+        yield _report_skipped(host, path, reasons, location_notes.normalize(path) in unchecked)
 
 
 def add_differences(

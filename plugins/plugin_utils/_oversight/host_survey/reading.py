@@ -24,7 +24,7 @@ import binascii
 import functools
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Any, NamedTuple
 
 from ....module_utils._base.algorithms import SIGNING
@@ -69,6 +69,26 @@ class _KeptFile(NamedTuple):
     kind: str
     key_id: str | None
     key: str | None
+
+
+@dataclass(frozen=True)
+class _KeyContext:
+    """What the inventory and the other lists of a host's result add to the rows of its keys.
+
+    Attributes:
+        kept: By path and key ID, what this collection keeps on purpose.
+        installed: By key reference, the validity of the installed certificate.
+        shared_paths: The locations of the items with ``shared_hsm``.
+        matches: The key references that the host lists in ``_matches``.
+    """
+
+    host: str
+    certificates_by_key: Mapping[str, list[ObservedCertificate]]
+    kept: Mapping[tuple[str, str | None], _KeptFile]
+    installed: Mapping[str, ObservedValidity]
+    declared_by_path: Mapping[str, Declaration]
+    shared_paths: Sequence[str]
+    matches: frozenset[str]
 
 
 def read_host(name: str, result: Any, declared: Sequence[Declaration] = ()) -> HostSurvey:
@@ -123,53 +143,29 @@ def _declare_matches(rows: Iterable[object], declared: Sequence[Declaration]) ->
 def _read_answer(name: str, result: Mapping[str, Any], declared: Sequence[Declaration]) -> HostSurvey:
     """Parse a host's successful result of the module private_key_info, skipping and counting malformed entries.
 
+    1. Parse the certificates and CSRs, and whatever else describes a key.
+    2. Parse the locations, and attach those descriptions to the keys.
+    3. Parse the other lists. If any entry was malformed, the host counts as not searched.
+
     ``declared`` is the inventory's list of private keys for the host.
     """
     reader = host_rows.RowReader(result)
-    certificates = reader.read_rows("certificates", lambda row: _read_certificate(name, row, "certificate"))
+    certificates = reader.read_rows("certificates", lambda row: _read_certificate(name, row, "certificate"))  # 1
     certificates += reader.read_rows(
         "certificate_requests", lambda row: _read_certificate(name, row, "certificate request")
     )
     kept = {(file.path, file.key_id): file for file in reader.read_rows("kept_files", _read_kept_file)}
     if kept:
         certificates = [_mark_kept_certificate(certificate, kept) for certificate in certificates]
-    installed = dict(reader.read_rows("installed_certificates", _read_installed_certificate))
+    declared_by_path = _index_declarations(result["results"], declared)
+    context = _read_key_context(name, reader, certificates, kept, declared_by_path)
 
-    certificates_by_key: dict[str, list[ObservedCertificate]] = {}
-    for certificate in certificates:
-        certificates_by_key.setdefault(certificate.key_id, []).append(certificate)
-
-    declared_by_path = {host_rows.read_text(item.key) or "": item for item in declared if item.has_key}
-    declared_by_path = {**_declare_matches(result["results"], declared), **declared_by_path}
-    shared_paths = [path for path, item in declared_by_path.items() if item.options.get("shared_hsm")]
-    matches = set(reader.read_rows("_matches", _read_compared_path))
-
-    def read_location(row: protocol.Row) -> Location:
-        """Parse an entry of the ``results`` of private_key_info."""
-        if not row["exists"]:
-            return _read_missing_key(row, declared_by_path)
-        key = _read_key(name, row, certificates_by_key, declared_by_path, installed)
-        if row.get("key_id") and not key.key_id:
-            reader.malformed_count += 1
-        if row["key"] in matches:
-            return replace(key, is_match=True)
-        kept_file = kept.get((key.path, key.key_id)) or _find_shared_predecessor(key, shared_paths)
-        if kept_file is None or kept_file.kind == protocol.PUBLIC_FILE or key.declared:
-            return key
-        item = _resolve_numeric_owner(declared_by_path.get(kept_file.key or "", declarations.UNDECLARED), row)
-        shared_options = _select_shared_options(item, key)
-        return replace(key, kept_as=kept_file.kind, belongs_to=kept_file.key, declared=shared_options)
-
-    locations = reader.read_rows("results", read_location)
+    locations: list[Location] = reader.read_rows("results", lambda row: _read_location(row, context, reader))  # 2
     keys = [location for location in locations if isinstance(location, (IdentifiedKey, UnreadableKey))]
     for key in keys:
         certificates += key.certificates
 
-    not_searched = [location for location in locations if isinstance(location, NotSearched)]
-    if reader.read(_is_search_incomplete, result.get("searched")):
-        not_searched.insert(0, NotSearched(Extent.BEYOND_LIMIT, _LIMIT_REACHED))
-    not_searched += reader.read_rows("not_looked_at", _read_omission)
-
+    not_searched = _read_not_searched(reader, locations, result.get("searched"))  # 3
     listed_receipts = reader.read_rows("receipts", lambda row: _read_receipt(name, row))
     ssh_entries = reader.read_rows("authorized_keys", _read_ssh_entry)
     public_keys = reader.read(_read_public_keys, result.get("public_keys"))
@@ -195,6 +191,61 @@ def _read_answer(name: str, result: Mapping[str, Any], declared: Sequence[Declar
         noted_files=noted_files or {},
         real_paths=real_paths or {},
     )
+
+
+def _index_declarations(rows: Iterable[object], declared: Sequence[Declaration]) -> dict[str, Declaration]:
+    """Return the declaration of each path. An item that names a key takes precedence over a pattern."""
+    named = {host_rows.read_text(item.key) or "": item for item in declared if item.has_key}
+    return {**_declare_matches(rows, declared), **named}
+
+
+def _read_key_context(
+    name: str,
+    reader: host_rows.RowReader,
+    certificates: Iterable[ObservedCertificate],
+    kept: Mapping[tuple[str, str | None], _KeptFile],
+    declared_by_path: Mapping[str, Declaration],
+) -> _KeyContext:
+    """Parse the remaining lists that describe keys, and index everything for ``_read_location``."""
+    certificates_by_key: dict[str, list[ObservedCertificate]] = {}
+    for certificate in certificates:
+        certificates_by_key.setdefault(certificate.key_id, []).append(certificate)
+    return _KeyContext(
+        host=name,
+        certificates_by_key=certificates_by_key,
+        kept=kept,
+        installed=dict(reader.read_rows("installed_certificates", _read_installed_certificate)),
+        declared_by_path=declared_by_path,
+        shared_paths=[path for path, item in declared_by_path.items() if item.options.get("shared_hsm")],
+        matches=frozenset(reader.read_rows("_matches", _read_compared_path)),
+    )
+
+
+def _read_location(row: protocol.Row, context: _KeyContext, reader: host_rows.RowReader) -> Location:
+    """Parse an entry of the ``results`` of private_key_info. ``reader`` counts a malformed key ID."""
+    if not row["exists"]:
+        return _read_missing_key(row, context.declared_by_path)
+    key = _read_key(context.host, row, context.certificates_by_key, context.declared_by_path, context.installed)
+    if row.get("key_id") and not key.key_id:
+        reader.malformed_count += 1
+    if row["key"] in context.matches:
+        return replace(key, is_match=True)
+    kept_file = context.kept.get((key.path, key.key_id)) or _find_shared_predecessor(key, context.shared_paths)
+    if kept_file is None or kept_file.kind == protocol.PUBLIC_FILE or key.declared:
+        return key
+    item = _resolve_numeric_owner(context.declared_by_path.get(kept_file.key or "", declarations.UNDECLARED), row)
+    shared_options = _select_shared_options(item, key)
+    return replace(key, kept_as=kept_file.kind, belongs_to=kept_file.key, declared=shared_options)
+
+
+def _read_not_searched(
+    reader: host_rows.RowReader, locations: Iterable[Location], searched: object
+) -> list[NotSearched]:
+    """Return what the host has not searched: what is beyond a limit, then named keys, then what it has skipped."""
+    not_searched = [location for location in locations if isinstance(location, NotSearched)]
+    if reader.read(_is_search_incomplete, searched):
+        not_searched.insert(0, NotSearched(Extent.BEYOND_LIMIT, _LIMIT_REACHED))
+    return not_searched + reader.read_rows("not_looked_at", _read_omission)
 
 
 def _read_compared_path(path: object) -> str:

@@ -9,7 +9,7 @@ from __future__ import annotations
 import datetime
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from ....module_utils._base.formats import times
 from ....module_utils._pki.statements.event_statement import Event
@@ -54,6 +54,26 @@ class CertificateReport:
     actionable: CertificateSummary
 
 
+@dataclass
+class _RecordedKeys:
+    """The rows of the hosts' keys, and the groups of them that a report names.
+
+    Attributes:
+        issued: Those with a certificate from a CA.
+        unchecked: Those that have services and no ``verify``.
+        requests: By host and key, the requests that a CA holds.
+        unrecorded: The hosts in service for which no key is recorded.
+    """
+
+    rows: list[InstalledRow] = field(default_factory=list)
+    issued: list[InstalledRow] = field(default_factory=list)
+    former_ca: list[InstalledRow] = field(default_factory=list)
+    outdated_crls: list[InstalledRow] = field(default_factory=list)
+    unchecked: list[InstalledRow] = field(default_factory=list)
+    requests: dict[tuple[str, str], HeldRequest] = field(default_factory=dict)
+    unrecorded: list[str] = field(default_factory=list)
+
+
 def read_report(
     vault: Vault,
     hosts: Collection[str],
@@ -62,6 +82,10 @@ def read_report(
     items: InventoryItems | None = None,
 ) -> CertificateReport:
     """Evaluate what the vault has about the certificates of these hosts.
+
+    1. Read the hosts' keys, and evaluate each.
+    2. Read the requests that CAs hold, and the dates of the CAs.
+    3. Summarize them twice: in full, and without the keys that no item declares.
 
     Args:
         events: At least the log's recoveries.
@@ -72,53 +96,85 @@ def read_report(
     now = times.now()
     keys_by_host = observed_keys.read_all(vault, hosts)
     noted = NotedStates(vault, keys_by_host)
+    keys = _read_keys(vault, keys_by_host, noted, events, items, now)  # 1
+    held = _describe_requests(vault, keys.requests)  # 2
+    cas = describe_cas(vault, [*certificates_in_use.list_on_hosts(keys_by_host, noted), *delivered])
+    return _build_report(keys, held, cas, delivered, items)  # 3
+
+
+def _read_keys(
+    vault: Vault,
+    keys_by_host: Mapping[str, observed_keys.ObservedKeys],
+    noted: NotedStates,
+    events: Iterable[Event],
+    items: InventoryItems,
+    now: datetime.datetime,
+) -> _RecordedKeys:
+    """Return a row for each recorded key, in the order of expiry, and the groups to which the rows belong."""
     crls = member_crls.CurrentCrls(vault, keys_by_host)
     sightings = key_sightings.find(vault, keys_by_host, events)
-    rows = []
-    issued = []
-    former_ca = []
-    outdated_crls = []
-    unchecked = []
-    requests = {}
-    unrecorded = []
+    found = _RecordedKeys(unrecorded=_list_unrecorded_hosts(keys_by_host, noted))
     for host, keys in sorted(keys_by_host.items()):
-        if not keys and host != "localhost" and host not in noted.out_of_service:
-            unrecorded.append(host)
         for key, observed in sorted(keys.items()):
-            state = noted.find_state(host, observed) or _evaluate_dates(observed, now)
-            if observed.is_rolled_back and state in (*IN_TIME, UNKNOWN):
-                state = ROLLED_BACK
-            sighting = sightings.get((host, key)) if state == UNKNOWN else None
-            rows.append(_describe(host, key, observed, state, sighting))
-            if observed.certificate and not observed.certificate.is_self_signed and state != WITHDRAWN:
-                issued.append(rows[-1])
-            if observed.has_former_ca and state in IN_TIME:
-                former_ca.append(rows[-1])
-            if state != WITHDRAWN and crls.is_lacking(observed, now):
-                outdated_crls.append(rows[-1])
-            if observed.has_services and state != WITHDRAWN and items.is_unchecked(host, key):
-                unchecked.append(rows[-1])
+            state = _choose_state(observed, noted.find_state(host, observed), now)
+            row = _describe(host, key, observed, state, sightings.get((host, key)) if state == UNKNOWN else None)
+            found.rows.append(row)
             if observed.held and (state != WITHDRAWN or host in noted.out_of_service):
-                requests[host, key] = observed.held
+                found.requests[host, key] = observed.held
+            if state == WITHDRAWN:
+                continue
+            if observed.certificate and not observed.certificate.is_self_signed:
+                found.issued.append(row)
+            if observed.has_former_ca and state in IN_TIME:
+                found.former_ca.append(row)
+            if crls.is_lacking(observed, now):
+                found.outdated_crls.append(row)
+            if observed.has_services and items.is_unchecked(host, key):
+                found.unchecked.append(row)
+    found.rows.sort(key=lambda row: row["expires"] or "")
+    return found
 
-    rows.sort(key=lambda row: row["expires"] or "")
-    held = _describe_requests(vault, requests)
-    cas = describe_cas(vault, [*certificates_in_use.list_on_hosts(keys_by_host, noted), *delivered])
-    summary = _summarize(rows, cas, unrecorded, former_ca, outdated_crls, held, unchecked)
 
-    unrenewed_cas = _find_unrenewed_cas(cas, issued, delivered, items)
-    troubled = [*former_ca, *outdated_crls, *filter(_needs_playbook, rows)]
-    troubled += [row for row in issued if row["issuer"] in unrenewed_cas]
+def _list_unrecorded_hosts(keys_by_host: Mapping[str, observed_keys.ObservedKeys], noted: NotedStates) -> list[str]:
+    """Return the managed hosts in service for which no key is recorded."""
+    keyless = sorted(host for host, keys in keys_by_host.items() if not keys)
+    return [host for host in keyless if host != "localhost" and host not in noted.out_of_service]
+
+
+def _choose_state(observed: ObservedKey, noted_state: str | None, now: datetime.datetime) -> str:
+    """Return a key's state. ``noted_state`` is the one that follows from the vault's notes, such as a ban."""
+    state = noted_state or _evaluate_dates(observed, now)
+    if observed.is_rolled_back and state in (*IN_TIME, UNKNOWN):
+        return ROLLED_BACK
+    return state
+
+
+def _build_report(
+    keys: _RecordedKeys,
+    held: list[HeldRequestRow],
+    cas: list[CaRow],
+    delivered: Sequence[CertificateInUse],
+    items: InventoryItems,
+) -> CertificateReport:
+    """Summarize all keys, and separately those on which playbooks can act."""
+    summary = _summarize(keys, cas, held)
+
+    unrenewed_cas = _find_unrenewed_cas(cas, keys.issued, delivered, items)
+    troubled = [*keys.former_ca, *keys.outdated_crls, *filter(_needs_playbook, keys.rows)]
+    troubled += [row for row in keys.issued if row["issuer"] in unrenewed_cas]
     undeclared = {_name(row): row for row in troubled if not items.declares(*_name(row))}
 
     def select_declared(selected: Iterable[InstalledRow]) -> list[InstalledRow]:
         return [row for row in selected if _name(row) not in undeclared]
 
-    renewed_cas = [ca for ca in cas if ca["name"] not in unrenewed_cas]
-    actionable = _summarize(
-        select_declared(rows), renewed_cas, unrecorded, select_declared(former_ca), select_declared(outdated_crls), held
+    declared = _RecordedKeys(
+        rows=select_declared(keys.rows),
+        former_ca=select_declared(keys.former_ca),
+        outdated_crls=select_declared(keys.outdated_crls),
+        unrecorded=keys.unrecorded,
     )
-    return CertificateReport(rows, summary, list(undeclared.values()), actionable)
+    renewed_cas = [ca for ca in cas if ca["name"] not in unrenewed_cas]
+    return CertificateReport(keys.rows, summary, list(undeclared.values()), _summarize(declared, renewed_cas, held))
 
 
 def _name(row: InstalledRow) -> tuple[str, str]:
@@ -285,15 +341,9 @@ def _evaluate_crl(dates: CaDates, now: datetime.datetime, is_engine: bool) -> st
     return "overdue" if overdue_time <= now else "valid"
 
 
-def _summarize(
-    rows: Sequence[InstalledRow],
-    cas: list[CaRow],
-    unrecorded: list[str],
-    former_ca: list[InstalledRow],
-    outdated_crls: list[InstalledRow],
-    held: list[HeldRequestRow],
-    unchecked: Sequence[InstalledRow] = (),
-) -> CertificateSummary:
+def _summarize(keys: _RecordedKeys, cas: list[CaRow], held: list[HeldRequestRow]) -> CertificateSummary:
+    rows = keys.rows
+
     def select(states: Collection[str]) -> list[InstalledRow]:
         return [row for row in rows if row["state"] in states][:_MAX_EXAMPLES]
 
@@ -319,10 +369,10 @@ def _summarize(
         recovered=recovered[:_MAX_EXAMPLES],
         requested=requested[:_MAX_EXAMPLES],
         unverified=unverified[:_MAX_EXAMPLES],
-        unchecked=list(unchecked),
-        former_ca=former_ca,
-        outdated_crls=outdated_crls,
+        unchecked=keys.unchecked,
+        former_ca=keys.former_ca,
+        outdated_crls=keys.outdated_crls,
         held_requests=held,
         cas=cas,
-        unrecorded_hosts=unrecorded,
+        unrecorded_hosts=keys.unrecorded,
     )
