@@ -12,7 +12,8 @@ Read:
    host's receipts name. A vault that has lost the end of its log, or another vault, causes a warning.
 
 Decide: archive_decisions.py determines what happens to each key. A key that is refused for an explicit signing usage is
-added to the signing register, so that no later task archives it with other evidence.
+added to the signing register, so that no later task archives it with other evidence. archive_plans.py then
+determines what follows for the whole task: whether a refusal stops it, and which keys are sealed and located.
 
 Write (steps 3 to 6 run in batches; a key that only has a new certificate gets just a record and an event):
 
@@ -41,7 +42,6 @@ from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._base.remedy_rows import offer
 from ....module_utils._custody.sealing.groups import parse_groups, require_quorum
 from ....module_utils._custody.sealing.sealed_keys import RecoveryGroup
-from ....module_utils._lifecycle.archiving import rotated_keys
 from ....module_utils._pki.disks.locations import is_disk
 from ....module_utils._pki.keys import possession
 from ....module_utils._pki.keys.identity import key_id_of_certificate
@@ -55,6 +55,7 @@ from ..._ansible.host_reply import HostReply
 from ..._ansible.managed_host import KeyJob, ManagedHost, Placement
 from ..._custody.archive import (
     age_identities,
+    archive_plans,
     archive_results,
     displaced_keys,
     keys_in_vault,
@@ -73,8 +74,8 @@ from ..._custody.archive.archive_decisions import (
     list_invalid_records,
     list_to_register,
     list_to_seal,
-    predict_new_key,
 )
+from ..._custody.archive.archive_plans import ReportedKeys, TaskPlan
 from ..._custody.archive.archive_results import Archived
 from ..._custody.archive.keys_in_vault import KeysInVault
 from ..._custody.archive.sealer import Sealer
@@ -93,6 +94,8 @@ if TYPE_CHECKING:  # the post-quantum modules take about 30 ms to load, and most
 #: The number of keys that one call to the host seals. Each call searches the keys' directories again, and takes about
 #: 0.4 s by itself; about 7 kB are returned for each key.
 CHUNK = 256
+
+_Reply = HostReply[protocol.FactsReply, protocol.FactsRow]
 
 
 @dataclass(frozen=True)
@@ -122,6 +125,41 @@ class Archiving(KeyJob[protocol.KeyItem]):
     patterns: Sequence[protocol.KeyItem] = field(default=(), repr=False)
 
 
+@dataclass(frozen=True)
+class _Agents:
+    """The validated recovery groups, their agents' post-quantum keys by agent ID, and warnings about that layer."""
+
+    groups: tuple[RecoveryGroup, ...]
+    recipients: Mapping[str, KemRecipient]
+    warnings: list[str]
+
+
+@dataclass(frozen=True)
+class _Facts:
+    """What steps 1 and 2 have read from the options, the host and the vault."""
+
+    agents: _Agents
+    expected: lost_keys.ExpectedKeys
+    reply: _Reply = field(repr=False)
+    keys: ReportedKeys
+    in_vault: KeysInVault
+
+
+@dataclass(frozen=True)
+class _Decided:
+    """The decision for each key.
+
+    Attributes:
+        items: The keys' items, with the owners that their records must name.
+        facts: What the decisions rest on. An archive whose destruction has begun counts as destroyed.
+    """
+
+    decisions: Sequence[ArchiveDecision]
+    items: Sequence[protocol.KeyItem] = field(repr=False)
+    facts: _Facts
+    warnings: Sequence[str]
+
+
 def require_usable(host: ManagedHost, settings: RecoveryGroupOptions) -> None:
     """Check the vault and the recovery groups first, so that no key is generated that could not be archived."""
     if host.vault is None:
@@ -139,15 +177,50 @@ def require_allowed_groups(host: ManagedHost, settings: RecoveryGroupOptions, us
     _check_policy(host, settings, [usage], groups, layer_warnings)
 
 
-def archive(job: Archiving, facts: HostReply[protocol.FactsReply, protocol.FactsRow] | None = None) -> Archived:
-    """Have the host seal its eligible keys, and store them in the vault.
+def archive(job: Archiving, facts: _Reply | None = None) -> Archived:
+    """Have the host seal its eligible keys, and store them in the vault. The numbers are the steps of this module.
 
     Args:
         facts: The host's report on these keys, if the caller has just received it.
     """
     host = job.host
-    settings = job.settings
-    placement = job.placement
+    _check_options(job)
+    _record_absent_agents(host, job.settings)
+    agents = _Agents(*read_groups(job.settings))
+    expected = _read_expected_keys(job)
+
+    with host.log.refusals_recorded("archive", []):
+        reply = _ask_host(job, agents, expected, facts)  # 1
+        missing = archive_plans.find_missing(reply.results, job.optional)
+        if missing:
+            return _archive_without(job, missing)
+        reply = replace(reply, results=archive_plans.presume_new_keys(job.items, reply.results, job.new_keys))
+        policy_warnings = _check_reported_keys(job, agents, reply.results)
+    keys = archive_plans.list_keys(job.items, job.patterns, reply.results, reply.relay, job.absent)
+    refuse_agent_keys(keys.rows[len(reply.results) :], agents.groups, agents.recipients)
+    job = replace(job, items=keys.items)
+    register_warnings = _register_other_keys(job, reply.relay.get("signing_keys", ()))
+
+    in_vault, log_warnings = _read_vault(job, keys.rows, reply)  # 2
+    warnings = [*reply.warnings, *agents.warnings, *log_warnings, *policy_warnings, *register_warnings]
+
+    decided = _decide(job, _Facts(agents, expected, reply, keys, in_vault))
+    job = replace(job, items=decided.items)
+    warnings += decided.warnings
+    warnings += _record_refusals(job, decided, _summarize_warnings(warnings))
+    plan = archive_plans.plan_task(keys, decided.decisions, job.settings["on_refusal"], warns=not job.owners)
+    if plan.stops:
+        return archive_results.build_refused_outcome(plan.decisions, plan.refused).add_warnings(warnings)
+    warnings += plan.warnings
+
+    written, location_warnings = _write(job, decided.facts, plan, _summarize_warnings(warnings))  # 3 to 7
+    outcome = archive_results.build_outcome(plan.decisions, written).add_warnings([*warnings, *location_warnings])
+    outcome = _add_age_recipients(host, decided, written, outcome)
+    return _report_failures(job, decided.facts, plan, outcome)  # 8
+
+
+def _check_options(job: Archiving) -> None:
+    """Raise OptionError for an item or an owner that cannot be archived."""
     for item in job.items:
         age_options.check(item)
         if is_disk(item["place"] or ""):  # its recovery would look for a disk key in it
@@ -155,133 +228,152 @@ def archive(job: Archiving, facts: HostReply[protocol.FactsReply, protocol.Facts
             raise OptionError(f"place: only disk keys have a location that begins with luks:; {remedy}")
     # Keys that are already archived for such an owner can still be requested.
     item_owners = [item["key_owner"] for item in (*job.items, *job.patterns)]
-    refuse_surrounding_whitespace([settings["key_owner"], *item_owners], "key_owner")
-    _record_absent_agents(host, settings)
-    groups, recipients, layer_warnings = read_groups(settings)
+    refuse_surrounding_whitespace([job.settings["key_owner"], *item_owners], "key_owner")
+
+
+def _read_expected_keys(job: Archiving) -> lost_keys.ExpectedKeys:
+    """Return the archived keys that the vault expects on the host, which must be in service."""
+    host = job.host
+    placement = job.placement
     if placement.expected is None:
-        prefetching.fetch_host(host.required_vault, host.name)
+        prefetching.fetch_host(host.vault, host.name)
     standing.require_in_service(host.vault, host.name)
     locations = [item["key"] for item in job.items]
-    expected = lost_keys.find_expected_keys(
-        host.vault, host.name, locations, placement.expected, placement.other_locations
-    )
+    return lost_keys.find_expected_keys(host.vault, host.name, locations, placement.expected, placement.other_locations)
 
-    with host.log.refusals_recorded("archive", []):
-        if not job.owners:  # an import declares no usages
-            declared_usages = [item["usage"] for item in (*job.items, *job.patterns)]
-            _check_policy(host, settings, declared_usages, groups, layer_warnings)
-        reply = facts
-        if reply is None:
-            kept = [
-                location for location in (*locations, *placement.reserved_locations) if location not in job.new_keys
-            ]
-            reserved = lost_keys.find_reserved(host.vault, host.name, kept, expected.on_host)
-            request = protocol.FactsRequest(belongs=sorted(expected.in_task), reserved=reserved)
-            if job.other_files:
-                request["other_files"] = list(job.other_files)
-            if job.optional:
-                request["optional"] = list(job.optional)
-            if job.patterns:
-                request["unmatched"] = list(placement.reserved_locations)
-            reply = host.connection.call(protocol.FACTS, request, False, keys=[*job.items, *job.patterns])  # 1
-        missing = {row["key"] for row in reply.results if not (row["key_id"] or row["lost"])}.intersection(job.optional)
-        if missing:
-            return _archive_without(job, missing)
-        if job.new_keys:
-            reply = replace(reply, results=_presume_new_keys(job.items, reply.results, job.new_keys))
-        refuse_agent_keys(reply.results, groups, recipients)
-        usages = [row["usage"] for row in reply.results if not row.get("refusal")]
-        policy_warnings = _check_policy(host, settings, usages, groups, layer_warnings)
 
-    job, rows = _add_further_keys(job, reply.results, reply.relay.get("identities", ()))
-    declared_count = len(rows)
-    pattern_facts = reply.relay.get("patterns", [])
-    matches = matched_keys.list_keys(job.patterns, pattern_facts)
-    job = replace(job, items=[*job.items, *(item for item, _row in matches)])
-    rows += [row for _item, row in matches]
-    listed_count = len(rows)
-    job, rows = _add_further_keys(job, rows, reply.relay.get("predecessors", ()))
-    refuse_agent_keys(rows[len(reply.results) :], groups, recipients)
+def _ask_host(job: Archiving, agents: _Agents, expected: lost_keys.ExpectedKeys, received: _Reply | None) -> _Reply:
+    """Check the declared usages against the policy, and return the host's report, unless it is already ``received``."""
+    host = job.host
+    items = [*job.items, *job.patterns]
+    if not job.owners:  # an import declares no usages
+        _check_policy(host, job.settings, [item["usage"] for item in items], agents.groups, agents.warnings)
+    if received is not None:
+        return received
 
-    register_warnings = _register_other_keys(job, reply.relay.get("signing_keys", ()))
-    vault_facts = keys_in_vault.read(host.required_vault, _read_public_keys(rows))  # 2
+    locations = [*(item["key"] for item in job.items), *job.placement.reserved_locations]
+    kept = [location for location in locations if location not in job.new_keys]
+    reserved = lost_keys.find_reserved(host.vault, host.name, kept, expected.on_host)
+    request = protocol.FactsRequest(belongs=sorted(expected.in_task), reserved=reserved)
+    if job.other_files:
+        request["other_files"] = list(job.other_files)
+    if job.optional:
+        request["optional"] = list(job.optional)
+    if job.patterns:
+        request["unmatched"] = list(job.placement.reserved_locations)
+    return host.connection.call(protocol.FACTS, request, False, keys=items)
+
+
+def _check_reported_keys(job: Archiving, agents: _Agents, rows: Sequence[protocol.FactsRow]) -> list[str]:
+    """Refuse an agent's own key, and groups that the policy forbids for the keys' usages; return its warnings."""
+    refuse_agent_keys(rows, agents.groups, agents.recipients)
+    usages = [row["usage"] for row in rows if not row.get("refusal")]
+    return _check_policy(job.host, job.settings, usages, agents.groups, agents.warnings)
+
+
+def _read_vault(job: Archiving, rows: Iterable[protocol.FactsRow], reply: _Reply) -> tuple[KeysInVault, list[str]]:
+    """Return the vault's facts about the keys, and warnings if its log lacks a head that a receipt names.
+
+    The agents who are in the keys' records, and no longer in the inventory, are recorded as absent.
+    """
+    host = job.host
+    in_vault = keys_in_vault.read(host.vault, _read_public_keys(rows))
     heads = reply.relay.get("heads", [])
-    if not vault_facts.list_latest():
-        vault_guard.require_known_receipts(host.required_vault, heads, host.name, host.inventory)
-    _record_absent_agents(host, settings, vault_facts.list_latest())
-    log_warnings = vault_guard.warn_of_lost_heads(host.required_vault, heads)
-    warnings = [*reply.warnings, *layer_warnings, *log_warnings, *policy_warnings, *register_warnings]
+    if not in_vault.list_latest():
+        vault_guard.require_known_receipts(host.vault, heads, host.name, host.inventory)
+    _record_absent_agents(host, job.settings, in_vault.list_latest())
+    return in_vault, vault_guard.warn_of_lost_heads(host.vault, heads)
 
-    certificates = {key_id: _decode_certificates(encoded) for key_id, encoded in reply.relay["certificates"].items()}
-    unconfirmed = new_agents.read_unconfirmed(
-        host.required_vault, groups, settings["recovery_groups"] or [], vault_facts
-    )
-    warnings += unconfirmed.warnings
-    spec = ArchiveSpec(
-        settings["key_owner"],
-        groups,
-        _build_policy_check(host),
-        host.name,
-        unconfirmed.declined,
-        recipients.keys(),
-        unconfirmed.unrecoverable_key_ids,
-        _list_shared_locations(host, rows),
-    )
+
+def _decide(job: Archiving, facts: _Facts) -> _Decided:
+    """Read the handovers, owners and destructions that concern the keys, and have ``decide`` evaluate each key."""
+    host = job.host
+    rows = facts.keys.rows
+    in_vault = facts.in_vault
+    encoded_by_key = facts.reply.relay["certificates"]
+    certificates = {key_id: _decode_certificates(encoded) for key_id, encoded in encoded_by_key.items()}
+    spec, warnings = _read_spec(job, facts)
+    items = job.items
     if job.owners:
         key_owners: list[str | None] = [job.owners[str(row["key_id"])] for row in rows]
     else:
-        owned = former_owners.keep(host.required_vault, host.name, job.items, rows, vault_facts, settings["key_owner"])
-        job = replace(job, items=owned.items)
+        owned = former_owners.keep(host.vault, host.name, items, rows, in_vault, job.settings["key_owner"])
+        items = owned.items
         warnings += owned.warnings
-        key_owners = [item["key_owner"] for item in owned.items]
-    decisions = decide(rows, certificates, vault_facts, spec, key_owners)
-    being_destroyed = _find_being_destroyed(job, decisions, vault_facts)
+        key_owners = [item["key_owner"] for item in items]
+
+    decisions = decide(rows, certificates, in_vault, spec, key_owners)
+    being_destroyed = _find_being_destroyed(job, decisions, in_vault)
     if being_destroyed:
-        vault_facts = replace(vault_facts, destroyed=vault_facts.destroyed | being_destroyed)
-        decisions = decide(rows, certificates, vault_facts, spec, key_owners)
-    warnings += [problem.warning for problem in list_invalid_records(decisions, vault_facts)]
+        in_vault = replace(in_vault, destroyed=in_vault.destroyed | being_destroyed)
+        decisions = decide(rows, certificates, in_vault, spec, key_owners)
+    warnings += [problem.warning for problem in list_invalid_records(decisions, in_vault)]
+    return _Decided(decisions, items, replace(facts, in_vault=in_vault), warnings)
 
-    refusal_warnings = _record_refusals(job, decisions, listed_count, vault_facts, _summarize_warnings(warnings))
-    warnings += refusal_warnings
-    refused = _list_refused(decisions[:declared_count])
-    must_fail = bool(refused) and settings["on_refusal"] == "fail"
-    # A refused key does not keep the other keys of its file out of the archive.
-    refused_locations = [KeyLocation.of_item(job.items[decision.index]) for decision in refused]
-    if must_fail and not all(location.capabilities.holds_key_history for location in refused_locations):
-        return archive_results.build_refused_outcome(decisions, refused).add_warnings(warnings)
-    if refused and not job.owners and not must_fail:
-        warnings.append(archive_results.describe_skipped(refused))
 
-    pending = list_to_seal(decisions)
-    if pending:
-        event_log.require_not_migrated(host.required_vault)
-    located = [decision for decision in decisions if decision.row["key_id"] and _is_expected_at_location(decision)]
-    displaced, location_warnings = _compare_locations(host, located, vault_facts, expected)
-    if not expected.on_host and not job.owners:
-        location_warnings += replaced_hosts.list_warnings(host, decisions)
-    written: dict[str, Record] = {}
-    if not host.check_mode:
-        written = _store_archives(
-            job, groups, recipients, pending, _summarize_warnings(warnings), reply.relay.get("opened", [])
-        )
-        located = [decision for decision in located if decision.row["key"] not in displaced]
-        warnings += _record_locations(host, located, vault_facts, expected)  # 7
-    warnings += location_warnings
+def _read_spec(job: Archiving, facts: _Facts) -> tuple[ArchiveSpec, list[str]]:
+    """Return what every archive must be like, and a warning for each agent whose handover is not complete."""
+    host = job.host
+    groups = facts.agents.groups
+    unconfirmed = new_agents.read_unconfirmed(host.vault, groups, job.settings["recovery_groups"] or [], facts.in_vault)
+    spec = ArchiveSpec(
+        key_owner=job.settings["key_owner"],
+        groups=groups,
+        find_policy_refusal=_build_policy_check(host),
+        host=host.name,
+        declined_handovers=unconfirmed.declined,
+        layered_ids=facts.agents.recipients.keys(),
+        unrecoverable_key_ids=unconfirmed.unrecoverable_key_ids,
+        shared_locations=_list_shared_locations(host, facts.keys.rows),
+    )
+    return spec, list(unconfirmed.warnings)
 
-    outcome = archive_results.build_outcome(decisions, written).add_warnings(warnings)
-    if any(row["container"] == "age" for row in rows):
-        not_in_use = reply.relay.get("not_in_use", [])
-        outcome = replace(
-            outcome, recipients=age_identities.list_recipients(host.required_vault, decisions, written, not_in_use)
-        )
-    if must_fail:
-        outcome = replace(outcome, failure=archive_results.describe_refused_identities(refused))
+
+def _write(job: Archiving, facts: _Facts, plan: TaskPlan, event_detail: str) -> tuple[dict[str, Record], list[str]]:
+    """Store the archives and then the keys' locations, except in check mode.
+
+    Returns:
+        The new records by key ID, and warnings about the locations.
+    """
+    host = job.host
+    if plan.to_seal:
+        event_log.require_not_migrated(host.vault)
+    displaced, warnings = _compare_locations(host, plan.located, facts.in_vault, facts.expected)
+    if not facts.expected.on_host and not job.owners:
+        warnings += replaced_hosts.list_warnings(host, plan.decisions)
+    if host.check_mode:
+        return {}, warnings
+
+    opened = facts.reply.relay.get("opened", [])
+    written = _store_archives(job, facts.agents, plan.to_seal, event_detail, opened)  # 3 to 6
+    located = [decision for decision in plan.located if decision.row["key"] not in displaced]
+    record_warnings = _record_locations(host, located, facts.in_vault, facts.expected)  # 7
+    return written, [*record_warnings, *warnings]
+
+
+def _add_age_recipients(
+    host: ManagedHost, decided: _Decided, written: Mapping[str, Record], outcome: Archived
+) -> Archived:
+    """Return the outcome with the recipients of the age identities, if the task has any."""
+    if not any(row["container"] == "age" for row in decided.facts.keys.rows):
+        return outcome
+    not_in_use = decided.facts.reply.relay.get("not_in_use", [])
+    recipients = age_identities.list_recipients(host.vault, decided.decisions, written, not_in_use)
+    return replace(outcome, recipients=recipients)
+
+
+def _report_failures(job: Archiving, facts: _Facts, plan: TaskPlan, outcome: Archived) -> Archived:
+    """Return the outcome with the failure for refused or lost keys, and with the report on the patterns."""
+    if plan.must_fail:
+        outcome = replace(outcome, failure=archive_results.describe_refused_identities(plan.refused))
     else:
-        expected = expected.merge_receipts(lost_keys.read_expected_by_receipts(reply))
-        outcome = lost_keys.fail_if_any(host, "archive", expected.find_lost(outcome.rows), outcome)  # 8
+        expected = facts.expected.merge_receipts(lost_keys.read_expected_by_receipts(facts.reply))
+        outcome = lost_keys.fail_if_any(job.host, "archive", expected.find_lost(outcome.rows), outcome)
     if not job.patterns:
         return outcome
-    return matched_keys.report(outcome, job.patterns, pattern_facts, expected.on_host, settings["on_refusal"] == "fail")
+    pattern_facts = facts.reply.relay.get("patterns", [])
+    fails_on_refusal = job.settings["on_refusal"] == "fail"
+    return matched_keys.report(outcome, job.patterns, pattern_facts, facts.expected.on_host, fails_on_refusal)
 
 
 def _list_shared_locations(host: ManagedHost, rows: Iterable[protocol.FactsRow]) -> list[str]:
@@ -344,17 +436,6 @@ def _archive_without(job: Archiving, missing: Collection[str]) -> Archived:
     return replace(outcome, warnings=[*outcome.warnings, *(job.optional[key] for key in sorted(missing))])
 
 
-def _presume_new_keys(
-    items: Sequence[protocol.KeyItem], rows: Sequence[protocol.FactsRow], new_keys: Collection[str]
-) -> list[protocol.FactsRow]:
-    """Return the host's rows, with a new key in place of each lost or existing one that a real run would replace."""
-    presumed = list(rows)
-    for index, item in enumerate(items):
-        if item["key"] in new_keys:
-            presumed[index] = predict_new_key(item["key"], item["usage"])
-    return presumed
-
-
 def _compare_locations(
     host: ManagedHost, located: Iterable[ArchiveDecision], vault_facts: KeysInVault, expected: lost_keys.ExpectedKeys
 ) -> tuple[Collection[str], list[str]]:
@@ -412,32 +493,9 @@ def _record_absent_agents(host: ManagedHost, settings: RecoveryGroupOptions, rev
         absence_recording.record_absent(host.required_vault, settings["recovery_groups"] or [], revisions)
 
 
-def _add_further_keys(
-    job: Archiving,
-    rows: Sequence[protocol.FactsRow],
-    further: Iterable[protocol.Predecessor],
-) -> tuple[Archiving, list[protocol.FactsRow]]:
-    """Add predecessors or further age identities, except the ``absent`` ones, to the keys that the task archives.
-
-    Return a copy of the job whose items include them, and the host's description of each key in that list.
-    """
-    items = list(job.items)
-    rows = list(rows)
-    for predecessor in further:
-        if predecessor["row"]["key"] in job.absent:
-            continue
-        current_item = job.items[predecessor["index"]]
-        items.append(
-            rotated_keys.build_predecessor_item(current_item, predecessor["row"]["key"], predecessor["certificate"])
-        )
-        rows.append(predecessor["row"])
-    return replace(job, items=items), rows
-
-
 def _store_archives(
     job: Archiving,
-    groups: tuple[RecoveryGroup, ...],
-    recipients: Mapping[str, KemRecipient],
+    agents: _Agents,
     decisions: list[ArchiveDecision],
     event_detail: str,
     evaluated_files: list[str],
@@ -445,8 +503,6 @@ def _store_archives(
     """Archive private keys in batches, or only add the new certificates of archived ones; return new records by key ID.
 
     Args:
-        groups: The groups of recovery agents who can decrypt the keys.
-        recipients: The agents' post-quantum public keys, by agent ID.
         decisions: The planned action for each key.
         event_detail: Text for the event log.
         evaluated_files: The digests of the PKCS#12 files that the host has examined.
@@ -460,15 +516,14 @@ def _store_archives(
     unsealed = [decision for decision in decisions if not decision.revision]
     for start in range(0, len(unsealed), CHUNK):
         batch = unsealed[start : start + CHUNK]
-        batch_records = _seal_and_store_batch(job, groups, recipients, batch, event_detail, evaluated_files)
+        batch_records = _seal_and_store_batch(job, agents, batch, event_detail, evaluated_files)
         written.update(batch_records)
     return written
 
 
 def _seal_and_store_batch(
     job: Archiving,
-    groups: tuple[RecoveryGroup, ...],
-    recipients: Mapping[str, KemRecipient],
+    agents: _Agents,
     batch: list[ArchiveDecision],
     event_detail: str,
     evaluated_files: list[str],
@@ -478,7 +533,6 @@ def _seal_and_store_batch(
     Return the new archive records by key ID.
 
     Args:
-        recipients: By agent ID, the recovery agents whose secret shares get post-quantum encryption.
         event_detail: Text for the event log.
         evaluated_files: The digests of the PKCS#12 files whose certificates the host has evaluated, for all keys.
     """
@@ -490,12 +544,12 @@ def _seal_and_store_batch(
         items = [job.items[decision.index] for decision in batch]
         request = protocol.SealRequest(challenges=challenges, opened=evaluated_files)
         reply = job.sealer.seal(request, items)  # 3
-        sealed = new_archives.read_sealed_keys(reply["sealed"], expected_answers, owners, groups)
+        sealed = new_archives.read_sealed_keys(reply["sealed"], expected_answers, owners, agents.groups)
 
     objects = {}
     for sealed_key in sealed.values():
         objects.update(new_archives.build_vault_objects(sealed_key))
-    host.required_vault.create(stored_shares.add_layers(objects, recipients))  # 4
+    host.required_vault.create(stored_shares.add_layers(objects, agents.recipients))  # 4
     new_records = new_archives.build_records(host.name, items, batch, sealed)
     written, head = _add_records(host, new_records, event_detail)
 
@@ -586,11 +640,6 @@ def _decode_certificates(encoded_certificates: Sequence[str]) -> tuple[bytes, ..
     return tuple(sorted(canonical.decode_base64(encoded) for encoded in encoded_certificates))
 
 
-def _is_expected_at_location(decision: ArchiveDecision) -> bool:
-    """Return whether a key is archived, or about to be, and must be reported as lost if it disappears."""
-    return decision.state in ("archived", "seal") and new_archives.can_be_lost(decision.row)
-
-
 def _build_policy_check(
     host: ManagedHost,
 ) -> Callable[[str | None], ErrorRow | None] | None:
@@ -656,28 +705,17 @@ def _summarize_warnings(warnings: list[str]) -> str:
     return f"{len(warnings)} warnings, first: {warnings[0][:200]}"
 
 
-def _list_refused(decisions: Iterable[ArchiveDecision]) -> list[ArchiveDecision]:
-    """Return those of the per-key decisions which say that the key must not be archived."""
-    return [decision for decision in decisions if decision.state == "refused"]
-
-
-def _record_refusals(
-    job: Archiving,
-    decisions: Sequence[ArchiveDecision],
-    listed_count: int,
-    vault_facts: KeysInVault,
-    event_detail: str,
-) -> list[str]:
+def _record_refusals(job: Archiving, decided: _Decided, event_detail: str) -> list[str]:
     """Log the keys that must not be archived, add those that sign to the list of known signing keys; return warnings.
 
     Args:
-        listed_count: The number of ``decisions`` for keys that the task lists. The rest are for old, rotated keys.
-        vault_facts: What the central archive already stores about the keys.
         event_detail: Text for the event log.
     """
     host = job.host
-    refused = _list_refused(decisions[:listed_count])
-    refused_old = _list_refused(decisions[listed_count:])
+    decisions = decided.decisions
+    listed_count = decided.facts.keys.listed_count
+    refused = archive_plans.list_refused(decisions[:listed_count])
+    refused_old = archive_plans.list_refused(decisions[listed_count:])
     warnings = [archive_results.describe_refused_predecessor(decision) for decision in refused_old]
     if host.check_mode:
         return warnings
@@ -686,7 +724,7 @@ def _record_refusals(
     old_with_alarm = [decision for decision in refused_old if decision.is_alarm]
     refusal_records.log_refusals(host.required_vault, host.log, refused + old_with_alarm, event_detail)
 
-    signing_keys = list_to_register(decisions, vault_facts)
+    signing_keys = list_to_register(decisions, decided.facts.in_vault)
     if not signing_keys:
         return warnings
     items = [job.items[decision.index] for decision in signing_keys]

@@ -1,0 +1,113 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Which keys a task of key_archive covers, and what their decisions mean for the task."""
+
+from __future__ import annotations
+
+import pytest
+
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._custody.archive import archive_plans
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._custody.archive.archive_decisions import (
+    ArchiveDecision,
+    predict_new_key,
+)
+
+FILE = {"key": "/keys/a.key", "format": None}
+AGE = {"key": "/keys/age.txt", "format": "age"}
+
+
+def build_row(key, key_id="1" * 64, **members):
+    return {"key": key, "key_id": key_id, "lost": False, "container": "pkcs8", **members}
+
+
+def build_further(key, index=0, certificate=None):
+    return {"index": index, "certificate": certificate, "row": build_row(key)}
+
+
+def plan(items, states, declared_count=None, on_refusal="fail", warns=True, **members):
+    rows = [build_row(item["key"], **{"key_id": str(index) * 64, **members}) for index, item in enumerate(items)]
+    refusal = {"class": "SigningUsageRefused", "message": "it signs"}
+    decisions = [
+        ArchiveDecision(index, rows[index], state, refusal if state == "refused" else None)
+        for index, state in enumerate(states)
+    ]
+    keys = archive_plans.ReportedKeys(items, rows, declared_count or len(items), len(items))
+    return archive_plans.plan_task(keys, decisions, on_refusal, warns)
+
+
+@pytest.mark.parametrize(
+    ("row", "optional", "missing"),
+    [
+        (build_row("/a", None), ["/a"], {"/a"}),
+        (build_row("/a", None), ["/b"], set()),
+        (build_row("/a"), ["/a"], set()),
+        (build_row("/a", None, lost=True), ["/a"], set()),
+    ],
+)
+def test_only_an_optional_key_that_never_existed_is_missing(row, optional, missing):
+    assert archive_plans.find_missing([row], optional) == missing
+
+
+def test_only_the_keys_that_a_real_run_would_generate_are_presumed():
+    items = [{"key": "/a", "usage": "encryption"}, {"key": "/b", "usage": "encryption"}]
+    rows = [build_row("/a"), build_row("/b")]
+
+    assert archive_plans.presume_new_keys(items, rows, ["/b"]) == [rows[0], predict_new_key("/b", "encryption")]
+    assert rows[1] == build_row("/b")
+
+
+def test_declared_keys_come_before_matches_and_predecessors():
+    items = [{**FILE, "key_owner": "first"}, {**AGE, "key_owner": "second"}]
+    pattern = {"key": "/mail", "match": "*.key", "format": None, "key_owner": "third"}
+    relay = {
+        "identities": [build_further("/identity", 1), build_further("/removed", 1)],
+        "patterns": [{"rows": [build_row("/mail/b.key")]}],
+        "predecessors": [build_further("/old", 0, "/old.pem"), build_further("/removed")],
+    }
+
+    keys = archive_plans.list_keys(items, [pattern], [build_row(item["key"]) for item in items], relay, ["/removed"])
+
+    locations = [FILE["key"], AGE["key"], "/identity", "/mail/b.key", "/old"]
+    assert [item["key"] for item in keys.items] == [row["key"] for row in keys.rows] == locations
+    assert [item["key_owner"] for item in keys.items] == ["first", "second", "second", "third", "first"]
+    assert keys.items[-1]["certificate"] == "/old.pem"
+    assert (keys.declared_count, keys.listed_count) == (3, 4)
+
+
+@pytest.mark.parametrize(
+    ("items", "states", "options", "must_fail", "stops", "warning_count"),
+    [
+        ([FILE], ["seal"], {}, False, False, 0),
+        ([FILE], ["seal"], {"on_refusal": "skip"}, False, False, 0),
+        ([FILE], ["refused"], {}, True, True, 0),
+        ([AGE], ["refused"], {}, True, False, 0),
+        ([FILE, AGE], ["seal", "refused"], {}, True, False, 0),
+        ([AGE, FILE], ["refused", "refused"], {}, True, True, 0),
+        ([FILE], ["refused"], {"on_refusal": "skip"}, False, False, 1),
+        ([FILE], ["refused"], {"on_refusal": "skip", "warns": False}, False, False, 0),
+        ([AGE, FILE], ["seal", "refused"], {"declared_count": 1}, False, False, 0),
+    ],
+)
+def test_the_refusal_of_a_declared_key_fails_or_warns(items, states, options, must_fail, stops, warning_count):
+    planned = plan(items, states, **options)
+
+    assert (planned.must_fail, planned.stops, len(planned.warnings)) == (must_fail, stops, warning_count)
+
+
+@pytest.mark.parametrize(
+    ("state", "members", "is_refused", "is_sealed", "is_located"),
+    [
+        ("seal", {}, False, True, True),
+        ("archived", {}, False, False, True),
+        ("refused", {}, True, False, False),
+        ("lost", {}, False, False, False),
+        ("seal", {"key_id": None}, False, False, False),
+        ("seal", {"container": "pkcs12"}, False, True, False),
+    ],
+)
+def test_only_an_archived_original_is_expected_at_its_location(state, members, is_refused, is_sealed, is_located):
+    planned = plan([FILE], [state], **members)
+
+    assert (bool(planned.refused), bool(planned.to_seal), bool(planned.located)) == (is_refused, is_sealed, is_located)
