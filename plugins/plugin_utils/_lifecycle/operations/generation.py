@@ -19,6 +19,9 @@
    same key, and raise an alarm if there is one. Registering and archiving both write first and check second.
 5. Write one event for the generated, replaced and removed keys, and note that no archived key is expected there now.
 6. Store the keys' certificates in the vault. Warn of a key that a rotation has replaced, and fail for a banned key.
+7. Fail for the keys that step 1 calls lost.
+
+This file reads and writes. What follows from the facts is decided in generation_plans.py.
 """
 
 from __future__ import annotations
@@ -53,7 +56,8 @@ from ..._state.ledger.signing_conflicts import require_not_archived
 from ..._state.ledger.signing_register import SIGNING_USAGES, SigningKey
 from ..removal import derived_removals, token_removal
 from ..removal.derived_removals import DerivedRemoval
-from . import extractable_keys, former_names, hsm_sharers, unarchived_keys, undeclared_roots
+from . import extractable_keys, former_names, generation_plans, hsm_sharers, unarchived_keys, undeclared_roots
+from .generation_plans import Findings, KnownKeys
 
 _Reply = HostReply[protocol.ProvisionReply | None, protocol.Row]
 #: Their failure includes the outcome of the host's work, because no later run repeats its warnings.
@@ -108,102 +112,125 @@ def generate(job: Generation) -> Outcome[protocol.Row]:
 
 
 def _generate(job: Generation) -> Outcome[protocol.Row]:
+    """Carry out the steps of this module."""
+    host = job.host
+    writes_vault = host.vault is not None and not host.check_mode
+    _check_preconditions(job)  # 1
+    known = _read_known_keys(job)
+    waived = [item["key"] for item in job.items if item["state"] == "absent" and item["destroy_unarchived"]]
+    expected = _release_identities(host, waived, known.expected)
+
+    with host.log.refusals_recorded("provision", []):
+        _refuse_unarchivable(job, expected)
+        moved_roots = _find_moved_roots(job, expected)
+        expected = generation_plans.expect_roots(expected, moved_roots)
+        reply, expected = _change_keys(job, expected)  # 2, 3
+
+    outcome: Outcome[protocol.Row] = Outcome.of_reply(reply)
+    findings, warnings = _compare_with_vault(job, reply, known, expected)
+    outcome = outcome.add_warnings(warnings)
+    if writes_vault:
+        _record_token_users(job, findings)
+    if host.vault is not None:
+        try:
+            _check_signing_keys(job, reply)  # 4
+            if writes_vault:
+                outcome = outcome.add_warnings(_record_changes(job, reply.results, findings, expected))  # 5
+            outcome = outcome.add_warnings(_check_bans_and_replacements(host, reply))  # 6
+        except _LATE_REFUSALS as error:
+            return replace(outcome, failure=Failure.of_error(error))
+
+    if findings.conflicts:  # 7
+        return _fail_for_conflicts(host, findings, outcome)
+    lost = expected.find_lost(reply.results)
+    ca_messages = generation_plans.explain_lost_ca_keys(job.items, lost, known.ca_keys, moved_roots)
+    outcome = lost_keys.fail_if_any(host, "provision", lost, outcome, ca_messages)
+    return _fail_for_displaced(host, findings.refused, outcome)
+
+
+def _check_preconditions(job: Generation) -> None:
+    """Refuse invalid items, a vault that is not writable and a host that is out of service. Record absent agents."""
     host = job.host
     hsm_sharers.require_vault(host.vault, job.items)
     for item in job.items:
         age_options.check(item)
         if host.vault is not None and item["state"] == "present":  # the controller verifies the proof of possession
             post_quantum.require_library(item["algorithm"] or "", item["key"])
-    writes_vault = host.vault is not None and not host.check_mode
-    if writes_vault:
-        host.required_vault.require_writable()  # 1
-        absence_recording.record_absent(host.required_vault, job.recovery_groups)
+    if host.vault is not None and not host.check_mode:
+        host.vault.require_writable()
+        absence_recording.record_absent(host.vault, job.recovery_groups)
     if any(item["state"] == "present" for item in job.items):
         standing.require_in_service(host.vault, host.name)
 
-    locations = [item["key"] for item in job.items]
-    declared = [*locations, *job.placement.other_locations]
-    known = {} if host.vault is None else job.placement.expected
-    expected = lost_keys.find_expected_keys(host.vault, host.name, locations, known, job.placement.other_locations)
-    former = unarchived_keys.find_former(host.vault, host.name, job.items, job.placement.other_locations)
-    former = {location: key_id for location, key_id in former.items() if location not in expected.in_task}
-    recorded = {**former, **expected.in_task}
-    ca_keys = unarchived_keys.select_ca_keys(job.items, former)
-    ca_keys.update(unarchived_keys.find_former_ca_files(host.vault, host.name, job.items))
-    shared_items = [item for item in job.items if item["shared_hsm"] and item["state"] == "present"]
-    bound_items = [item for item in shared_items if item["lost"] != "replace"]
-    if_missing = _find_conflicts(host, bound_items, {item["key"]: None for item in bound_items})
-    if_missing = {location: conflict for location, conflict in if_missing.items() if location not in expected.in_task}
-    sharers_keys = {location: conflict.key_id for location, conflict in if_missing.items()}
-    expected = replace(expected, in_task={**expected.in_task, **ca_keys, **sharers_keys})
-    waived = [item["key"] for item in job.items if item["state"] == "absent" and item["destroy_unarchived"]]
-    expected = _release_identities(host, waived, expected)
-    with host.log.refusals_recorded("provision", []):
-        _refuse_unarchivable(job, expected)
-        moved_roots = _find_moved_roots(job, expected)
-        root_ids = {location: root.key_id for location, root in moved_roots.items()}
-        expected = replace(expected, in_task={**expected.in_task, **root_ids})
-        reply, expected = _change_keys(job, expected)  # 2, 3
 
-    outcome: Outcome[protocol.Row] = Outcome.of_reply(reply)
-    outcome = outcome.add_warnings(unarchived_keys.warn_of_new_keys(reply.results, former))
+def _read_known_keys(job: Generation) -> KnownKeys:
+    """Return the keys that the vault knows at the task's locations."""
+    host = job.host
+    locations = [item["key"] for item in job.items]
+    others = job.placement.other_locations
+    on_host = {} if host.vault is None else job.placement.expected
+    archived = lost_keys.find_expected_keys(host.vault, host.name, locations, on_host, others)
+    on_tokens = unarchived_keys.find_former(host.vault, host.name, job.items, others)
+    ca_files = unarchived_keys.find_former_ca_files(host.vault, host.name, job.items)
+    if_missing = _find_conflicts(job, dict.fromkeys(locations))
+    return generation_plans.combine_known_keys(job.items, archived, on_tokens, ca_files, if_missing)
+
+
+def _compare_with_vault(
+    job: Generation, reply: _Reply, known: KnownKeys, expected: lost_keys.ExpectedKeys
+) -> tuple[Findings, list[str]]:
+    """Compare the keys that the host has now with those that the vault knows; return the findings and warnings."""
+    host = job.host
+    warnings = unarchived_keys.warn_of_new_keys(reply.results, known.former)
     held = _list_held_keys(job, reply.results) if host.vault is not None else {}
     kept = _list_kept_keys(job, reply, held)
     kept_ids = {key.location.text: key.key_id for key in kept}
-    outcome = outcome.add_warnings(former_names.list_warnings(host, kept_ids, recorded.values()))
-    displaced = displaced_keys.find(host, kept, recorded)
-    refused = {location: found for location, found in displaced.items() if found.is_refused}
-    rolled_back = [found for found in displaced.values() if not found.is_refused]
-    outcome = outcome.add_warnings([found.explain_loss(host) for found in rolled_back])
-    held = {location: key_id for location, key_id in held.items() if location not in refused}
-    conflicts = _find_conflicts(host, bound_items, {location: key_id for location, key_id in held.items() if key_id})
-    conflicts.update({key: if_missing[key] for key in expected.find_lost(reply.results) if key in if_missing})
-    if writes_vault:
-        accepted = {location: key_id for location, key_id in held.items() if location not in conflicts}
-        token_users.record(host.vault, host.name, accepted, declared)
-        for item in shared_items:
-            if accepted.get(item["key"]):
-                hsm_sharers.join(host, item)
-    if host.vault is not None:
-        try:
-            _check_signing_keys(job, reply)  # 4
-        except _LATE_REFUSALS as error:
-            return replace(outcome, failure=Failure.of_error(error))
-    if writes_vault:
-        _write_event(host, reply.results, expected)  # 5
-        freed = {row["key"]: "" for row in reply.results if _frees_location(row)}
-        for found in rolled_back:
-            if found.location.text not in conflicts:
-                is_archived = found.former_id in expected.on_host.values()
-                freed[found.location.text] = found.former_id if is_archived else ""
-        given_up = [item["key"] for item in job.items if item["shared_hsm"] and held.get(item["key"]) == ""]
-        freed.update(dict.fromkeys(_select_successors(given_up, expected.on_host), ""))
-        warnings = lost_keys.record_locations(host.required_vault, host.name, freed, expected)
-        removed = [row["key"] for row in reply.results if row["state"] == "absent"]
-        warnings += observed_keys.forget(host.vault, host.name, removed, declared)
-        outcome = outcome.add_warnings(warnings)
-    if host.vault is not None:
-        try:
-            outcome = outcome.add_warnings(_check_bans_and_replacements(host, reply))  # 6
-        except _LATE_REFUSALS as error:
-            return replace(outcome, failure=Failure.of_error(error))
+    warnings += former_names.list_warnings(host, kept_ids, known.recorded.values())
 
-    if conflicts:
-        message = " ".join(str(conflict.explain(held.get(location))) for location, conflict in conflicts.items())
-        foreign_key = KeyLost(message)
-        host.log.record_refusal("provision", sorted({conflict.key_id for conflict in conflicts.values()}), foreign_key)
-        return replace(outcome, failure=Failure.of_error(foreign_key))
+    findings = generation_plans.classify_held_keys(held, displaced_keys.find(host, kept, known.recorded))
+    warnings += [found.explain_loss(host) for found in findings.rolled_back]
 
-    lost = expected.find_lost(reply.results)
-    ca_locations = {*ca_keys, *(item["key"] for item in job.items if item["certificate_authority"])}
-    ca_messages = {}
-    for location, key_id in lost.items():
-        if location in moved_roots:
-            ca_messages[location] = undeclared_roots.explain(location, moved_roots[location])
-        elif location in ca_locations:
-            ca_messages[location] = lost_keys.describe_lost_ca_key(location, key_id)
-    outcome = lost_keys.fail_if_any(host, "provision", lost, outcome, ca_messages)
-    return _fail_for_displaced(host, refused.values(), outcome)
+    conflicts = _find_conflicts(job, {location: key_id for location, key_id in findings.held.items() if key_id})
+    for location in expected.find_lost(reply.results):
+        if location in known.if_missing:
+            conflicts[location] = known.if_missing[location]
+    return replace(findings, conflicts=conflicts), warnings
+
+
+def _record_token_users(job: Generation, findings: Findings) -> None:
+    """Record which keys on tokens the host has, and then list it as a sharer of those on a shared HSM."""
+    host = job.host
+    accepted = findings.accepted
+    token_users.record(host.vault, host.name, accepted, _list_declared(job))
+    for item in generation_plans.list_shared_items(job.items):
+        if accepted.get(item["key"]):
+            hsm_sharers.join(host, item)
+
+
+def _record_changes(
+    job: Generation, rows: Sequence[protocol.Row], findings: Findings, expected: lost_keys.ExpectedKeys
+) -> list[str]:
+    """Write the event, and then the locations whose keys have changed or are gone; return warnings."""
+    host = job.host
+    _write_event(host, rows, expected)
+    locations = generation_plans.plan_locations(job.items, rows, findings, expected.on_host)
+    warnings = lost_keys.record_locations(host.vault, host.name, locations, expected)
+    removed = [row["key"] for row in rows if row["state"] == "absent"]
+    return warnings + observed_keys.forget(host.vault, host.name, removed, _list_declared(job))
+
+
+def _list_declared(job: Generation) -> list[str]:
+    """Return the task's locations, and the host's other declared ones."""
+    return [*(item["key"] for item in job.items), *job.placement.other_locations]
+
+
+def _fail_for_conflicts(host: ManagedHost, findings: Findings, outcome: Outcome[protocol.Row]) -> Outcome[protocol.Row]:
+    """Return the outcome with the failure for the shared keys that the host does not have."""
+    conflicts = findings.conflicts
+    messages = [str(conflict.explain(findings.held.get(location))) for location, conflict in conflicts.items()]
+    error = KeyLost(" ".join(messages))
+    host.log.record_refusal("provision", sorted({conflict.key_id for conflict in conflicts.values()}), error)
+    return replace(outcome, failure=Failure.of_error(error))
 
 
 def _find_moved_roots(job: Generation, expected: lost_keys.ExpectedKeys) -> dict[str, KnownRoot]:
@@ -254,15 +281,14 @@ def _fail_for_displaced(
     return replace(outcome, failure=Failure.join(failures), lost_keys={**outcome.lost_keys, **lost})
 
 
-def _find_conflicts(
-    host: ManagedHost, items: Iterable[protocol.KeyItem], found: Mapping[str, str | None]
-) -> dict[str, hsm_sharers.Conflict]:
+def _find_conflicts(job: Generation, found: Mapping[str, str | None]) -> dict[str, hsm_sharers.Conflict]:
     """Return, by location, the conflicts with the items' sharers.
 
     Args:
         found: By location, the ID of the key that the host finds there; None if it finds none.
     """
-    conflicts = [hsm_sharers.find_conflict(host, item, found[item["key"]]) for item in items if item["key"] in found]
+    items = [item for item in generation_plans.list_bound_items(job.items) if item["key"] in found]
+    conflicts = [hsm_sharers.find_conflict(job.host, item, found[item["key"]]) for item in items]
     return {conflict.location: conflict for conflict in conflicts if conflict}
 
 
@@ -493,7 +519,7 @@ def _find_keys_to_leave(
     if host.check_mode:
         token_removal.predict_leaving(host.name, [on_tokens[location] for location in absent.intersection(on_tokens)])
     else:
-        declared = [*(item["key"] for item in job.items), *job.placement.other_locations]
+        declared = _list_declared(job)
         token_users.record(host.vault, host.name, dict.fromkeys(absent.intersection(on_tokens), ""), declared)
 
     own = hsm_keys.read_items(job.items).union(host.read_shared_keys(host.name))
@@ -560,27 +586,6 @@ def _describe_change(row: protocol.Row, expected: lost_keys.ExpectedKeys) -> str
     if row["action"] == "created" and lost_key_id:
         description += f" in place of the lost key {lost_key_id}"
     return description
-
-
-def _frees_location(row: protocol.Row) -> bool:
-    """Return whether a key's result entry shows that its path or URI is now empty or has a newly generated key.
-
-    An archived key that was there before must then no longer be reported as lost.
-    """
-    return row["action"] in ("created", "replaced") or row["state"] == "absent"
-
-
-def _select_successors(keys: Iterable[str], locations: Iterable[str]) -> list[str]:
-    """Return the locations of these keys' successors. A host that gives up a shared key gives up its successor too."""
-    identities = {KeyLocation.parse(key).identity for key in keys}
-    if not identities:
-        return []
-    successors = [location for location in map(KeyLocation.parse, locations) if location.is_successor]
-    return [
-        successor.text
-        for successor in successors
-        if KeyLocation.parse(successor.without_rotation_suffix).identity in identities
-    ]
 
 
 def _check_signing_keys(job: Generation, reply: _Reply) -> None:

@@ -1,0 +1,174 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Decide which keys private_key expects on a host, and what it records and reports after the host's work.
+
+Nothing in this file calls a vault or a host. generation.py reads the facts, and writes the results. The host decides
+what happens to each key (module_utils/_lifecycle/generation/key_plan.py).
+
+Every mapping here is by location. A key ID of "" means that the location has no key, or that none is expected there.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+
+from ....module_utils._base.locations.location import KeyLocation
+from ....module_utils._protocol import private_key as protocol
+from ..._custody.archive import lost_keys
+from ..._custody.archive.displaced_keys import Displacement
+from ..._custody.archive.lost_keys import ExpectedKeys
+from ..._state.ledger.known_roots import KnownRoot
+from . import unarchived_keys, undeclared_roots
+from .hsm_sharers import Conflict
+
+
+@dataclass(frozen=True)
+class KnownKeys:
+    """The keys that the vault knows at the task's locations, before the host's work.
+
+    Attributes:
+        expected: The keys that are lost if they are missing: archived keys, CAs' keys, and keys that other hosts share.
+        former: The keys that the host last had on tokens, and that are not archived.
+        recorded: The former keys and the archived keys.
+        ca_keys: The keys of CAs.
+        if_missing: The conflict with a sharer that arises if a key is missing that is not archived.
+    """
+
+    expected: ExpectedKeys
+    former: Mapping[str, str]
+    recorded: Mapping[str, str]
+    ca_keys: Mapping[str, str]
+    if_missing: Mapping[str, Conflict]
+
+
+@dataclass(frozen=True)
+class Findings:
+    """How the keys that the host has after its work compare with the vault.
+
+    Attributes:
+        held: The host's keys, except the refused ones.
+        refused: The former keys that are back, and that the operator is not known to want.
+        rolled_back: The former keys that are back, and that stay in use.
+        conflicts: The shared keys that the host does not have.
+    """
+
+    held: Mapping[str, str]
+    refused: Sequence[Displacement] = ()
+    rolled_back: Sequence[Displacement] = ()
+    conflicts: Mapping[str, Conflict] = field(default_factory=dict)
+
+    @property
+    def accepted(self) -> dict[str, str]:
+        """The host's keys that the vault may record."""
+        return {location: key_id for location, key_id in self.held.items() if location not in self.conflicts}
+
+
+def list_shared_items(items: Iterable[protocol.KeyItem]) -> list[protocol.KeyItem]:
+    """Return the items whose keys are to be present on a shared HSM."""
+    return [item for item in items if item["shared_hsm"] and item["state"] == "present"]
+
+
+def list_bound_items(items: Iterable[protocol.KeyItem]) -> list[protocol.KeyItem]:
+    """Return the items that must have the same key as the other hosts of their shared HSM."""
+    return [item for item in list_shared_items(items) if item["lost"] != "replace"]
+
+
+def combine_known_keys(
+    items: Iterable[protocol.KeyItem],
+    archived: ExpectedKeys,
+    on_tokens: Mapping[str, str],
+    ca_files: Mapping[str, str],
+    if_missing: Mapping[str, Conflict],
+) -> KnownKeys:
+    """Combine what the vault knows. An archived key takes precedence over a token's former key, and over a sharer's.
+
+    Args:
+        on_tokens, ca_files: The keys that the host last had on tokens, and in the files of CAs.
+        if_missing: The conflict with a sharer that arises if the host finds no key.
+    """
+    former = {location: key_id for location, key_id in on_tokens.items() if location not in archived.in_task}
+    ca_keys = {**unarchived_keys.select_ca_keys(items, former), **ca_files}
+    conflicts = {location: conflict for location, conflict in if_missing.items() if location not in archived.in_task}
+    sharers_keys = {location: conflict.key_id for location, conflict in conflicts.items()}
+    return KnownKeys(
+        expected=replace(archived, in_task={**archived.in_task, **ca_keys, **sharers_keys}),
+        former=former,
+        recorded={**former, **archived.in_task},
+        ca_keys=ca_keys,
+        if_missing=conflicts,
+    )
+
+
+def expect_roots(expected: ExpectedKeys, moved_roots: Mapping[str, KnownRoot]) -> ExpectedKeys:
+    """Return a copy that also expects each root at the location to which its item has moved."""
+    root_ids = {location: root.key_id for location, root in moved_roots.items()}
+    return replace(expected, in_task={**expected.in_task, **root_ids})
+
+
+def classify_held_keys(held: Mapping[str, str], displaced: Mapping[str, Displacement]) -> Findings:
+    """Return the findings about former keys that are back. A refused key does not count as held."""
+    refused = {location: found for location, found in displaced.items() if found.is_refused}
+    return Findings(
+        held={location: key_id for location, key_id in held.items() if location not in refused},
+        refused=list(refused.values()),
+        rolled_back=[found for found in displaced.values() if not found.is_refused],
+    )
+
+
+def plan_locations(
+    items: Iterable[protocol.KeyItem], rows: Iterable[protocol.Row], findings: Findings, archived: Mapping[str, str]
+) -> dict[str, str]:
+    """Return the archived key to expect from now on at each location whose key has changed.
+
+    Args:
+        archived: The archived keys that were expected at all locations of the host.
+    """
+    locations = {row["key"]: "" for row in rows if _frees_location(row)}
+    for found in findings.rolled_back:
+        if found.location.text not in findings.conflicts:
+            is_archived = found.former_id in archived.values()
+            locations[found.location.text] = found.former_id if is_archived else ""
+    given_up = [item["key"] for item in items if item["shared_hsm"] and findings.held.get(item["key"]) == ""]
+    locations.update(dict.fromkeys(_select_successors(given_up, archived), ""))
+    return locations
+
+
+def _frees_location(row: protocol.Row) -> bool:
+    """Return whether a key's result entry shows that its path or URI is now empty or has a newly generated key.
+
+    An archived key that was there before must then no longer be reported as lost.
+    """
+    return row["action"] in ("created", "replaced") or row["state"] == "absent"
+
+
+def _select_successors(keys: Iterable[str], locations: Iterable[str]) -> list[str]:
+    """Return the locations of these keys' successors. A host that gives up a shared key gives up its successor too."""
+    identities = {KeyLocation.parse(key).identity for key in keys}
+    if not identities:
+        return []
+    successors = [location for location in map(KeyLocation.parse, locations) if location.is_successor]
+    return [
+        successor.text
+        for successor in successors
+        if KeyLocation.parse(successor.without_rotation_suffix).identity in identities
+    ]
+
+
+def explain_lost_ca_keys(
+    items: Iterable[protocol.KeyItem],
+    lost: Mapping[str, str],
+    ca_keys: Collection[str],
+    moved_roots: Mapping[str, KnownRoot],
+) -> dict[str, str]:
+    """Return the error message for each lost key that is a CA's, and so cannot be recovered."""
+    ca_locations = {*ca_keys, *(item["key"] for item in items if item["certificate_authority"])}
+    messages = {}
+    for location, key_id in lost.items():
+        if location in moved_roots:
+            messages[location] = undeclared_roots.explain(location, moved_roots[location])
+        elif location in ca_locations:
+            messages[location] = lost_keys.describe_lost_ca_key(location, key_id)
+    return messages
