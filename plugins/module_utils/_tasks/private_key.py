@@ -7,7 +7,8 @@
 2. Have each store find its existing keys (_lifecycle/generation/store.py).
 3. Decide what to do with each key (key_plan.py).
 4. Ask the controller about keys that may be destroyed only if their archive is confirmed, or only if no other host
-   uses them (key_removal.py). Nothing is changed until it has answered. A key without a permit stays (permits.py).
+   uses them (questions.py, key_removal.py). Nothing is changed until it has answered. A key without a permit stays
+   (permits.py).
 5. Generate and write each missing key completely or not at all. Tokens come first, since they refuse more often.
 6. Report the keys that then exist.
 
@@ -18,24 +19,43 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 
 from .._base import receipt_files
-from .._base.errors import KeyExists, OptionError
+from .._base.errors import KeyExists
 from .._base.formats import canonical
 from .._base.host_task import AnyFlowResult, FlowResult, HostTask
 from .._base.locations import spellings
 from .._base.locations.batches import StoreContext, group_by_kind, map_by_kind
 from .._base.locations.location import KeyLocation, StoreKind
 from .._base.model import Receipt
-from .._lifecycle.generation import key_report, permits
+from .._lifecycle.generation import key_report, permits, questions
 from .._lifecycle.generation.key_plan import add_removals, decide, read_key_specs
 from .._lifecycle.generation.store import AppliedDecision, ExistingKey, GeneratingStore, KeySpec, PlannedAction
-from .._lifecycle.key_access import key_removal
 from .._protocol import private_key as protocol
 from .._stores.openers.generation import open_store
 
 _Stores = Mapping[StoreKind, GeneratingStore]
+
+
+@dataclass(frozen=True)
+class _Inspection:
+    """What the host has before anything changes.
+
+    Attributes:
+        keys: Each spec, with its existing key or None.
+        receipts: The host's archive receipts. They are read only if a key is missing.
+        receipted: By location, the ID of each missing key that a receipt, or a CA's own certificate, expects.
+        declared: The locations of the task, the host's other declared ones, and ``namesakes``.
+        namesakes: The undeclared locations that the task's keys would have on other attached tokens.
+    """
+
+    keys: Sequence[tuple[KeySpec, ExistingKey | None]]
+    receipts: Sequence[Receipt]
+    receipted: dict[str, str]
+    declared: Sequence[str]
+    namesakes: list[str]
+    warnings: Sequence[str]
 
 
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
@@ -68,49 +88,18 @@ def _provision(
     relay = task.read_relay(protocol.PROVISION)
     request: protocol.ProvisionRequest = relay if isinstance(relay, dict) else {}
 
-    expected_locations = set(request.get("belongs", ()))
-    specs = _expand_specs(specs, stores, expected_locations)
-    if "to_archive" in request:
-        specs = [replace(spec, is_archived_next=spec.key in request["to_archive"]) for spec in specs]
-    if "presealing" in request:
-        specs = [replace(spec, presealing=request["presealing"]) for spec in specs]
-    existing_keys = _find_keys(specs, stores)  # 2
-    missing = [spec.key for spec, key in zip(specs, existing_keys) if key is None]
-    receipts: list[Receipt] = []
-    warnings: list[str] = []
-    if missing:
-        receipts, warnings = receipt_files.read_all(state_dir)
-    declared = [*(spec.key for spec in specs), *request.get("others", ())]
-    namesakes = _find_namesakes(specs, stores, declared)
-    declared += namesakes
-    receipted = receipt_files.find_expected_keys(receipts, missing, declared)
-    receipted.update(_find_certified_ca_keys(task.params["keys"], missing))
-    expected_locations.update(receipted)
+    specs = _complete_specs(specs, stores, request)
+    found = _inspect(task.params["keys"], specs, stores, request, state_dir)  # 2
+    decisions = _decide(found, stores, request, state_dir)  # 3
 
-    decisions = []
-    for spec, key in zip(specs, existing_keys):
-        decisions.append(decide(spec, key, stores[spec.kind], spec.key in expected_locations))  # 3
-    decisions = add_removals(decisions, state_dir)
-    decisions = [permits.spare_if_unchecked(decision, request) for decision in decisions]
-    for decision in decisions:
-        if decision.action not in ("none", "lose", "leave"):
-            stores[decision.spec.kind].check_decision(decision)
-
-    question = _ask_for_locations(decisions, receipts) if request.get("locate") else None
-    keeps_all = all(decision.action in ("keep", "adjust") for decision in decisions)
-    if namesakes and request.get("find_namesakes") and not keeps_all:
-        question = protocol.ProvisionReply(namesakes=namesakes)
+    question = questions.ask_for_locations(decisions, found.receipts, found.namesakes, request)  # 4
     if question is not None:
-        rows = [key_report.report_unchanged(decision) for decision in decisions]
-        return FlowResult(False, rows, relay=question)
+        return FlowResult(False, [key_report.report_unchanged(decision) for decision in decisions], relay=question)
     _require_secret_sharing(decisions, set(request.get("to_split", ())))
-    question = _ask_for_confirmation(decisions, task.step, request)  # 4
+    question = questions.ask_for_confirmation(decisions, task.step, request)
     if question is not None:
         return FlowResult(False, _report_pending(decisions, request), relay=question)
-
-    if "unshared" in request:
-        decisions = [_spare_if_shared(decision, request["unshared"]) for decision in decisions]
-    decisions = [permits.add_permit(decision, request) for decision in decisions]
+    decisions = _obtain_permits(decisions, request)
     if request.get("announce") and not task.check_mode:
         rows = [key_report.report_predicted(decision).row for decision in decisions]
         if any(row["changed"] for row in rows):
@@ -123,11 +112,80 @@ def _provision(
         applied = _apply_decisions(decisions, stores)  # 5
         proofs = _list_new_proofs(applied)
         outcomes = [key_report.report_applied(decision, key) for decision, key in applied]  # 6
-        _release_receipts(decisions, receipts, declared, state_dir)
-    warnings += [decision.warning for decision in decisions if decision.warning]
+        _release_receipts(decisions, found.receipts, found.declared, state_dir)
+    warnings = [*found.warnings, *_list_warnings(decisions, stores)]
+    reply = _build_reply(decisions, proofs, found.receipted, request)
+    return replace(key_report.build_result(outcomes, warnings), relay=reply)
+
+
+def _complete_specs(specs: Sequence[KeySpec], stores: _Stores, request: protocol.ProvisionRequest) -> list[KeySpec]:
+    """Return the specs of all keys that the items stand for, with what the controller adds about their archiving."""
+    specs = _expand_specs(specs, stores, set(request.get("belongs", ())))
+    if "to_archive" in request:
+        specs = [replace(spec, is_archived_next=spec.key in request["to_archive"]) for spec in specs]
+    if "presealing" in request:
+        specs = [replace(spec, presealing=request["presealing"]) for spec in specs]
+    return specs
+
+
+def _inspect(
+    items: Sequence[protocol.KeyItem],
+    specs: Sequence[KeySpec],
+    stores: _Stores,
+    request: protocol.ProvisionRequest,
+    state_dir: str,
+) -> _Inspection:
+    """Find the existing keys, and the host's own evidence that a missing key has existed."""
+    keys = list(zip(specs, _find_keys(specs, stores)))
+    missing = [spec.key for spec, key in keys if key is None]
+    receipts: list[Receipt] = []
+    warnings: list[str] = []
+    if missing:
+        receipts, warnings = receipt_files.read_all(state_dir)
+    declared = [*(spec.key for spec in specs), *request.get("others", ())]
+    namesakes = _find_namesakes(specs, stores, declared)
+    declared += namesakes
+    receipted = receipt_files.find_expected_keys(receipts, missing, declared)
+    receipted.update(_find_certified_ca_keys(items, missing))
+    return _Inspection(keys, receipts, receipted, declared, namesakes, warnings)
+
+
+def _decide(
+    found: _Inspection, stores: _Stores, request: protocol.ProvisionRequest, state_dir: str
+) -> list[PlannedAction]:
+    """Return the planned action for each key, after its store has checked that it can carry it out."""
+    expected_locations = {*request.get("belongs", ()), *found.receipted}
+    decisions = [decide(spec, key, stores[spec.kind], spec.key in expected_locations) for spec, key in found.keys]
+    decisions = add_removals(decisions, state_dir)
+    decisions = [permits.spare_if_unchecked(decision, request) for decision in decisions]
+    for decision in decisions:
+        if decision.action not in ("none", "lose", "leave"):
+            stores[decision.spec.kind].check_decision(decision)
+    return decisions
+
+
+def _obtain_permits(decisions: Sequence[PlannedAction], request: protocol.ProvisionRequest) -> list[PlannedAction]:
+    """Return the planned actions with their permits. A key that gets none, or that other hosts may use, stays."""
+    if "unshared" in request:
+        decisions = [_spare_if_shared(decision, request["unshared"]) for decision in decisions]
+    return [permits.add_permit(decision, request) for decision in decisions]
+
+
+def _list_warnings(decisions: Sequence[PlannedAction], stores: _Stores) -> list[str]:
+    """Return the warnings of the planned actions, and then those of the stores."""
+    warnings = [decision.warning for decision in decisions if decision.warning]
     for store in stores.values():
         warnings += store.list_generation_warnings()
+    return warnings
 
+
+def _build_reply(
+    decisions: Sequence[PlannedAction],
+    proofs: dict[str, str],
+    receipted: dict[str, str],
+    request: protocol.ProvisionRequest,
+) -> protocol.ProvisionReply | None:
+    """Return what the controller needs apart from the result rows, or None if there is nothing."""
     reply = protocol.ProvisionReply()
     if proofs:
         reply["proofs"] = proofs
@@ -137,7 +195,7 @@ def _provision(
         certificates = _read_certificates(decisions)
         if certificates:
             reply["certificates"] = certificates
-    return replace(key_report.build_result(outcomes, warnings), relay=reply or None)
+    return reply or None
 
 
 def _require_secret_sharing(decisions: Sequence[PlannedAction], locations: Collection[str]) -> None:
@@ -188,22 +246,6 @@ def _read_certificates(decisions: Sequence[PlannedAction]) -> list[str]:
         for certificate in certificate_files.read_key_certificates(spec.certificate, key_id, spec.passphrase):
             certificates.append(canonical.encode_base64(certificate.der))
     return certificates
-
-
-def _ask_for_locations(
-    decisions: Sequence[PlannedAction], receipts: Sequence[Receipt]
-) -> protocol.ProvisionReply | None:
-    """Return a request that the controller look up the paths of archived keys, or None if there is no need.
-
-    Old ``receipts`` (the host's notes of archiving) have no path, so a key to generate may hide a lost one.
-    """
-    usages = {decision.spec.usage for decision in decisions if decision.action == "create"}
-    existing_ids = {decision.existing.facts.key_id for decision in decisions if decision.existing}
-    unlocated = {}
-    for receipt in receipts:
-        if receipt.place is None and receipt.usage in usages and receipt.key_id not in existing_ids:
-            unlocated[receipt.key_id] = receipt.usage
-    return {"unlocated": unlocated} if unlocated else None
 
 
 def _release_receipts(
@@ -269,28 +311,6 @@ def _build_signing_proofs(specs: Sequence[KeySpec], stores: _Stores, key_ids: li
     return reply
 
 
-def _ask_for_confirmation(
-    decisions: Sequence[PlannedAction], step: str | None, request: protocol.ProvisionRequest
-) -> protocol.ProvisionReply | None:
-    """Return a request that the controller confirm the destruction of keys, or None if needless."""
-    if step == protocol.CONFIRMED.name:
-        return None
-    if step is not None:
-        raise OptionError("step: is internal and set by the collection only; leave it out")
-
-    checks_users = "unshared" in request
-    question = protocol.ProvisionReply()
-    for decision in decisions:
-        removal = decision.removal
-        if removal and removal.needs_archive:
-            question.setdefault("unconfirmed", []).append(_describe_removal(removal))
-        if removal and checks_users and decision.spec.kind.capabilities.can_be_shared_by_hosts:
-            question.setdefault("on_tokens", {})[removal.key] = removal.key_id
-            if removal.is_irreplaceable:
-                question.setdefault("irreplaceable", []).append(removal.key)
-    return question or None
-
-
 def _report_pending(decisions: Sequence[PlannedAction], request: protocol.ProvisionRequest) -> list[protocol.Row]:
     """Return the rows that accompany a request for confirmation. The next call may apply what they announce."""
     if request.get("announce"):
@@ -306,15 +326,3 @@ def _spare_if_shared(decision: PlannedAction, unshared: Sequence[str]) -> Planne
     if decision.action == "replace":  # the controller refuses to replace a shared key, so it has seen another one
         raise KeyExists(f"{decision.spec.key}: another run has changed this key meanwhile; run again")
     return PlannedAction(decision.spec, decision.existing, "leave")
-
-
-def _describe_removal(removal: key_removal.Removal) -> protocol.UnconfirmedRemoval:
-    """Describe a key to destroy, so that the controller can confirm that it is archived."""
-    return protocol.UnconfirmedRemoval(
-        key=removal.key,
-        key_id=removal.key_id,
-        reason=removal.reason,
-        sealed_key=removal.sealed_key,
-        is_signing_key=removal.is_signing_key,
-        is_waived=removal.is_waived,
-    )
