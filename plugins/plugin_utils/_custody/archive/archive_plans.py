@@ -53,7 +53,7 @@ class TaskPlan:
         located: The keys that must from now on be reported as lost if they disappear.
     """
 
-    decisions: Sequence[ArchiveDecision]
+    decisions: list[ArchiveDecision]
     refused: list[ArchiveDecision]
     must_fail: bool
     stops: bool
@@ -120,7 +120,7 @@ def _list_further_keys(
     return keys
 
 
-def plan_task(keys: ReportedKeys, decisions: Sequence[ArchiveDecision], on_refusal: str, warns: bool) -> TaskPlan:
+def plan_task(keys: ReportedKeys, decisions: list[ArchiveDecision], on_refusal: str, warns: bool) -> TaskPlan:
     """Return what the task does.
 
     Args:

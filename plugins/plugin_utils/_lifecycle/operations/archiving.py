@@ -154,7 +154,7 @@ class _Decided:
         facts: What the decisions rest on. An archive whose destruction has begun counts as destroyed.
     """
 
-    decisions: Sequence[ArchiveDecision]
+    decisions: list[ArchiveDecision]
     items: Sequence[protocol.KeyItem] = field(repr=False)
     facts: _Facts
     warnings: Sequence[str]
@@ -236,7 +236,7 @@ def _read_expected_keys(job: Archiving) -> lost_keys.ExpectedKeys:
     host = job.host
     placement = job.placement
     if placement.expected is None:
-        prefetching.fetch_host(host.vault, host.name)
+        prefetching.fetch_host(host.required_vault, host.name)
     standing.require_in_service(host.vault, host.name)
     locations = [item["key"] for item in job.items]
     return lost_keys.find_expected_keys(host.vault, host.name, locations, placement.expected, placement.other_locations)
@@ -277,12 +277,12 @@ def _read_vault(job: Archiving, rows: Iterable[protocol.FactsRow], reply: _Reply
     The agents who are in the keys' records, and no longer in the inventory, are recorded as absent.
     """
     host = job.host
-    in_vault = keys_in_vault.read(host.vault, _read_public_keys(rows))
+    in_vault = keys_in_vault.read(host.required_vault, _read_public_keys(rows))
     heads = reply.relay.get("heads", [])
     if not in_vault.list_latest():
-        vault_guard.require_known_receipts(host.vault, heads, host.name, host.inventory)
+        vault_guard.require_known_receipts(host.required_vault, heads, host.name, host.inventory)
     _record_absent_agents(host, job.settings, in_vault.list_latest())
-    return in_vault, vault_guard.warn_of_lost_heads(host.vault, heads)
+    return in_vault, vault_guard.warn_of_lost_heads(host.required_vault, heads)
 
 
 def _decide(job: Archiving, facts: _Facts) -> _Decided:
@@ -297,7 +297,7 @@ def _decide(job: Archiving, facts: _Facts) -> _Decided:
     if job.owners:
         key_owners: list[str | None] = [job.owners[str(row["key_id"])] for row in rows]
     else:
-        owned = former_owners.keep(host.vault, host.name, items, rows, in_vault, job.settings["key_owner"])
+        owned = former_owners.keep(host.required_vault, host.name, items, rows, in_vault, job.settings["key_owner"])
         items = owned.items
         warnings += owned.warnings
         key_owners = [item["key_owner"] for item in items]
@@ -315,7 +315,9 @@ def _read_spec(job: Archiving, facts: _Facts) -> tuple[ArchiveSpec, list[str]]:
     """Return what every archive must be like, and a warning for each agent whose handover is not complete."""
     host = job.host
     groups = facts.agents.groups
-    unconfirmed = new_agents.read_unconfirmed(host.vault, groups, job.settings["recovery_groups"] or [], facts.in_vault)
+    unconfirmed = new_agents.read_unconfirmed(
+        host.required_vault, groups, job.settings["recovery_groups"] or [], facts.in_vault
+    )
     spec = ArchiveSpec(
         key_owner=job.settings["key_owner"],
         groups=groups,
@@ -337,7 +339,7 @@ def _write(job: Archiving, facts: _Facts, plan: TaskPlan, event_detail: str) -> 
     """
     host = job.host
     if plan.to_seal:
-        event_log.require_not_migrated(host.vault)
+        event_log.require_not_migrated(host.required_vault)
     displaced, warnings = _compare_locations(host, plan.located, facts.in_vault, facts.expected)
     if not facts.expected.on_host and not job.owners:
         warnings += replaced_hosts.list_warnings(host, plan.decisions)
@@ -358,7 +360,7 @@ def _add_age_recipients(
     if not any(row["container"] == "age" for row in decided.facts.keys.rows):
         return outcome
     not_in_use = decided.facts.reply.relay.get("not_in_use", [])
-    recipients = age_identities.list_recipients(host.vault, decided.decisions, written, not_in_use)
+    recipients = age_identities.list_recipients(host.required_vault, decided.decisions, written, not_in_use)
     return replace(outcome, recipients=recipients)
 
 

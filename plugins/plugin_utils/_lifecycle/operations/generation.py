@@ -214,7 +214,7 @@ def _record_changes(
     host = job.host
     _write_event(host, rows, expected)
     locations = generation_plans.plan_locations(job.items, rows, findings, expected.on_host)
-    warnings = lost_keys.record_locations(host.vault, host.name, locations, expected)
+    warnings = lost_keys.record_locations(host.required_vault, host.name, locations, expected)
     removed = [row["key"] for row in rows if row["state"] == "absent"]
     return warnings + observed_keys.forget(host.vault, host.name, removed, _list_declared(job))
 
