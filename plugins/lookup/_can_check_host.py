@@ -42,6 +42,7 @@ from ansible.plugins.lookup import LookupBase
 from ansible.utils.display import Display
 
 from ..module_utils._base.errors import OptionError
+from ..plugin_utils._ansible.ansible_internals import get_templar
 from ..plugin_utils._ansible.variable_scope import VariableScope
 
 _CONNECTION_VARIABLE = re.compile(
@@ -65,7 +66,7 @@ class LookupModule(LookupBase):
 
     def _evaluate_settings(self, variables: Mapping[str, Any]) -> dict[str, str]:
         """Return the connection variables that are set, or raise OptionError. No message has a variable's value."""
-        scope = VariableScope(self._templar, variables)
+        scope = VariableScope(get_templar(self), variables)
         settings = {}
         for name in filter(_CONNECTION_VARIABLE.fullmatch, variables):
             value = scope.read(name)

@@ -45,6 +45,7 @@ from ansible.plugins.lookup import LookupBase
 from ..module_utils._base import mistaken_secrets, option_specs
 from ..module_utils._base.errors import KeyopsError
 from ..plugin_utils._ansible import validation
+from ..plugin_utils._ansible.ansible_internals import get_templar
 from ..plugin_utils._ansible.variable_scope import VariableScope
 from ..plugin_utils._items import declarations
 from ..plugin_utils._state.ledger import undeclared_keys
@@ -66,7 +67,7 @@ class LookupModule(LookupBase):
             return [True]
 
     def _has_undeclared_keys(self, vault_option: Mapping[str, object], variables: Mapping[str, Any]) -> bool:
-        items = VariableScope(self._templar, variables).read_items("__keyops_keys", declarations.SELECTING_OPTIONS)
+        items = VariableScope(get_templar(self), variables).read_items("__keyops_keys", declarations.SELECTING_OPTIONS)
         declared = [item.coverage for item in declarations.read(items)]
         params, _warnings = validation.read(option_specs.VAULT, {"vault": dict(vault_option)})
         mistaken_secrets.check_header_secret("vault.token", params["vault"]["token"])

@@ -55,7 +55,7 @@ from ansible.plugins.lookup import LookupBase
 
 from ..module_utils._base.errors import OptionError
 from ..plugin_utils._ansible import key_lists
-from ..plugin_utils._ansible.ansible_internals import evaluate_lazily, read_host_variables
+from ..plugin_utils._ansible.ansible_internals import evaluate_lazily, get_templar, read_host_variables
 from ..plugin_utils._ansible.disk_variable import DiskVariable
 from ..plugin_utils._ansible.plugin_errors import LookupFailed
 from ..plugin_utils._ansible.variable_names import KEYS
@@ -78,7 +78,7 @@ class LookupModule(LookupBase):
 
     def _read_keys(self, variables: dict[str, Any], options: dict[str, Any]) -> object:
         try:
-            joined = key_lists.read_selected(self._templar, variables)
+            joined = key_lists.read_selected(get_templar(self), variables)
         except OptionError as error:
             if "default" not in options:
                 raise LookupFailed(str(error)) from None
@@ -86,10 +86,10 @@ class LookupModule(LookupBase):
             return [{declarations.LIST_MISTAKE: str(error)}]
         if joined is variables and "default" in options:
             return options["default"]
-        return evaluate_lazily(self._templar, joined, joined.get(KEYS, []))
+        return evaluate_lazily(get_templar(self), joined, joined.get(KEYS, []))
 
     def _read_disks(self, variables: dict[str, Any]) -> object:
         try:
-            return DiskVariable(self._templar, variables).read()
+            return DiskVariable(get_templar(self), variables).read()
         except OptionError as error:
             raise LookupFailed(str(error)) from None

@@ -54,6 +54,7 @@ from ansible.plugins.lookup import LookupBase
 
 from ..module_utils._base.errors import OptionError
 from ..plugin_utils._ansible import vault_selection
+from ..plugin_utils._ansible.ansible_internals import get_templar
 from ..plugin_utils._ansible.plugin_errors import LookupFailed
 
 
@@ -65,7 +66,7 @@ class LookupModule(LookupBase):
         if len(terms) != 1:
             raise LookupFailed("vault: name one duty, as in lookup('keyops.lifecycle.vault', 'archiver')")
         try:
-            vault = vault_selection.find(self._templar, variables or {}, terms[0], kwargs.get("hosts", ()))
+            vault = vault_selection.find(get_templar(self), variables or {}, terms[0], kwargs.get("hosts", ()))
         except OptionError as error:
             raise LookupFailed(str(error)) from None
         if vault is not None:

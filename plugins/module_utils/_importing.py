@@ -7,7 +7,7 @@ Python's ``zipimport`` compiles each source once to learn its file name and agai
 name from the zip file's directory.
 
 No module imports this file. The controller puts its text before Ansible's own code in the script that a host runs
-(ansible_internals.py), so it may import only the standard library.
+(module_runner.py), so it may import only the standard library.
 """
 
 from __future__ import annotations

@@ -13,6 +13,7 @@ Invariants:
 - A ``KeyopsError`` is reported with its message and class. Any other exception is a defect: its class and source line
   are reported, but never its message or variables, which could contain key material.
 - The process leaves no core dump.
+- A missing private name of Ansible never means less masking (plugin_utils/_ansible/private_names.py).
 """
 
 from __future__ import annotations
@@ -21,6 +22,7 @@ import atexit
 import gc
 import json
 import resource
+import sys
 import traceback
 from typing import Any, Callable
 
@@ -28,12 +30,22 @@ from ansible.module_utils.basic import AnsibleModule
 
 from . import _vault_match
 from ._base import fips, masking, option_specs, predictions, rejected_pins, remedy_rows, supported
-from ._base.errors import AlgorithmUnavailable, KeyopsError, require_libraries
+from ._base.errors import AlgorithmUnavailable, AnsibleNotKnown, KeyopsError, require_libraries
 from ._base.formats import canonical
 from ._base.fs import extended_attributes, selinux_labels
 from ._base.fs.safe_directories import explain_error
 from ._base.host_task import AnyFlowResult, HostTask
 from ._protocol.common import ArgumentSpec, TaskResult
+
+_REMEDY = "install a supported release (docs/reference/supported.md), or update keyops.lifecycle"
+_UNKNOWN_MASKING = (
+    "this ansible-core release lacks no_log_values, which keyops.lifecycle uses to mask secrets as whole values; "
+    f"{_REMEDY}"
+)
+_NO_LOG_ENTRY = (
+    "this ansible-core release lacks _log_invocation, which keyops.lifecycle uses to write a module's masked options "
+    f"to the system log. The run continues without that; {_REMEDY}"
+)
 
 
 class _Module(AnsibleModule):
@@ -41,9 +53,15 @@ class _Module(AnsibleModule):
 
     params: dict[str, Any]
 
+    def log(self, *args: Any, **kwargs: Any) -> None:
+        """Write to the system log, unless Ansible would bypass the masking in ``_log_invocation``."""
+        if _can_mask_log():
+            super().log(*args, **kwargs)
+
     def _log_invocation(self) -> None:
         """Write the module's options to the system log, with secrets masked as whole values."""
-        self.no_log_values.clear()
+        if not _disable_substring_masking(self):
+            return
         params = self.params
         self.params = _mask_invocation(self.argument_spec, self.params)
         try:
@@ -68,13 +86,15 @@ def run_module(argument_spec: ArgumentSpec, flow: Callable[[HostTask[Any]], AnyF
     atexit.register(gc.freeze)  # skip garbage collection at exit; _importing.py has the measurement
     spec = {**argument_spec, **option_specs.STEP}
     module = _Module(argument_spec=spec, supports_check_mode=True, **kwargs)
-    # Disable Ansible's masking; see the invariants above.
-    module.no_log_values.clear()
+    invocation = {"module_args": _mask_invocation(spec, module.params)}
+    if not _disable_substring_masking(module):
+        return module.fail_json(msg=_UNKNOWN_MASKING, error_class=AnsibleNotKnown.__name__, invocation=invocation)
+    if not _can_mask_log():
+        module.warn(_NO_LOG_ENTRY)
     standalone = bool(module.params["standalone"])
     if module.check_mode and not standalone:
         predictions.enter_check_mode()
 
-    invocation = {"module_args": _mask_invocation(spec, module.params)}
     relay = json.loads(module.params["relay"]) if module.params["relay"] else None
     task = HostTask(module.params, module.check_mode, module.params["step"], relay, standalone)
     find_type = module.find_selinux_type if module.selinux_enabled() else None
@@ -141,11 +161,27 @@ def run_flow(flow: Callable[[HostTask[Any]], AnyFlowResult], task: HostTask[Any]
 def _build_module_result(module: AnsibleModule, outcome: AnyFlowResult) -> TaskResult:
     """Return the values for ``exit_json``, with a digest that reveals alteration in transit."""
     returned = {**outcome.extra, "changed": outcome.changed, "results": outcome.results}
-    if outcome.diff and module._diff:
+    if outcome.diff and getattr(module, "_diff", True):  # Ansible displays it only with --diff
         returned["diff"] = outcome.diff
     returned["relay"] = outcome.relay
     returned["digest"] = compute_result_digest(outcome.results, outcome.relay)
     return returned
+
+
+def _disable_substring_masking(module: AnsibleModule) -> bool:
+    """Stop Ansible from masking substrings of the result. Return False if this release masks in an unknown way.
+
+    Since 2.22, Ansible leaves the result intact. It registers the ``no_log`` options with ``module_utils.secrets``
+    when it validates them, and masks only what it logs or displays. That stays in effect.
+    """
+    if hasattr(module, "no_log_values"):
+        module.no_log_values.clear()
+        return True
+    return "ansible.module_utils.secrets" in sys.modules
+
+
+def _can_mask_log() -> bool:
+    return hasattr(AnsibleModule, "_log_invocation")
 
 
 def _mask_invocation(spec: ArgumentSpec, params: dict[str, Any]) -> dict[str, Any]:

@@ -458,13 +458,14 @@ def test_only_the_ledger_and_copies_build_the_paths_of_notes() -> None:
     assert builders == {*copiers, "signing_response"}  # a freeze stores the path of its evidence
 
 
-def test_only_one_file_uses_private_parts_of_ansible() -> None:
+def test_only_two_files_of_the_controller_use_private_parts_of_ansible() -> None:
+    """test_private_names.py checks each name of their table."""
     members = r"\.(_display|_play_context|_shared_loader_obj|_execute_module|raw_get|get_play|get_ds)\b"
-    assert find_files_with(members) == {"ansible_internals.py"}
+    assert find_files_with(members) == {"module_runner.py"}
     plugins = [path for path in files() if path.parent.name in ("action", "callback", "lookup", "_ansible")]
     assert [path.name for path in plugins if re.search(r"\._(task|connection)\b", path.read_text())] == [
-        "ansible_internals.py"
+        "module_runner.py"
     ]
-    assert find_files_with(r"(from|import) ansible\.(_|executor|inventory|playbook|template|vars)") == {
-        "ansible_internals.py"
-    }
+    assert find_files_with(r"\bprivate_names\.(?!py\b)\w") == {"ansible_internals.py", "module_runner.py"}
+    # If such an import failed, no playbook would load.
+    assert find_files_with(r"(from|import) ansible\.(_|executor|inventory|playbook|template|vars|\S*\._)") == set()

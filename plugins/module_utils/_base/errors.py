@@ -150,7 +150,7 @@ class ImportIncomplete(HostError):
 
 
 class AnsibleNotKnown(HostError):
-    """This version of ansible-core would write a module to the host's disk, or use a host's result unfiltered."""
+    """This version of ansible-core lacks something that the task needs, for example to protect its secrets."""
 
 
 class ServiceError(HostError):

@@ -16,6 +16,7 @@ from typing import Any
 from ansible.errors import AnsibleError
 
 from ...module_utils._base.errors import OptionError
+from .ansible_internals import is_still_encrypted
 from .variable_scope import NOT_SEARCHED, VariableScope
 
 VARIABLE = "keyops_disks"
@@ -124,7 +125,7 @@ class DiskVariable:
 
 def _decrypt(value: object) -> object:
     """Return the text of a ``!vault`` value, which evaluation leaves encrypted before ansible-core 2.19."""
-    if not getattr(value, "__ENCRYPTED__", False):
+    if not is_still_encrypted(value):
         return value
     try:
         return str(value)

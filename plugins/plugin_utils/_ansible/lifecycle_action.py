@@ -39,6 +39,7 @@ from ansible.errors import AnsibleConnectionFailure, AnsibleError
 
 from ...module_utils._base import masking, mistaken_secrets, option_specs, remedy_rows, supported
 from ...module_utils._base.errors import (
+    AnsibleNotKnown,
     DigestMismatch,
     FormatError,
     KeyopsError,
@@ -84,7 +85,6 @@ from . import (
     vault_waits,
     worker_imports,
 )
-from .ansible_internals import LATE_IMPORTS, ModuleRunner, require_evaluated
 from .controller_task import ControllerTask
 from .declared_issuers import DeclaredIssuers
 from .disk_variable import DiskVariable
@@ -93,6 +93,7 @@ from .guards import Guards
 from .host_reply import AnyHostReply, HostFailed, HostReply, KeysFailed, SendStep, add_warnings
 from .host_vaults import SELECTOR, HostVaults
 from .module_calls import IS_COMPLETE
+from .module_runner import LATE_IMPORTS, ModuleRunner, require_evaluated
 from .variable_scope import VariableScope
 
 if TYPE_CHECKING:
@@ -218,8 +219,15 @@ class LifecycleAction(ModuleRunner):
     def run(self, tmp: Any = None, task_vars: dict[str, Any] | None = None) -> TaskResult:
         """Validate the options, open the vaults, run ``process``, and return the task's result or failure."""
         self._variables = task_vars or {}
-        self._user_options = self._take_and_mask_options(self._mask)
-        super().run(tmp, task_vars)
+        try:
+            self._user_options = self._take_and_mask_options(self._mask)
+            self._require_plugin_members()
+            super().run(tmp, task_vars)
+            return self._run_and_note_failure()
+        except AnsibleNotKnown as error:
+            return Failure.of_error(error).build_result()
+
+    def _run_and_note_failure(self) -> TaskResult:
         with self._share_host_process(), self._share_vault_waits():
             result = self._run_and_catch_errors()
         if result.get("failed") and not (self.is_called or self._hides_result or self._ignores_failure):

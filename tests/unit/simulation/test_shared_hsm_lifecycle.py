@@ -22,7 +22,7 @@ from simulation.tokens import Token
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.locations.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import rotation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import ModuleRunner
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.module_runner import ModuleRunner
 
 pytestmark = pytest.mark.needs("softhsm2")
 BOTH_KEYS = pytest.mark.parametrize("name", SERVED_TOKEN_KEYS)

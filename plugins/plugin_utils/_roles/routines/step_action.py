@@ -10,7 +10,7 @@ from typing import Any, ClassVar
 
 from ....module_utils._base.errors import KeyopsError
 from ....module_utils._protocol.common import TaskResult
-from ..._ansible import ansible_internals
+from ..._ansible import module_runner
 from ..._ansible.failures import Failure
 from ..._ansible.lifecycle_action import LifecycleAction
 from ..._ansible.play_access import Entry, PlayAccess, StatResult
@@ -27,8 +27,8 @@ class CallingAction(LifecycleAction):
     @classmethod
     def prepare_worker(cls) -> None:
         """Also load those modules, and the plugins for the role's later tasks."""
-        ansible_internals.load_template_plugins()
-        ansible_internals.load_actions(cls.usual_modules)
+        module_runner.load_template_plugins()
+        module_runner.load_actions(cls.usual_modules)
         super().prepare_worker()
 
     def work(self, play: PlayAccess, options: dict[str, Any]) -> TaskResult:
@@ -37,7 +37,7 @@ class CallingAction(LifecycleAction):
 
     def _run_and_catch_errors(self) -> TaskResult:
         try:
-            ansible_internals.require_evaluated(self._user_options)
+            module_runner.require_evaluated(self._user_options)
             return self.work(self._access_play(self._variables), self._user_options)
         except KeyopsError as error:
             return {"changed": False, "failed": True, **Failure.of_error(error).dump()}

@@ -16,10 +16,10 @@ from ..._ansible.ansible_internals import (
     evaluate,
     iterate_host_variables,
     list_command_playbooks,
-    load_template_plugins,
     read_host_variables,
 )
 from ..._ansible.lifecycle_action import LifecycleAction
+from ..._ansible.module_runner import load_template_plugins
 from ..._ansible.variable_names import KEYS
 from . import inventory_mistakes, station_lists
 from .inventory_mistakes import Host

@@ -11,7 +11,7 @@ from plays.local_play import Controller, task
 #: Stands for a release of ansible-core that no longer calls the overridden method.
 CALLBACK = """
 from ansible.plugins.callback import CallbackBase
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import ModuleRunner
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.module_runner import ModuleRunner
 
 del ModuleRunner._is_pipelining_enabled
 

@@ -15,7 +15,7 @@ from pathlib import Path
 
 import pytest
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.module_runner import (
     buffered_python,
     insert_importer,
 )

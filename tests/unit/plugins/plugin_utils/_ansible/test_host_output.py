@@ -13,7 +13,7 @@ from ansible.plugins.action import ActionBase
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import AnsibleNotKnown
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import host_output
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import ModuleRunner
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.module_runner import ModuleRunner
 
 SENT = {"key": "/srv/\u202e\x85\u2028\x1bü\U0001f511", "number": 1}
 

@@ -16,7 +16,7 @@ import pytest
 from ansible import release
 from ansible.executor import module_common
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import ansible_internals, import_lists
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import import_lists, module_runner
 
 PLUGINS = Path(__file__).parents[5] / "plugins"
 PACKAGE = "ansible_collections.keyops.lifecycle.plugins"
@@ -33,7 +33,7 @@ from ansible.plugins import loader
 from ansible.template import Templar
 
 loader.init_plugin_loader()
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import ansible_internals, host_process
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import module_runner, host_process
 
 def pack(name, context):
     shutil.rmtree(f"{constants.DEFAULT_LOCAL_TMP}/ansiballz_cache", ignore_errors=True)
@@ -53,7 +53,7 @@ def pack(name, context):
 
 parsed = []
 sys.addaudithook(lambda event, arguments: event == "compile" and parsed.append(str(arguments[1])))
-contexts = [ansible_internals._supply_import_lists(), contextlib.nullcontext()]
+contexts = [module_runner._supply_import_lists(), contextlib.nullcontext()]
 print(json.dumps([pack(sys.argv[1], context) for context in contexts]))
 """
 
@@ -110,7 +110,7 @@ def test_ansibles_parser_is_replaced_only_on_tested_releases_and_always_restored
     monkeypatch.setattr(release, "__version__", version)
     original = module_common._compile_module_ast
 
-    with pytest.raises(KeyError), ansible_internals._supply_import_lists():
+    with pytest.raises(KeyError), module_runner._supply_import_lists():
         assert (module_common._compile_module_ast is not original) is is_replaced
         raise KeyError
 

@@ -95,6 +95,7 @@ class TwoVaults(LifecycleAction):
 
     def __init__(self, **args: object) -> None:
         self._task, self._connection, self._templar = Task(**args), None, None
+        self._loader = self._display = None
         self.sent: dict = {}
 
     def _require_pipelining(self) -> None:

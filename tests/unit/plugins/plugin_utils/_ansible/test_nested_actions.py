@@ -6,7 +6,7 @@
 
 from unittest import mock
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import ModuleRunner
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.module_runner import ModuleRunner
 
 #: The value of the variable ``omit`` before ansible-core 2.19.
 OMIT = "__omit_place_holder__0123"
