@@ -15,8 +15,8 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Mapping
-from dataclasses import replace
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
 from .._base import receipt_files
@@ -29,7 +29,7 @@ from .._base.remedy_rows import offer
 from .._lifecycle.archiving import new_receipts
 from .._lifecycle.archiving.examined_keys import ExaminedKey, apply_refusals_to_copies, examine_keys
 from .._lifecycle.archiving.keys_to_archive import is_only_a_copy
-from .._lifecycle.archiving.store import open_stores
+from .._lifecycle.archiving.store import FurtherKeys, open_stores
 from .._pki.keys import certificate_parts
 from .._pki.usage import eligibility, explicit_usage
 from .._pki.usage.key_evidence import Evidence
@@ -40,6 +40,37 @@ from .._stores.openers.sealing import open_store
 
 if TYPE_CHECKING:
     from .._lifecycle.archiving.matched_keys import MatchedKeys
+    from .._lifecycle.archiving.rotated_keys import Predecessors
+
+
+@dataclass(frozen=True)
+class _DeclaredKeys:
+    """What the host has found for the items that are no patterns.
+
+    Attributes:
+        keys: One key for each item, and then the further keys.
+        further: For each item, the keys that it covers in addition to its key in use.
+        predecessors: The old keys, which are not examined yet; None unless the task asks for them.
+        receipted: By location, the ID of each key that a receipt expects, and that may be missing.
+        opened: The digests of the PKCS#12 files that were decrypted.
+    """
+
+    keys: list[ExaminedKey] = field(repr=False)
+    further: Sequence[FurtherKeys]
+    predecessors: Predecessors | None
+    receipted: dict[str, str]
+    opened: frozenset[str]
+    warnings: Sequence[str]
+
+
+@dataclass(frozen=True)
+class _Matches:
+    """The keys that only patterns cover, the report on each pattern, and the digests of decrypted PKCS#12 files."""
+
+    keys: list[ExaminedKey] = field(default_factory=list, repr=False)
+    reports: list[protocol.PatternFacts] = field(default_factory=list)
+    opened: frozenset[str] = frozenset()
+    warnings: Sequence[str] = ()
 
 
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
@@ -65,26 +96,64 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
 
 
 def _gather_facts(task: HostTask[protocol.Options]) -> FlowResult[protocol.FactsReply, protocol.FactsRow]:
-    """Examine the task's keys and the old keys that they replaced, and report whether each may be archived."""
+    """Report whether each key may be archived.
+
+    1. Examine the declared keys, and refuse a copy of a key that belongs at another declared location.
+    2. Examine the old keys that they replaced, and then the matches of the patterns.
+    3. Move the receipts of the keys that have moved.
+    4. Describe the keys, and the signing keys in the host's other files.
+    """
     request = task.read_relay(protocol.FACTS)
     state_dir = receipt_files.choose_state_dir(task.params["state_dir"])
     patterns = [item for item in task.params["keys"] if item.get("match") is not None]
     items = [item for item in task.params["keys"] if item.get("match") is None]
     task = replace(task, params={**task.params, "keys": items})
+
+    declared = _examine_declared(task, request, state_dir)  # 1
+    _refuse_copies(state_dir, declared.keys, request.get("reserved", {}))
+
+    predecessors, predecessor_warnings = _examine_predecessors(task, declared)  # 2
+    old_keys = [key for _index, key in predecessors]
+    declared, matches = _examine_matches(task, patterns, declared, old_keys)
+    warnings = [*declared.warnings, *predecessor_warnings, *matches.warnings]
+
+    if not task.check_mode:
+        _relocate_receipts(state_dir, declared.keys + matches.keys)  # 3
+
+    relay = describe_evidence(declared.keys + old_keys + matches.keys)  # 4
+    if patterns:
+        relay["patterns"] = matches.reports
+    if request.get("other_files"):
+        # Imported here: only the role archive asks for these.
+        from .._lifecycle.archiving import other_signing_keys
+
+        relay["signing_keys"], unread = other_signing_keys.describe(request["other_files"], task.params["other_keys"])
+        warnings += unread
+    relay["opened"] = sorted(declared.opened | matches.opened)
+    relay["receipted"] = declared.receipted
+    relay["not_in_use"] = [item["key"] for item, keys in zip(items, declared.further) if keys.uses_unsupported_key]
+    rows = [build_facts_row(key) for key in declared.keys]
+    relay["identities"], replaced = classify_further_keys(rows[len(items) :], declared.further)
+    relay["predecessors"] = _describe_predecessors(predecessors) + replaced
+    return FlowResult(False, rows[: len(items)], relay=relay, warnings=warnings)
+
+
+def _examine_declared(
+    task: HostTask[protocol.Options], request: protocol.FactsRequest, state_dir: str
+) -> _DeclaredKeys:
+    """Examine the keys that the task's items cover, and find their predecessors while the stores are open."""
+    items = task.params["keys"]
     # Only the location of a key that has a file to itself is an existing path.
     may_be_lost = [item["key"] for item in items if not os.path.exists(KeyLocation.of_item(item).text)]
-    expected_by_receipts = receipt_files.read_expected_keys(state_dir, may_be_lost)
-    expected = [*request.get("belongs", ()), *expected_by_receipts]
+    receipted = receipt_files.read_expected_keys(state_dir, may_be_lost)
+    expected = [*request.get("belongs", ()), *receipted]
 
-    found = None
+    predecessors = None
     with open_stores(task, open_store) as stores:
         further = [stores.get(item).examine_further_keys(item, expected) for item in items]
-        further_indexes: dict[str, int] = {}
-        for index, keys in enumerate(further):
-            further_indexes.update(dict.fromkeys(keys.locations, index))
-            if keys.is_incomplete:
-                expected.append(items[index]["key"])
-        further_items: list[protocol.KeyItem] = [{**items[index], "key": key} for key, index in further_indexes.items()]
+        expected += [item["key"] for item, keys in zip(items, further) if keys.is_incomplete]
+        indexes = _index_further_keys(further)
+        further_items: list[protocol.KeyItem] = [{**items[index], "key": key} for key, index in indexes.items()]
 
         extended_task = replace(task, params={**task.params, "keys": [*items, *further_items]})
         examined, warnings = examine_keys(extended_task, stores, expected, optional=request.get("optional", ()))
@@ -93,60 +162,77 @@ def _gather_facts(task: HostTask[protocol.Options]) -> FlowResult[protocol.Facts
             # Imported here: few tasks ask for predecessors.
             from .._lifecycle.archiving import rotated_keys
 
-            key_ids = {key.evidence.facts.key_id for key in examined if key.evidence}
-            found = rotated_keys.find_predecessors(items, stores, key_ids)
-    _refuse_copies(state_dir, examined, request.get("reserved", {}))
+            predecessors = rotated_keys.find_predecessors(items, stores, _collect_key_ids(examined))
+    return _DeclaredKeys(examined, further, predecessors, receipted, opened, warnings)
 
+
+def _examine_predecessors(
+    task: HostTask[protocol.Options], declared: _DeclaredKeys
+) -> tuple[list[tuple[int, ExaminedKey]], list[str]]:
+    """Return the old keys, each with the index of its item, and the warnings about them and about the further keys."""
     predecessors: list[tuple[int, ExaminedKey]] = []
-    if found:
-        predecessors, problems = rotated_keys.examine_predecessors(task, found, open_store)
-        warnings += problems
-    for keys in further:
-        warnings += keys.warnings
+    warnings: list[str] = []
+    if declared.predecessors is not None:
+        # Imported here: few tasks ask for predecessors.
+        from .._lifecycle.archiving import rotated_keys
 
-    old_keys = [key for _index, key in predecessors]
-    matched: list[ExaminedKey] = []
-    pattern_facts: list[protocol.PatternFacts] = []
-    if patterns:
-        # Imported here: few tasks have a pattern.
-        from .._lifecycle.archiving import matched_keys
+        predecessors, warnings = rotated_keys.examine_predecessors(task, declared.predecessors, open_store)
+    return predecessors, [*warnings, *(warning for keys in declared.further for warning in keys.warnings)]
 
-        found_matches = matched_keys.examine(task, patterns, request.get("unmatched", ()), open_store)
-        warnings += found_matches.warnings
-        opened |= found_matches.opened
-        # A certificate next to a matched copy also refuses the declared key.
-        all_copies = apply_refusals_to_copies(examined + found_matches.keys)
-        examined = all_copies[: len(examined)]
-        declared_ids = {key.evidence.facts.key_id for key in examined + old_keys if key.evidence}
-        declared_ids.update(request.get("reserved", {}).values(), expected_by_receipts.values())
-        matched = matched_keys.drop_copies(all_copies[len(examined) :], declared_ids)
-        pattern_facts = _describe_patterns(found_matches, matched)
-    if not task.check_mode:
-        _relocate_receipts(state_dir, examined + matched)
 
-    relay = describe_evidence(examined + old_keys + matched)
-    if patterns:
-        relay["patterns"] = pattern_facts
-    if request.get("other_files"):
-        # Imported here: only the role archive asks for these.
-        from .._lifecycle.archiving import other_signing_keys
+def _examine_matches(
+    task: HostTask[protocol.Options],
+    patterns: list[protocol.KeyItem],
+    declared: _DeclaredKeys,
+    old_keys: list[ExaminedKey],
+) -> tuple[_DeclaredKeys, _Matches]:
+    """Return the declared keys with any refusals of their matched copies, and the matches that are no copies."""
+    if not patterns:
+        return declared, _Matches()
+    # Imported here: few tasks have a pattern.
+    from .._lifecycle.archiving import matched_keys
 
-        relay["signing_keys"], unread = other_signing_keys.describe(request["other_files"], task.params["other_keys"])
-        warnings += unread
-    relay["opened"] = sorted(opened)
-    relay["receipted"] = expected_by_receipts
-    relay["predecessors"] = [
+    request = task.read_relay(protocol.FACTS)
+    found = matched_keys.examine(task, patterns, request.get("unmatched", ()), open_store)
+    # A certificate next to a matched copy also refuses the declared key.
+    all_copies = apply_refusals_to_copies(declared.keys + found.keys)
+    declared = replace(declared, keys=all_copies[: len(declared.keys)])
+    declared_ids = _collect_key_ids(declared.keys + old_keys)
+    declared_ids.update(request.get("reserved", {}).values(), declared.receipted.values())
+    matched = matched_keys.drop_copies(all_copies[len(declared.keys) :], declared_ids)
+    return declared, _Matches(matched, _describe_patterns(found, matched), found.opened, found.warnings)
+
+
+def _collect_key_ids(keys: Iterable[ExaminedKey]) -> set[str]:
+    """Return the IDs of those of these keys that could be read."""
+    return {key.evidence.facts.key_id for key in keys if key.evidence}
+
+
+def _index_further_keys(further: Sequence[FurtherKeys]) -> dict[str, int]:
+    """Return, by the location of each further key, the index of the item that covers it."""
+    return {location: index for index, keys in enumerate(further) for location in keys.locations}
+
+
+def classify_further_keys(
+    rows: Iterable[protocol.FactsRow], further: Sequence[FurtherKeys]
+) -> tuple[list[protocol.Predecessor], list[protocol.Predecessor]]:
+    """Return the reports on the further keys that are current, and on those that a rotation has replaced."""
+    indexes = _index_further_keys(further)
+    current: list[protocol.Predecessor] = []
+    replaced: list[protocol.Predecessor] = []
+    for row in rows:
+        index = indexes[row["key"]]
+        entries = replaced if row["key"] in further[index].replaced else current
+        entries.append(protocol.Predecessor(index=index, certificate=None, row=row))
+    return current, replaced
+
+
+def _describe_predecessors(predecessors: Iterable[tuple[int, ExaminedKey]]) -> list[protocol.Predecessor]:
+    """Return the report on each old key, given with the index of its item."""
+    return [
         protocol.Predecessor(index=index, certificate=key.item["certificate"], row=build_facts_row(key))
         for index, key in predecessors
     ]
-    relay["not_in_use"] = [item["key"] for item, keys in zip(items, further) if keys.uses_unsupported_key]
-    relay["identities"] = []
-    rows = [build_facts_row(key) for key in examined]
-    for row in rows[len(items) :]:
-        index = further_indexes[row["key"]]
-        entries = relay["predecessors"] if row["key"] in further[index].replaced else relay["identities"]
-        entries.append(protocol.Predecessor(index=index, certificate=None, row=row))
-    return FlowResult(False, rows[: len(items)], relay=relay, warnings=warnings)
 
 
 def _describe_patterns(found: MatchedKeys, keys: list[ExaminedKey]) -> list[protocol.PatternFacts]:
