@@ -23,7 +23,7 @@ from __future__ import annotations
 
 import contextlib
 import os
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from .._base import portability, receipt_files
@@ -64,6 +64,23 @@ class _KeyTarget:
     options: protocol.KeyItem = field(repr=False)
     store: InstallingStore = field(repr=False)
     present: bool
+
+
+@dataclass(frozen=True)
+class RecoveryPlan:
+    """What the step ``recover`` writes. The mappings are by key ID.
+
+    Attributes:
+        to_write: The keys that this run has decrypted.
+        present_ids: The IDs of the keys that the host has afterwards.
+        refused: The error for each key that cannot be decrypted.
+    """
+
+    to_write: list[_KeyTarget]
+    present_ids: set[str]
+    recovered: Mapping[str, approved_keys.RecoveredKey] = field(repr=False)
+    refused: Mapping[str, KeyopsError]
+    certificates: Mapping[str, recovered_certificates.CertificatePlan] = field(repr=False)
 
 
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
@@ -146,59 +163,92 @@ def _recover(
     The host also gets receipts that the keys are archived. ``new_directory`` is a target directory to create, or empty.
     """
     relay = task.read_relay(protocol.RECOVER)
-    records = {}
-    for target in targets:
-        records[target.key_id] = in_memory_recovery.parse_records(
-            relay["keys"][target.key_id]["records"], target.key_id
-        )
+    key_ids = [target.key_id for target in targets]
+    records = {key_id: in_memory_recovery.parse_records(relay["keys"][key_id]["records"], key_id) for key_id in key_ids}
     chains = ChainFinder(relay.get("chain_sources"), state_dir)
     certificates = recovered_certificates.plan_files(_list_items(task), records, new_directory, chains)
 
-    recovered: dict[str, approved_keys.RecoveredKey] = {}
-    refused: dict[str, KeyopsError] = {}
     resealed_ids = _list_keys_to_seal_again(task, state_dir)
     missing = [target for target in targets if not target.present or target.key_id in resealed_ids]
-    if missing:
-        recovered, refused = _decrypt_missing_keys(state_dir, task, missing)
+    recovered, refused = _decrypt_missing_keys(state_dir, task, missing)  # 2 to 4
+    plan = plan_recovery(targets, recovered, refused, certificates)
+
+    warnings = [] if task.check_mode else _write(task, state_dir, plan, new_directory, chains)  # 5
+    unclosed = in_memory_recovery.list_unrecorded_keys(state_dir, task.params["request_id"], plan.present_ids)
+    rows = [_finish_key(target, plan, warnings) for target in targets]
+
+    changed = any(row["changed"] for row in rows)
+    diff = _build_diff(plan.to_write) + recovered_certificates.build_diff(plan.certificates)
+    reply = _build_reply(task, state_dir, targets, plan.present_ids, unclosed)
+    return FlowResult(changed, rows, diff=diff, relay=reply, warnings=warnings + chains.warnings)
+
+
+def plan_recovery(
+    targets: Sequence[_KeyTarget],
+    recovered: Mapping[str, approved_keys.RecoveredKey],
+    refused: Mapping[str, KeyopsError],
+    certificates: Mapping[str, recovered_certificates.CertificatePlan],
+) -> RecoveryPlan:
+    """Decide what to write. A key that is refused gets no certificate file.
+
+    Raises:
+        KeyopsError: Every key is refused. This is the error of the first.
+    """
     if refused and len(refused) == len(targets):
         raise next(iter(refused.values()))
-    for key_id in refused:
-        certificates[key_id] = recovered_certificates.CertificatePlan()
+    no_certificates = {key_id: recovered_certificates.CertificatePlan() for key_id in refused}
+    return RecoveryPlan(
+        to_write=[target for target in targets if target.key_id in recovered],
+        present_ids={target.key_id for target in targets}.difference(refused),
+        recovered=recovered,
+        refused=refused,
+        certificates={**certificates, **no_certificates},
+    )
 
-    to_write = [target for target in missing if target.key_id in recovered]
-    warnings: list[str] = []
-    if not task.check_mode:
-        expected = [target for target in to_write if target.key_id not in relay["disk_key_ids"]]
-        receipts = [_build_receipt(recovered[target.key_id], relay["head"]) for target in expected]
-        _write_receipts(task, state_dir, receipts, [_get_location(target.options) for target in expected])  # 5
-        if new_directory:
-            safe_files.create_private_directory(new_directory)
-        warnings = _install(to_write, recovered, certificates, relay)
-        recovered_certificates.write(certificates)
-        written_keys = {target.key_id: target.options["key"] for target in to_write}
-        warnings += recovered_certificates.list_missing_chains(certificates, written_keys, chains)
 
-    recovered_ids = {target.key_id for target in targets} - set(refused)
-    unclosed = in_memory_recovery.list_unrecorded_keys(state_dir, task.params["request_id"], recovered_ids)
-    rows = []
-    for target in targets:
-        key_id = target.key_id
-        row = _build_row(target, recovered.get(key_id), certificates[key_id], refused.get(key_id))
-        if key_id not in refused and _store_certificate(target, certificates[key_id], warnings):
-            row["changed"] = True
-        rows.append(row)
-    changed = any(row["changed"] for row in rows)
-    diff = _build_diff(to_write) + recovered_certificates.build_diff(certificates)
+def _write(
+    task: HostTask[protocol.Options], state_dir: str, plan: RecoveryPlan, new_directory: str, chains: ChainFinder
+) -> list[str]:
+    """Write the receipts, then the keys, and then the certificate files; return warnings."""
+    relay = task.read_relay(protocol.RECOVER)
+    expected = [target for target in plan.to_write if target.key_id not in relay["disk_key_ids"]]
+    receipts = [_build_receipt(plan.recovered[target.key_id], relay["head"]) for target in expected]
+    _write_receipts(task, state_dir, receipts, [_get_location(target.options) for target in expected])
+    if new_directory:
+        safe_files.create_private_directory(new_directory)
+    warnings = _install(plan.to_write, plan.recovered, plan.certificates, relay)
+    recovered_certificates.write(plan.certificates)
+    written_keys = {target.key_id: target.options["key"] for target in plan.to_write}
+    return warnings + recovered_certificates.list_missing_chains(plan.certificates, written_keys, chains)
+
+
+def _finish_key(target: _KeyTarget, plan: RecoveryPlan, warnings: list[str]) -> protocol.Row:
+    """Give the store of a present key its certificate, and return the key's row. This may add to ``warnings``."""
+    key_id = target.key_id
+    row = _build_row(target, plan.recovered.get(key_id), plan.certificates[key_id], plan.refused.get(key_id))
+    if key_id in plan.present_ids and _store_certificate(target, plan.certificates[key_id], warnings):
+        row["changed"] = True
+    return row
+
+
+def _build_reply(
+    task: HostTask[protocol.Options],
+    state_dir: str,
+    targets: Sequence[_KeyTarget],
+    present_ids: Collection[str],
+    unclosed: list[str],
+) -> protocol.RecoverReply:
+    """Return what the controller records: the installed certificates and, for a policy, how the keys are stored."""
     reply = protocol.RecoverReply(unclosed=unclosed, user=portability.get_user_name(os.geteuid()))
-    present = [target.options for target in targets if target.key_id in recovered_ids]
+    present = [target.options for target in targets if target.key_id in present_ids]
     installed = {} if task.check_mode else recovered_certificates.read_installed(present)
     if installed:
         reply["installed"] = installed
-    if relay.get("describe_files"):
+    if task.read_relay(protocol.RECOVER).get("describe_files"):
         pending = pending_requests.find(state_dir, task.params["request_id"])
-        reply["imported"] = sorted(filter(pending.request.is_for_import, recovered_ids)) if pending else []
+        reply["imported"] = sorted(filter(pending.request.is_for_import, present_ids)) if pending else []
         reply["files"] = {target.key_id: key_file_facts.read(target.path) for target in targets if target.path}
-    return FlowResult(changed, rows, diff=diff, relay=reply, warnings=warnings + chains.warnings)
+    return reply
 
 
 def _list_keys_to_seal_again(task: HostTask[protocol.Options], state_dir: str) -> set[str]:
@@ -289,6 +339,8 @@ def _decrypt_missing_keys(
     state_dir: str, task: HostTask[protocol.Options], missing: list[_KeyTarget]
 ) -> tuple[dict[str, approved_keys.RecoveredKey], dict[str, KeyopsError]]:
     """Decrypt the archived keys that the host lacks; return the keys, and the errors of the others, both by key ID."""
+    if not missing:  # the request may be closed already
+        return {}, {}
     key_ids = [target.key_id for target in missing]
     pending = in_memory_recovery.load_pending_request(state_dir, task.params["request_id"], key_ids)  # 2
     in_memory_recovery.require_requested_locations(pending, [target.options for target in missing])

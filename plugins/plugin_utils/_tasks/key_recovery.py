@@ -15,7 +15,7 @@ import os
 import posixpath
 import re
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import TypeVar
 
@@ -58,82 +58,142 @@ from .._workflows.letters.request_letters import RequestLetters
 _OptionsT = TypeVar("_OptionsT", protocol.Options, data_recovery.Options)
 #: The members of a ``UsedKeyRow``, which name the quorum that released a key.
 _QUORUM_MEMBERS = ("key_id", "record", "group", "agents", "agent_ids")
+_Reply = HostReply[protocol.RecoverReply, protocol.Row]
+
+
+@dataclass(frozen=True)
+class _RequestedKeys:
+    """The keys that a task recovers, and what the vault has for them.
+
+    Attributes:
+        disk_keys: The disk keys among them, by key ID.
+    """
+
+    request_id: str
+    items: Sequence[protocol.KeyItem] = field(repr=False)
+    head: LogHead
+    contents: VaultContents = field(repr=False)
+    disk_keys: Mapping[str, disk_requests.DiskKey]
+
+    @property
+    def disk_items(self) -> list[protocol.KeyItem]:
+        """The items of the disk keys."""
+        return [item for item in self.items if item["key_id"] in self.disk_keys]
+
+    @property
+    def other_items(self) -> list[protocol.KeyItem]:
+        """The items of the keys that are no disk keys."""
+        return [item for item in self.items if item["key_id"] not in self.disk_keys]
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """Recover the approved keys on the owner's host, log the recovery, and close the recovery request."""
+    """Recover the approved keys on the owner's host, log the recovery, and close the recovery request.
+
+    1. Store the approvals that have arrived, and read the keys' records, sealed keys and approvals.
+    2. Relay them to the host, which decrypts and writes the keys. A violation of the policy causes only a warning.
+    3. Write the event, and then have the host close the request.
+    4. Record the keys' locations and certificates, and withdraw the letters of a complete request.
+    5. Fail if the host has refused a key.
+    """
     task, request_id = expand_request_id(task, task.params["request_id"])
     items = _build_items(task, request_id)
     key_ids = [item["key_id"] for item in items]
-    task, file_problems = import_approvals(task, request_id)
+    task, file_problems = import_approvals(task, request_id)  # 1
 
-    event_keys: list[tuple[str, str]] = []
     with task.log.refusals_recorded("recover", key_ids), explain_missing_approvals(task, request_id, file_problems):
-        head = event_log.read_head(task.vault)
-        contents = vault_contents.read(task.vault, request_id, key_ids, for_agent=None)
-        disk_keys = disk_requests.find_disk_keys(contents.revisions)
-        disk_items = [item for item in items if item["key_id"] in disk_keys]
-        for item in disk_items:
-            disk_requests.require_plain_file(disk_keys[item["key_id"]], item)
-        keys = remove_post_quantum_layers(task, contents.keys)
-        other_items = [item for item in items if item["key_id"] not in disk_keys]
-        in_use = _prepare_identities(task, other_items, contents)
-        relay = protocol.RecoverRequest(
-            head=LogHead(number=head.number, digest=head.digest), keys=keys, in_use=in_use, disk_key_ids=list(disk_keys)
-        )
-        chain_warnings: list[str] = []
-        if any(item["certificate"] for item in other_items):
-            relay["chain_sources"] = _list_chain_sources(task, chain_warnings)
-        declared, declaration_warnings = _list_declared_locations(task)
-        if declared:
-            relay["declared"] = declared
-        identities = [item for item in other_items if item["format"] == "age"]
-        relay["predecessors"] = age_identities.find_predecessors(task.vault, task.host, identities)
-        sealing, sealing_warnings = _plan_presealing(task, other_items, contents)
-        if sealing:
-            relay["presealing"] = sealing
-        if task.policy is not None:
-            relay["describe_files"] = True
-        with other_owners.suggest_on_failure(task.vault, request_id, contents.revisions):
+        keys = _read_requested_keys(task, request_id, items)
+        relay, relay_warnings = _build_relay(task, keys)  # 2
+        with other_owners.suggest_on_failure(task.vault, request_id, keys.contents.revisions):
             reply = task.call(protocol.RECOVER, relay, keys=items)
-        policy_warnings, violated_rules = _compare_with_policy(task.policy, other_items, reply, contents)
-        if not task.check_mode:
-            event_keys = _list_event_keys(reply.results, reply.relay["unclosed"], contents)
+        policy_warnings, violated_rules = _compare_with_policy(task.policy, keys.other_items, reply, keys.contents)
+        event_keys = [] if task.check_mode else _list_event_keys(reply.results, reply.relay["unclosed"], keys.contents)
     if event_keys:
-        _log_recovery(task, request_id, event_keys, violated_rules)
-        recovered_disk_ids = disk_keys.keys() & reply.relay["unclosed"]
-        released_disk_keys.add_note(task.vault, recovered_disk_ids, released_disk_keys.RequestNote(request_id))
-        # The ephemeral key is removed last. After an interruption the request stays pending, and the next run logs it.
-        task.call(protocol.CLOSE, protocol.DiskKeys(disk_key_ids=list(disk_keys)), keys=items)
+        _log_recovery(task, request_id, event_keys, violated_rules)  # 3
+        _close_request(task, keys, reply)
 
-    warnings = approving_agents.list_former_quorum_warnings(task.vault, reply.results, contents)
-    for key_id in sorted(standing.find_banned(task.vault, key_ids)):
-        warnings.append(
-            f"key {key_id[:16]}... is banned as compromised: use it only to decrypt old data, then remove it"
-        )
-    warnings += disk_requests.list_doubts(task.vault, list(disk_keys.values()))
-    warnings += policy_warnings + chain_warnings + sealing_warnings + declaration_warnings
-    warnings += _warn_of_unlisted_keys(task, other_items, reply)
+    warnings = [*_warn_of_keys(task, keys, reply), *policy_warnings, *relay_warnings]
+    warnings += _warn_of_unlisted_keys(task, keys.other_items, reply)
     if not task.check_mode:
-        recovered_locations.record_moves(task.vault, task.host, _locate_present(other_items, reply.results), declared)
-        warnings += observed_keys.record_recovered(task.vault, task.host, _list_installed(other_items, reply))
-        if event_keys and task.params["letters"] and _is_complete(task, request_id, reply.results):
-            warnings += withdraw_letters(task, request_id)
-    warnings += contents.problems
-    warnings += file_problems
-    warnings += known_heads.list_warnings(task.vault)
+        warnings += _record_keys(task, keys.other_items, reply, relay.get("declared", []))  # 4
+    if event_keys and task.params["letters"] and _is_complete(task, request_id, reply.results):
+        warnings += withdraw_letters(task, request_id)
+    warnings += [*keys.contents.problems, *file_problems, *known_heads.list_warnings(task.vault)]
     result = add_warnings(reply.raw, warnings)
 
     with (
         explain_missing_approvals(task, request_id, file_problems),
-        other_owners.suggest_on_failure(task.vault, request_id, contents.revisions),
+        other_owners.suggest_on_failure(task.vault, request_id, keys.contents.revisions),
     ):
-        _require_all_recovered(task, reply.results, result)
+        _require_all_recovered(task, reply.results, result)  # 5
+    return {**result, "next_steps": [] if task.check_mode else _list_next_steps(keys)}
 
-    next_steps = []
-    if not task.check_mode:
-        next_steps = [disk_requests.describe_next_steps(disk_keys[item["key_id"]], item["key"]) for item in disk_items]
-    return {**result, "next_steps": next_steps}
+
+def _read_requested_keys(
+    task: ControllerTask[protocol.Options], request_id: str, items: Sequence[protocol.KeyItem]
+) -> _RequestedKeys:
+    """Read what the vault has for the keys; raise OptionError if a disk key's destination is no plain file."""
+    head = event_log.read_head(task.vault)
+    contents = vault_contents.read(task.vault, request_id, [item["key_id"] for item in items], for_agent=None)
+    disk_keys = disk_requests.find_disk_keys(contents.revisions)
+    keys = _RequestedKeys(request_id, items, LogHead(number=head.number, digest=head.digest), contents, disk_keys)
+    for item in keys.disk_items:
+        disk_requests.require_plain_file(disk_keys[item["key_id"]], item)
+    return keys
+
+
+def _build_relay(
+    task: ControllerTask[protocol.Options], keys: _RequestedKeys
+) -> tuple[protocol.RecoverRequest, list[str]]:
+    """Return all that the host needs to recover the keys, and warnings about the optional parts that are missing."""
+    items = keys.other_items
+    relayed_keys = remove_post_quantum_layers(task, keys.contents.keys)
+    in_use = _prepare_identities(task, items, keys.contents)
+    relay = protocol.RecoverRequest(head=keys.head, keys=relayed_keys, in_use=in_use, disk_key_ids=list(keys.disk_keys))
+    chain_warnings: list[str] = []
+    if any(item["certificate"] for item in items):
+        relay["chain_sources"] = _list_chain_sources(task, chain_warnings)
+    declared, declaration_warnings = _list_declared_locations(task)
+    if declared:
+        relay["declared"] = declared
+    identities = [item for item in items if item["format"] == "age"]
+    relay["predecessors"] = age_identities.find_predecessors(task.vault, task.host, identities)
+    sealing, sealing_warnings = _plan_presealing(task, items, keys.contents)
+    if sealing:
+        relay["presealing"] = sealing
+    if task.policy is not None:
+        relay["describe_files"] = True
+    return relay, chain_warnings + sealing_warnings + declaration_warnings
+
+
+def _close_request(task: ControllerTask[protocol.Options], keys: _RequestedKeys, reply: _Reply) -> None:
+    """Note the recovered disk keys for their rotation, and have the host record the recovered keys in its request."""
+    recovered_disk_ids = keys.disk_keys.keys() & reply.relay["unclosed"]
+    released_disk_keys.add_note(task.vault, recovered_disk_ids, released_disk_keys.RequestNote(keys.request_id))
+    # The ephemeral key is removed last. After an interruption the request stays pending, and the next run logs it.
+    task.call(protocol.CLOSE, protocol.DiskKeys(disk_key_ids=list(keys.disk_keys)), keys=keys.items)
+
+
+def _warn_of_keys(task: ControllerTask[protocol.Options], keys: _RequestedKeys, reply: _Reply) -> list[str]:
+    """Return the warnings about a quorum of former agents, banned keys, and disk keys that may not unlock."""
+    warnings = approving_agents.list_former_quorum_warnings(task.vault, reply.results, keys.contents)
+    for key_id in sorted(standing.find_banned(task.vault, [item["key_id"] for item in keys.items])):
+        warnings.append(
+            f"key {key_id[:16]}... is banned as compromised: use it only to decrypt old data, then remove it"
+        )
+    return warnings + disk_requests.list_doubts(task.vault, list(keys.disk_keys.values()))
+
+
+def _record_keys(
+    task: ControllerTask[protocol.Options], items: Sequence[protocol.KeyItem], reply: _Reply, declared: list[str]
+) -> list[str]:
+    """Record in the vault where the host has these keys now, and with which certificates; return warnings."""
+    recovered_locations.record_moves(task.vault, task.host, _locate_present(items, reply.results), declared)
+    return observed_keys.record_recovered(task.vault, task.host, _list_installed(items, reply))
+
+
+def _list_next_steps(keys: _RequestedKeys) -> list[str]:
+    """Return what the operator does with each recovered disk key."""
+    return [disk_requests.describe_next_steps(keys.disk_keys[item["key_id"]], item["key"]) for item in keys.disk_items]
 
 
 def _list_declared_locations(task: ControllerTask[protocol.Options]) -> tuple[list[str], list[str]]:
@@ -147,7 +207,7 @@ def _list_declared_locations(task: ControllerTask[protocol.Options]) -> tuple[li
 def _warn_of_unlisted_keys(
     task: ControllerTask[protocol.Options],
     items: Sequence[protocol.KeyItem],
-    reply: HostReply[protocol.RecoverReply, protocol.Row],
+    reply: _Reply,
 ) -> list[str]:
     """Return a warning if the role writes any of these keys to a file that has no item."""
     listed = task.params.get("_listed_keys")
@@ -217,9 +277,7 @@ def _is_complete(task: ControllerTask[protocol.Options], request_id: str, rows: 
     return present_ids.issuperset(stored_requests.read_verified(task.vault, request_id).key_ids)
 
 
-def _list_installed(
-    items: Sequence[protocol.KeyItem], reply: HostReply[protocol.RecoverReply, protocol.Row]
-) -> dict[str, observed_keys.Certificate | None]:
+def _list_installed(items: Sequence[protocol.KeyItem], reply: _Reply) -> dict[str, observed_keys.Certificate | None]:
     """Return, by location, the certificate that the host has for each recovered key, or None."""
     texts = reply.relay.get("installed", {})
     present_ids = {row.get("key_id") for row in reply.results if not row.get("refusal")}
@@ -251,7 +309,7 @@ def _log_recovery(
 def _compare_with_policy(
     policy: object,
     items: Sequence[protocol.KeyItem],
-    reply: HostReply[protocol.RecoverReply, protocol.Row],
+    reply: _Reply,
     contents: VaultContents,
 ) -> tuple[list[str], Mapping[str, Sequence[str]]]:
     """Return the warnings and, by key ID, the violated rules of those of these keys that are recovered."""

@@ -69,65 +69,48 @@ class ArchivedKeys:
     frozen: Mapping[str, str]
 
 
+@dataclass(frozen=True)
+class _Selection:
+    """The keys to request, and their owner.
+
+    Attributes:
+        archived: What the vault stores about the keys, if selecting them has already read it.
+    """
+
+    items: Sequence[protocol.KeyItem] = field(repr=False)
+    key_owner: str
+    archived: ArchivedKeys | None = None
+    warnings: Sequence[str] = ()
+
+    @property
+    def key_ids(self) -> list[str]:
+        """The IDs of the keys."""
+        return [item["key_id"] for item in self.items]
+
+
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Create a recovery request on the owner's host, and store it in the vault."""
     _check_selection(task.params)
     outbox.choose_directory(task.vault, task.params["letters_dir"])  # validates it before anything changes
-    items = task.params["keys"]
-    key_owner = task.params["key_owner"] or ""
-    archived = None
-    warnings: list[str] = []
-    if task.params["disk"] is not None:
-        with task.log.refusals_recorded("request", []):
-            selected, warnings = disk_requests.select(task.vault, task.params["disk"])
-        key_owner = key_owner or selected.key_owner
-        items = [
-            protocol.KeyItem(
-                key_id=selected.key_id,
-                key=task.params["destination"],
-                pin=None,
-                extractable=False,
-                through_memory=False,
-            )
-        ]
-    elif items is None:
-        with task.log.refusals_recorded("request", []):
-            history = key_history.read(task.vault, key_owner)
-            key_owner = history.owner.name
-            archived, key_ids, warnings = _select_owner_keys(task.vault, history, task.params["email"])
-        items = [
-            protocol.KeyItem(key_id=key_id, key=None, pin=None, extractable=False, through_memory=False)
-            for key_id in key_ids
-        ]
-    else:
-        key_owner = key_history.resolve_owner(task.vault, key_owner).name
-    key_ids = [short_ids.expand_key_id(task.vault, item["key_id"], "key_id") for item in items]
-    items = [{**item, "key_id": key_id} for item, key_id in zip(items, key_ids)]
-    if not key_ids:
-        raise OptionError("keys: there is nothing to request; the vault has no matching archived key")
+    selection = _expand_key_ids(task.vault, _select_keys(task))  # 1
+    items = selection.items
+    key_ids = selection.key_ids
 
     with task.log.refusals_recorded("request", key_ids):
         host_state = standing.require_in_service(task.vault, task.host)
-        if archived is None:
-            archived = _read_archived_keys(task.vault, key_ids, records.read_revisions(task.vault, key_ids))
-        unfrozen = {key_id: archived.revisions[key_id] for key_id in key_ids if key_id not in archived.frozen}
-        records.require_known(task.vault, unfrozen, "keys")
-        require_archived(key_ids, key_owner, archived)
-        destroyed_archives.require_none(_find_destroyed(task.vault, key_ids))
+        archived = _require_recoverable(task.vault, selection)  # 2
         disk_keys = _check_disk_keys(items, archived)
 
         requested = {key_id: archived.revisions[key_id] for key_id in key_ids}
         post_quantum_pair, layer_warnings = layered_approvals.generate_request_key(task.vault, requested)
-        algorithms = {key_id: records.list_valid(requested[key_id])[0].algorithm for key_id in key_ids}
-        for disk_key in disk_keys:  # any host can recover one, even if FIPS mode refuses its curve
-            algorithms.pop(disk_key.key_id, None)
+        algorithms = _list_algorithms(requested, disk_keys)
         relay = protocol.CreateRequest(host=task.host, post_quantum_key=post_quantum_pair, algorithms=algorithms)
-        reply = task.call(protocol.CREATE, relay, keys=items, key_owner=key_owner)
-        request = _verify_returned_request(task, items, key_owner, reply.relay["envelope"])
+        reply = task.call(protocol.CREATE, relay, keys=items, key_owner=selection.key_owner)  # 3
+        request = _verify_returned_request(task, items, selection.key_owner, reply.relay["envelope"])  # 4
         stored_requests.require_unbanned_requester(task.vault, reply.relay["signer_id"], task.params["signing_key"])
 
     policy_warnings, violations = _compare_with_policy(task.policy, items, requested)
-    warnings += policy_warnings
+    warnings = [*reply.warnings, *layer_warnings, *selection.warnings, *policy_warnings]
     warnings += _warn_of_unextractable_keys(items, request)
     warnings += _warn_of_unlisted_keys(task, items, disk_keys, reply.relay["user"])
     warnings += disk_requests.list_doubts(task.vault, disk_keys)
@@ -135,23 +118,81 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     alarm_reasons = alarms.read_with_log(task.vault, key_ids, activity.read_events)
     warnings += alarms.list_warnings(alarm_reasons)
     warnings += describe_problems(archived.revisions[key_id] for key_id in key_ids)
-    result = {
-        **reply.raw,
+    result = {**reply.raw, **_describe_request(request, selection.key_owner, disk_keys), "warnings": warnings}
+
+    if request is not None and not task.check_mode:  # 5
+        envelope = reply.relay["envelope"]
+        stored_requests.require_eligible_requester(task.vault, canonical.decode_base64(envelope), host_state)
+        if disk_keys:
+            _note_disk_request(task.vault, disk_keys, request)
+        result = _store_request(task, key_ids, envelope, result, violations, alarm_reasons)
+    return _write_letters(task, result, alarm_reasons)
+
+
+def _select_keys(task: ControllerTask[protocol.Options]) -> _Selection:
+    """Return the key of the option ``disk``, the keys of the option ``keys``, or else the owner's keys."""
+    key_owner = task.params["key_owner"] or ""
+    if task.params["disk"] is not None:
+        with task.log.refusals_recorded("request", []):
+            disk_key, warnings = disk_requests.select(task.vault, task.params["disk"])
+        item = _build_item(disk_key.key_id, task.params["destination"])
+        return _Selection([item], key_owner or disk_key.key_owner, warnings=warnings)
+    if task.params["keys"] is not None:
+        return _Selection(task.params["keys"], key_history.resolve_owner(task.vault, key_owner).name)
+
+    with task.log.refusals_recorded("request", []):
+        history = key_history.read(task.vault, key_owner)
+        archived, key_ids, warnings = _select_owner_keys(task.vault, history, task.params["email"])
+    return _Selection([_build_item(key_id, None) for key_id in key_ids], history.owner.name, archived, warnings)
+
+
+def _build_item(key_id: str, destination: str | None) -> protocol.KeyItem:
+    """Return an item of ``keys`` for a key that the task does not list."""
+    return protocol.KeyItem(key_id=key_id, key=destination, pin=None, extractable=False, through_memory=False)
+
+
+def _expand_key_ids(vault: Vault, selection: _Selection) -> _Selection:
+    """Return the selection with full key IDs; raise OptionError if it is empty."""
+    if not selection.items:
+        raise OptionError("keys: there is nothing to request; the vault has no matching archived key")
+    items: list[protocol.KeyItem] = [
+        {**item, "key_id": short_ids.expand_key_id(vault, item["key_id"], "key_id")} for item in selection.items
+    ]
+    return replace(selection, items=items)
+
+
+def _require_recoverable(vault: Vault, selection: _Selection) -> ArchivedKeys:
+    """Return what the vault stores about the keys; raise if one is unknown, frozen, another owner's or destroyed."""
+    key_ids = selection.key_ids
+    archived = selection.archived
+    if archived is None:
+        archived = _read_archived_keys(vault, key_ids, records.read_revisions(vault, key_ids))
+    unfrozen = {key_id: archived.revisions[key_id] for key_id in key_ids if key_id not in archived.frozen}
+    records.require_known(vault, unfrozen, "keys")
+    require_archived(key_ids, selection.key_owner, archived)
+    destroyed_archives.require_none(_find_destroyed(vault, key_ids))
+    return archived
+
+
+def _list_algorithms(requested: RevisionsByKey, disk_keys: Iterable[disk_requests.DiskKey]) -> dict[str, str]:
+    """Return, by key ID, the algorithms that the host must support."""
+    algorithms = {key_id: records.list_valid(revisions)[0].algorithm for key_id, revisions in requested.items()}
+    for disk_key in disk_keys:  # any host can recover one, even if FIPS mode refuses its curve
+        algorithms.pop(disk_key.key_id, None)
+    return algorithms
+
+
+def _describe_request(
+    request: RecoveryRequest | None, key_owner: str, disk_keys: Iterable[disk_requests.DiskKey]
+) -> TaskResult:
+    """Return the return values that describe a request. It is None if check mode only predicts it."""
+    return {
         "request_id": request.compute_id() if request else None,
         "expires": request.expires if request else None,
         "results": [protocol.Row(key_id=key_id) for key_id in request.key_ids] if request else [],
         "key_owner": key_owner,
         "volumes": [key.description for key in disk_keys],
-        "warnings": [*reply.warnings, *layer_warnings, *warnings],
     }
-    if task.check_mode or request is None:
-        return _write_letters(task, result, alarm_reasons)
-
-    stored_requests.require_eligible_requester(task.vault, canonical.decode_base64(reply.relay["envelope"]), host_state)
-    if disk_keys:
-        _note_disk_request(task.vault, disk_keys, request)
-    result = _store_request(task, key_ids, reply.relay["envelope"], result, violations, alarm_reasons)
-    return _write_letters(task, result, alarm_reasons)
 
 
 def _verify_returned_request(
