@@ -119,7 +119,7 @@ docs: ## Build the documentation site in .build/docs/html/
 
 .PHONY: check
 check: setup ## Run the quick static checks, and the quick tests of what changed since origin/main
-	@$(run) tests/tools/lint ruff ruff-format mypy yamllint shell
+	@$(run) tests/tools/lint ruff ruff-format complexity mypy yamllint shell
 	@tests=$$($(run) tests/tools/changed-tests); \
 	if [ -z "$$tests" ]; then echo "The change affects no unit test."; exit 0; fi; \
 	$(run) pytest -q -n 2 --tier quick $$tests || [ $$? -eq 5 ]  # 5: all of them are in later tiers
@@ -249,8 +249,8 @@ lint: setup ## Run every static check, including ansible-lint and ansible-test s
 	@$(run) tests/tools/lint
 
 .PHONY: static
-static: setup ## Run ruff and mypy
-	@$(run) tests/tools/stage $@ tests/tools/lint ruff ruff-format mypy
+static: setup ## Run ruff, lizard and mypy
+	@$(run) tests/tools/stage $@ tests/tools/lint ruff ruff-format complexity mypy
 
 .PHONY: static-system
 static-system: setup ## Check YAML, shell scripts, the workflows, the changelog, the tarball and the plugins' documentation
