@@ -133,12 +133,17 @@ soak: ## Repeat kills, faults and fuzzing many times with a new seed, without th
 	@tests/tools/system-packages --soak
 	@$(MAKE) setup agent vault-servers
 	@$(MAKE) --output-sync=target $(installed) -o vault-servers warm= HISTORIES=$$((30 * $${KEYOPS_SOAK:-10})) KEEP_GOING=true --keep-going -j 2 \
-		repetitions simulate systemd systemd-unlock selinux starttls hashicorp molecule-fleet-hashicorp molecule-luks-and-age-sqlite ten-years-variants released-demos without-linux wine-exe tutorial
+		repetitions simulate mutations systemd systemd-unlock selinux starttls hashicorp molecule-fleet-hashicorp molecule-luks-and-age-sqlite ten-years-variants released-demos without-linux wine-exe tutorial
 
 .PHONY: repetitions
 repetitions: setup
 	@KEYOPS_SOAK=$${KEYOPS_SOAK:-10} $(run) tests/tools/stage repetitions \
 		pytest -n 3 --dist loadfile --no-loadscope-reorder $$(grep -lrE '^from harness import .*soak' tests/integration tests/unit | sort)
+
+.PHONY: mutations
+mutations: setup ## List small faults in the code that guards keys which no quick test notices (SAMPLE=150 or all; ONLY=quorum.py; REPEAT=output; BUDGET=20; KEYOPS_SEED)
+	@PYTHONPATH=$(build)/collections:agent:tests/lib $(run) tests/tools/stage $@ python tests/tools/preload.py env -u KEYOPS_SEED -u KEYOPS_SOAK python -m mutations \
+		--seed $(or $(KEYOPS_SEED),$$RANDOM$$RANDOM) $(addprefix --sample=,$(SAMPLE)) $(addprefix --repeat=,$(REPEAT)) $(addprefix --budget=,$(BUDGET)) $(if $(ONLY),--only $(ONLY))
 
 .PHONY: nspawn
 nspawn: ## Stop, kill and delay an ordinary user's scheduled jobs under real systemd, in a container (root; ONLY="stop slow_restart")
