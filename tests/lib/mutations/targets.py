@@ -33,8 +33,11 @@ TARGETS = (
     f"{_CONTROLLER}/_lifecycle/removal/token_removal.py",
     # Archiving, generation and the status
     f"{_CONTROLLER}/_lifecycle/operations/archiving.py",
+    f"{_CONTROLLER}/_custody/archive/archive_plans.py",
     f"{_CONTROLLER}/_lifecycle/operations/generation.py",
+    f"{_CONTROLLER}/_lifecycle/operations/generation_plans.py",
     f"{_HOST}/_tasks/private_key.py",
+    f"{_HOST}/_lifecycle/generation/questions.py",
     f"{_CONTROLLER}/_oversight/status/status_data.py",
 )
 
