@@ -143,7 +143,7 @@ repetitions: setup
 .PHONY: mutations
 mutations: setup ## List small faults in the code that guards keys which no quick test notices (SAMPLE=150 or all; ONLY=quorum.py; REPEAT=output; BUDGET=20; KEYOPS_SEED)
 	@PYTHONPATH=$(build)/collections:agent:tests/lib $(run) tests/tools/stage $@ python tests/tools/preload.py env -u KEYOPS_SEED -u KEYOPS_SOAK python -m mutations \
-		--seed $(or $(KEYOPS_SEED),$$RANDOM$$RANDOM) $(addprefix --sample=,$(SAMPLE)) $(addprefix --repeat=,$(REPEAT)) $(addprefix --budget=,$(BUDGET)) $(if $(ONLY),--only $(ONLY))
+		--seed $(or $(KEYOPS_SEED),$$RANDOM$$RANDOM) $(addprefix --sample=,$(SAMPLE)) $(addprefix --repeat=,$(REPEAT)) $(addprefix --budget=,$(BUDGET)) $(if $(ONLY),--only $(ONLY)) $(if $(TESTS),--tests $(TESTS))
 
 .PHONY: nspawn
 nspawn: ## Stop, kill and delay an ordinary user's scheduled jobs under real systemd, in a container (root; ONLY="stop slow_restart")

@@ -32,6 +32,7 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--sample", default="150", help="the number of mutants, or 'all'")
     parser.add_argument("--only", nargs="+", default=[""], help="parts of the mutants' names, such as a file's name")
     parser.add_argument("--repeat", type=Path, help="try only the survivors in this output of an earlier run")
+    parser.add_argument("--tests", nargs="+", default=[""], help="parts of the paths of the test files to use")
     parser.add_argument("--budget", type=float, default=20, help="CPU seconds of tests for one mutant, or 'inf'")
     return parser.parse_args()
 
@@ -48,16 +49,19 @@ def draw_sample(population: Sequence[Mutant], arguments: argparse.Namespace) -> 
     return [mutant for mutant in candidates if mutant in drawn]
 
 
-def list_test_files() -> list[str]:
-    """Return the files whose quick tests may notice a fault."""
+def list_test_files(parts: Sequence[str]) -> list[str]:
+    """Return the files whose quick tests may notice a fault, and whose paths contain one of these parts."""
     paths = sorted(Path("tests/unit").rglob("test_*.py"))
-    return [str(path) for path in paths if not any(map(path.is_relative_to, targets.UNRELATED_TESTS))]
+    related = [str(path) for path in paths if not any(map(path.is_relative_to, targets.UNRELATED_TESTS))]
+    return [file for file in related if any(part in file for part in parts)]
 
 
-def update_map(reach_map: ReachMap, population: Sequence[Mutant], sample: Sequence[Mutant]) -> None:
+def update_map(
+    reach_map: ReachMap, test_files: Sequence[str], population: Sequence[Mutant], sample: Sequence[Mutant]
+) -> None:
     """Trace the files of tests that are stale for this sample. A fork does it, so that no probe stays behind."""
     paths = {mutant.path for mutant in sample}
-    stale = [file for file in list_test_files() if reach_map.is_stale(file, paths)]
+    stale = [file for file in test_files if reach_map.is_stale(file, paths)]
     if not stale:
         return
     print(f"Tracing {len(stale)} files of tests. A test that fails now is not used.", flush=True)
@@ -72,10 +76,14 @@ def update_map(reach_map: ReachMap, population: Sequence[Mutant], sample: Sequen
 
 
 def try_mutants(
-    reach_map: ReachMap, population: Sequence[Mutant], sample: Sequence[Mutant], budget: float
+    reach_map: ReachMap,
+    test_files: Sequence[str],
+    population: Sequence[Mutant],
+    sample: Sequence[Mutant],
+    budget: float,
 ) -> list[Outcome]:
     """Run the tests of each mutant, and print each outcome at once."""
-    tests = [test for file in list_test_files() for test in reach_map.read_tests(file)]
+    tests = [test for file in test_files for test in reach_map.read_tests(file)]
     reaching = {}
     for mutant in sample:
         name = mutant.name
@@ -129,8 +137,9 @@ def main() -> int:
     print(f"{len(sample)} of {len(population)} mutants, with KEYOPS_SEED={arguments.seed}", flush=True)
     to_try = [mutant for mutant in sample if mutant.name not in harmless_names]
     reach_map = ReachMap(_MAP, population)
-    update_map(reach_map, population, to_try)
-    outcomes = try_mutants(reach_map, population, to_try, arguments.budget)
+    test_files = list_test_files(arguments.tests)
+    update_map(reach_map, test_files, population, to_try)
+    outcomes = try_mutants(reach_map, test_files, population, to_try, arguments.budget)
 
     killed = [outcome for outcome in outcomes if outcome.killer]
     survivors = [outcome for outcome in outcomes if not outcome.killer]
