@@ -101,7 +101,10 @@ def _load(module: ModuleType, tree: ast.Module) -> None:
     for function in gc.get_referrers(vars(module)):
         if isinstance(function, FunctionType) and function.__globals__ is vars(module):
             code = function.__code__
-            function.__code__ = codes.get((code.co_name, code.co_firstlineno), code)
+            new_code = codes.get((code.co_name, code.co_firstlineno), code)
+            if code.co_freevars and not new_code.co_freevars:  # the fault has removed a method's only super()
+                new_code = new_code.replace(co_freevars=code.co_freevars)
+            function.__code__ = new_code
     gc.freeze()
 
 
