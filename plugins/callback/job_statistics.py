@@ -18,6 +18,8 @@ description:
   - It also names the hosts and keys that failed, including lost keys, and has each key's outcome and its certificate's
     expiry time after a rotation. Of a failing audit, it has the lost keys among the 100 most severe findings.
   - It lists the hosts of the inventory, and states whether the run had a limit.
+  - For the role C(apply), it names the hosts that the role has reached, and those on which the role has failed, even if
+    the play has rescued or ignored the failure.
   - If the run is terminated, the file names the hosts for which it was waiting.
   - For the playbook C(people), it has the numbers of people who are listed, have a change or have a problem.
   - Only numbers, key references, error classes and a digest are read from M(keyops.lifecycle.key_archive),
@@ -51,6 +53,7 @@ from typing import Any
 from ansible.plugins.callback import CallbackBase
 
 from ..plugin_utils._ansible.ansible_internals import get_callback_host, unpack_callback_result
+from ..plugin_utils._ansible.apply_statistics import APPLY, ApplyStatistics
 from ..plugin_utils._ansible.job_statistics import Statistics, name_counted_module
 from ..plugin_utils._oversight.report.host_progress import HostProgress
 
@@ -71,6 +74,7 @@ class CallbackModule(CallbackBase):
         super().__init__(*arguments, **options)
         self._statistics = Statistics()
         self._progress = HostProgress()
+        self._apply = ApplyStatistics()
         self._main_process = os.getpid()
         self._last_write = time.monotonic()
         self._is_prepared = False
@@ -101,14 +105,20 @@ class CallbackModule(CallbackBase):
             variables = play.get_variable_manager().get_vars()
             self._progress.take_inventory(variables["groups"]["all"], is_limited=bool(variables.get("ansible_limit")))
 
+    def v2_playbook_on_no_hosts_matched(self) -> None:
+        """Record that a play has no host."""
+        self._apply.has_empty_play = True
+
     def v2_runner_on_start(self, host: Any, task: Any) -> None:
         """Record that the run waits for a host."""
         self._progress.start_task(str(host.get_name()), _name_action(task))
 
     def v2_runner_on_skipped(self, result: Any) -> None:
         """Record that the run no longer waits for a host."""
-        task, _returned = unpack_callback_result(result)
-        self._progress.skip_task(get_callback_host(result), _name_action(task))
+        task, returned = unpack_callback_result(result)
+        host = get_callback_host(result)
+        self._progress.skip_task(host, _name_action(task))
+        self._apply.skip_task(host, _name_action(task), returned)
 
     def v2_runner_on_ok(self, result: Any) -> None:
         """Add the result of a task that succeeded on a host to the statistics."""
@@ -134,6 +144,8 @@ class CallbackModule(CallbackBase):
     def _record_failure(self, result: Any) -> None:
         host = get_callback_host(result)
         self._statistics.take_failure(host, self._progress.is_unreachable(host))
+        task, _returned = unpack_callback_result(result)
+        self._apply.interrupted.update(self._progress.inventory if task.run_once else [host])
 
     def _count_task_result(self, result: Any, status: dict[str, Any] | None = None) -> None:
         """Count a task's result. ``status`` has the flag ``failed`` or ``unreachable`` to add to it."""
@@ -141,12 +153,16 @@ class CallbackModule(CallbackBase):
         host = get_callback_host(result)
         outcome = {**returned, **(status or {})}
         self._progress.end_task(host, _name_action(task), outcome)
+        self._apply.end_task(host, _name_action(task), str(task.get_name()), outcome)
 
         module = name_counted_module(_name_action(task))
         check_mode = bool(task.check_mode)
         self._statistics.take(module, outcome, task.args or {}, check_mode)
         self._statistics.take_keys(host, module, outcome, check_mode)
         self._statistics.take_people(host, module, outcome)
+        if module == APPLY:
+            call = self._apply.enter_step(host, is_resumed=bool(outcome.get("is_resumed")))
+            self._statistics.take_apply(host, call, outcome, check_mode)
         if time.monotonic() - self._last_write >= _WRITE_INTERVAL:
             self._write_statistics()
 
@@ -154,7 +170,7 @@ class CallbackModule(CallbackBase):
         """Write the statistics to the file that the option ``path`` names, if it is set."""
         path = self.get_option("path")
         if path and os.getpid() == self._main_process:  # a worker inherits the signal handler, and outdated statistics
-            self._statistics.write(Path(path), **self._progress.dump())
+            self._statistics.write(Path(path), **self._progress.dump(), **self._apply.dump())
         self._last_write = time.monotonic()
 
 

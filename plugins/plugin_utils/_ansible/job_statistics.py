@@ -20,6 +20,7 @@ from pathlib import Path
 from typing import Any
 
 from ...module_utils._base.errors import KeyLost
+from .apply_statistics import Call
 from .rotation_statistics import RotatedKey, read_disk_outcomes, read_rotated_keys
 
 FORMAT = "keyops-job-statistics/1"
@@ -100,6 +101,28 @@ class Statistics:
                 self._record_service_errors(host, task_result)
         return True
 
+    def take_apply(self, host: str, call: Call, result: Mapping[str, Any], check_mode: bool) -> None:
+        """Record a step of a call of the role apply. Its result is that of a provisioning, with one of a rotation."""
+        if not call.is_counted and ("archived" in result or "disks" in result):
+            call.is_counted = True
+            self._count_provisioned(result, None, check_mode)
+        self._record_slow_services(host, result)
+
+        rotation = result.get("_rotation")
+        rotated = read_rotated_keys(rotation, check_mode) if isinstance(rotation, Mapping) else None
+        failed = {key for key, row in (rotated or {}).items() if row["outcome"] == "failed"}
+        if _has_failed(result):
+            failed.update(_list_failed_keys(PROVISION, result), _list_service_errors(result))
+            if isinstance(result.get("uncertified"), Mapping):
+                failed.update(map(str, result["uncertified"]))
+
+        finished = call.failed_keys & (rotated or {}).keys()
+        call.failed_keys = (call.failed_keys - finished) | failed
+        self._update_failed_keys(host, call.all_failed_keys, superseded=finished)
+        if rotated:
+            self.rotation.setdefault(host, {}).update(rotated)
+        self._mark_failed(host, call.all_failed_keys)
+
     def take_people(self, host: str, action: str, result: Mapping[str, Any]) -> bool:
         """Record a station's totals, and return whether the result has any. They include the run's earlier tasks."""
         totals = result.get("totals")
@@ -116,10 +139,12 @@ class Statistics:
 
     def _record_service_errors(self, host: str, result: Mapping[str, Any]) -> None:
         """Record the keys whose services have failed, as after a rotation has written their ``crl_file``."""
-        services = result.get("services")
-        errors = services.get("errors") if isinstance(services, Mapping) else None
-        keys = [str(key) for key in errors] if isinstance(errors, Mapping) else []
+        keys = _list_service_errors(result)
         self._update_failed_keys(host, keys)
+        self._mark_failed(host, keys)
+
+    def _mark_failed(self, host: str, keys: Iterable[str]) -> None:
+        """Replace the outcome that a rotation has reported for these keys."""
         for key in self.rotation.get(host, {}).keys() & keys:
             self.rotation[host][key]["outcome"] = "failed"
 
@@ -163,10 +188,7 @@ class Statistics:
         elif action == LOG:
             self._record_log(result)
         elif action == PROVISION:
-            archived = result.get("archived")
-            if isinstance(archived, Mapping) and not archived.get("skipped"):
-                self.take(ARCHIVE, archived, {"keys": options.get("archive")}, check_mode)
-            self._count_disks(result.get("disks"), check_mode)
+            self._count_provisioned(result, options.get("archive"), check_mode)
         elif action == DISKS and items:
             self._count_disks(items, check_mode)
         elif items:
@@ -175,6 +197,12 @@ class Statistics:
             wanted = options.get("disks" if action == DISKS else "keys")
             self._count("pending", len(wanted) if isinstance(wanted, list) else 0)
         return True
+
+    def _count_provisioned(self, result: Mapping[str, Any], to_archive: object, check_mode: bool) -> None:
+        archived = result.get("archived")
+        if isinstance(archived, Mapping) and not archived.get("skipped"):
+            self.take(ARCHIVE, archived, {"keys": to_archive}, check_mode)
+        self._count_disks(result.get("disks"), check_mode)
 
     def _count_archived(self, rows: Iterable[Mapping[str, Any]], check_mode: bool) -> None:
         for row in rows:
@@ -230,6 +258,13 @@ def _list_rows(result: Mapping[str, Any], member: str = "results") -> list[Mappi
     if not isinstance(rows, list):
         return []
     return [row for row in rows if isinstance(row, Mapping)]
+
+
+def _list_service_errors(result: Mapping[str, Any]) -> list[str]:
+    """Return the keys whose services have failed."""
+    services = result.get("services")
+    errors = services.get("errors") if isinstance(services, Mapping) else None
+    return [str(key) for key in errors] if isinstance(errors, Mapping) else []
 
 
 def _list_failed_keys(action: str, result: Mapping[str, Any]) -> list[str]:

@@ -68,6 +68,7 @@ class Needs:
 
 _NEEDS = {
     "archive": Needs((_GROUPS, _POLICY), reads_roles=True, only_to_archive=True),
+    "apply": Needs((_GROUPS, _POLICY), reads_roles=True),
     "provision": Needs((_GROUPS, _POLICY), reads_roles=True),
     "rotate": Needs((_GROUPS, _POLICY), reads_roles=True),
     "audit": Needs((_GROUPS, _POLICY), reads_roles=True),

@@ -32,8 +32,10 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TextIO
 
+from job_apply import has_used_apply, remember_apply, validate_apply
 from job_check import check_job
 from job_files import (
+    NO_STATISTICS,
     SKIPPED,
     TIMED_OUT,
     UNUSABLE,
@@ -54,7 +56,6 @@ from job_run import CALLBACK, call_failure_hook, run_playbook
 from job_secret_id import check_remaining_lifetime, renew_secret_id
 
 EVENT_LOG_TRUNCATED = 65  # the event log no longer contains the head that the last run saw
-NO_STATISTICS = 70  # the callback plugin did not run, or a playbook's verdict or the event log head is missing
 NOT_WRITTEN = 74  # the state, the metrics or the log could not be written
 
 
@@ -66,6 +67,7 @@ class Run:
         statistics: What the callback plugin has recorded.
         metrics: The values that the runner has measured itself.
         expiry_times: The expiry times after this run, or None if it has not updated them.
+        uses_apply: Whether this run or an earlier one has called the role apply.
         problems: Everything that has gone wrong. The first problem decides the exit status.
     """
 
@@ -74,6 +76,7 @@ class Run:
     statistics: dict = field(default_factory=dict)
     metrics: dict = field(default_factory=dict)
     expiry_times: ExpiryTimes | None = None
+    uses_apply: bool = False
     problems: list[Problem] = field(default_factory=list)
 
     @property
@@ -176,7 +179,10 @@ def run_and_validate(job: Job, run: Run, lock: int, log: Log) -> None:
             status = run_playbook(job, previous_head, lock, output, log)
     finally:
         run.statistics = read_valid_statistics(job, log)
+        run.uses_apply = bool(run.statistics.get("apply")) or has_used_apply(job, log)
     validate_run(job, status, run.statistics, previous_head)
+    if run.uses_apply:
+        validate_apply(job, run.statistics)
 
     head = get_event_log_head(run.statistics) or previous_head
     write_atomically(job.state_file, json.dumps({"last_success": round(run.start_time, 3), "head": head}))
@@ -202,8 +208,9 @@ def run_locked(job: Job, run: Run, lock: int, log: Log) -> None:
             maintain_secret_id(job, run, log)
 
     ignore_sigterm()  # the remaining steps are brief
-    run.expiry_times = update_expiry_times(job, run.statistics, has_succeeded, log)
+    run.expiry_times = update_expiry_times(job, run.statistics, has_succeeded, run.uses_apply, log)
     update_history(job, run.statistics, run.expiry_times, log)
+    remember_apply(job, run.statistics)
 
 
 def write_metrics(job: Job, run: Run, log: TextIO) -> None:

@@ -20,6 +20,9 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any, TextIO
 
+FAILED = 2  # as in ansible-playbook, a host has failed
+UNREACHABLE = 4  # as in ansible-playbook, a host was unreachable
+NO_STATISTICS = 70  # the callback plugin did not run, or a playbook's verdict or the event log head is missing
 SKIPPED = 75  # the previous run is still in progress
 UNUSABLE = 78  # the configuration, the environment file or the state is unusable
 TIMED_OUT = 124  # this run, or the previous one, has exceeded its time limit
@@ -113,6 +116,7 @@ class Job:
         self.statistics_file = self.directory / "statistics.json"
         self.expiry_file = self.directory / "expiry.json"
         self.history_file = self.directory / "history.json"
+        self.apply_file = self.directory / "apply.json"
         self.variables_file = self.directory / "variables.json"
         self.skipped_runs_file = self.directory / "skipped"
         self.secret_id_file = self.directory / "secret_id.json"
@@ -212,6 +216,7 @@ def has_valid_names(statistics: dict) -> bool:
         all(is_name_list(statistics.get(name, [])) for name in host_lists)
         and is_mapping_of(statistics.get("awaited_seconds", {}), is_count)
         and is_count(statistics.get("missed_verdicts", 0))
+        and is_apply_calls(statistics.get("apply"))
         and is_mapping_of(statistics.get("verdict", {}), is_count)
         and is_mapping_of(statistics.get("causes", {}), lambda cause: isinstance(cause, str))
         and is_mapping_of(statistics.get("failed_keys", {}), is_name_list)
@@ -224,6 +229,17 @@ def has_valid_names(statistics: dict) -> bool:
 def is_name_list(value: object) -> bool:
     """Return whether a value is a list of strings."""
     return isinstance(value, list) and all(isinstance(name, str) for name in value)
+
+
+def is_apply_calls(value: object) -> bool:
+    """Return whether a value is None or a well-formed result of a run's calls of the role apply."""
+    if value is None:
+        return True
+    return (
+        isinstance(value, dict)
+        and all(is_name_list(value.get(name)) for name in ("reached_hosts", "failed_hosts", "interrupted_hosts"))
+        and isinstance(value.get("has_empty_play"), bool)
+    )
 
 
 def is_rotated_key(value: object) -> bool:

@@ -88,6 +88,8 @@ def read_causes(statistics: dict) -> dict[str, str]:
     """Return the cause for each host that has failed, has a failed key, or had not answered when the run ended."""
     known = {**statistics.get("causes", {}), **dict.fromkeys(statistics.get("unfinished_hosts", ()), "unfinished")}
     failed = {*statistics.get("failed_hosts", ()), *statistics.get("failed_keys", ())}
+    if statistics.get("apply"):
+        failed.update(statistics["apply"]["failed_hosts"])
     causes = {host: known.get(host, "other") for host in sorted(failed)}
     for host in statistics.get("awaited_seconds", ()):
         causes.setdefault(host, "awaited")
@@ -180,29 +182,46 @@ def log_hosts(statistics: dict, log: TextIO) -> None:
             write_log_line(log, escape_name(f"{title}: {', '.join(hosts)}"))
 
 
+def list_covered_hosts(hosts: Collection[str], statistics: dict) -> set[str]:
+    """Return the hosts of which a successful run has reported every key. Without a limit, those are all ``hosts``."""
+    verdict = statistics.get("verdict", {})
+    if verdict.get("unfinished") or verdict.get("postponed") or statistics.get("unvisited_hosts"):
+        return set()
+
+    calls = statistics.get("apply")
+    if not calls:
+        return set(statistics.get("visited_hosts", ()) if statistics.get("is_limited") else hosts)
+
+    covered = set(hosts)
+    if statistics.get("is_limited") or calls["has_empty_play"]:
+        covered = {*calls["reached_hosts"], *statistics.get("visited_hosts", ())}
+    return covered.difference(calls["interrupted_hosts"])
+
+
 def list_gone_hosts(hosts: Collection[str], statistics: dict, has_succeeded: bool) -> set[str]:
     """Return those of ``hosts`` that have no certificate to watch any longer, unless this run has reported one.
 
     That is true of a host that has left the inventory, and of one that a complete run has covered.
     """
-    verdict = statistics.get("verdict", {})
-    has_work_left = verdict.get("unfinished") or verdict.get("postponed") or statistics.get("unvisited_hosts")
-    gone = set()
-    if has_succeeded and not has_work_left:
-        gone.update(statistics.get("visited_hosts", ()) if statistics.get("is_limited") else hosts)
+    gone = list_covered_hosts(hosts, statistics) if has_succeeded else set()
 
     # An empty inventory may be an unreadable one, and a playbook that fails early may not have added its hosts yet.
     inventory_hosts = statistics.get("inventory_hosts")
-    if inventory_hosts and (verdict or statistics.get("rotation")):
+    if inventory_hosts and (statistics.get("verdict") or statistics.get("rotation")):
         gone.update(set(hosts).difference(inventory_hosts))
     return gone
 
 
-def update_expiry_times(job: Job, statistics: dict, has_succeeded: bool, log: TextIO) -> ExpiryTimes:
-    """Combine the expiry times of this run with those of earlier runs, and save and return them."""
+def update_expiry_times(job: Job, statistics: dict, has_succeeded: bool, uses_apply: bool, log: TextIO) -> ExpiryTimes:
+    """Combine the expiry times of this run with those of earlier runs, and save and return them.
+
+    A rotation reports all keys of its host. A call of apply reports only its own, and a later call may not have run.
+    """
     earlier = read_expiry_times(job, log)
-    superseded = list_gone_hosts(earlier, statistics, has_succeeded).union(statistics.get("rotation", {}))
-    expiry_times = {host: keys for host, keys in earlier.items() if host not in superseded}
+    superseded = list_gone_hosts(earlier, statistics, has_succeeded)
+    if not uses_apply:
+        superseded.update(statistics.get("rotation", {}))
+    expiry_times = {host: dict(keys) for host, keys in earlier.items() if host not in superseded}
     for host, key, row in iterate_rotation(statistics):
         candidates = [row["expires"]]
         if row["outcome"] == "failed":  # its service may still present an older certificate than the file has
