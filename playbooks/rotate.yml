@@ -5,6 +5,7 @@
 # Rotate the keys that are due (docs/reference/rotation.md): ansible-playbook -i inventory keyops.lifecycle.rotate [--check --diff]
 #   all keys older than a time:     -e keyops_rotate_before=2026-11-22T12:00:00Z
 #   one of them:                    the same and -e keyops_rotate_only=/etc/keyops/mail.key
+#   new certificates, same keys:    -e keyops_renew_before=2026-11-22T12:00:00Z
 #   a key that an audit named:      -e '{"keyops_rotate_key_ids": ["3b0c44..."]}'
 #   one host after the other:       -e keyops_serial=1
 - name: Require a host to work on

@@ -44,6 +44,13 @@ options:
   before:
     description: Rotate keys that were generated before this time, as in M(keyops.lifecycle.key_rotation_info).
     type: str
+  renew_before:
+    description:
+      - Renew the certificates that were installed before this time, and keep their keys. It is written like O(before),
+        and must be in the past.
+      - A CA's certificate is renewed only if O(only) names its key.
+    type: str
+    version_added: 1.7.0
   ahead:
     description: How long before its expiry a key is due at most, as in M(keyops.lifecycle.key_rotation_info).
     type: str
@@ -212,6 +219,7 @@ ARGUMENT_SPEC = {
     "only": {"type": "list", "elements": "str", "default": []},
     "key_ids": {"type": "list", "elements": "str", "default": [], "no_log": False},
     "before": {"type": "str"},
+    "renew_before": {"type": "str"},
     "ahead": {"type": "str", "default": "30d"},
     "keep": {"type": "str"},
     "compromised": {"type": "list", "elements": "str", "default": []},

@@ -129,6 +129,8 @@ class NewCertificate(TypedDict):
     #: The ``digest`` that the file had in the step ``look``, and must still have.
     digest: str
     asked: str
+    #: The time on the controller's clock.
+    now: str
 
 
 class RefusedCertificate(TypedDict):

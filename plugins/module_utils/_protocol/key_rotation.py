@@ -109,6 +109,8 @@ class InspectionRow(CurrentCertificate):
     algorithm: str | None
     usage: str | None
     modified: str | None
+    #: When the certificate in use was installed.
+    installed: str | None
     #: The digest of the sealed key in this host's receipt.
     archived: str | None
     #: The key file has no usage attribute, so another program generated it.

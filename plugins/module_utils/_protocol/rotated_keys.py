@@ -21,6 +21,7 @@ class Options(DiskOptions, CriteriaOptions, StateDirOptions, PolicyOptions):
     keys: list[dict[str, Any]]
     issuer: dict[str, Any] | None
     only: list[str]
+    renew_before: str | None
     compromised: list[str]
     exports: list[dict[str, Any]]
     key_owner: str | None
@@ -66,6 +67,8 @@ class SuppliedRequest(TypedDict):
     key_id: str
     #: The digest of its file.
     digest: str
+    #: The time on the controller's clock.
+    now: str
 
 
 BATCH: Step[Request, Reply, None] = Step("steps")

@@ -22,6 +22,7 @@ Steps ``publish`` and ``withdraw``: see webroot_challenges.py.
 from __future__ import annotations
 
 import contextlib
+import datetime
 import hashlib
 import os
 from collections.abc import Mapping, Sequence
@@ -68,6 +69,7 @@ class _Installation:
     state_files: list[safe_files.NewFile]
     backup_path: str
     former_ca_name: safe_files.NewFile | None
+    controller_time: datetime.datetime
 
 
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
@@ -398,11 +400,12 @@ def _check_kind(file: CertificateFile | None, path: str, kind: str) -> Certifica
     return file
 
 
-def install(item: protocol.KeyItem, content: str, state_dir: str, warnings: list[str]) -> protocol.WriteRow:
+def install(item: protocol.KeyItem, content: str, now: str, state_dir: str, warnings: list[str]) -> protocol.WriteRow:
     """Install a validated PEM chain that the operator has obtained. The caller prevents concurrent changes."""
     current = _read_certificate(item)
     path = item["certificate"]
-    new = protocol.NewCertificate(path=path, content=content, digest=current.digest if current else "", asked="")
+    digest = current.digest if current else ""
+    new = protocol.NewCertificate(path=path, content=content, digest=digest, asked="", now=now)
     (row,) = _install_certificates([new], {path: item}, state_dir, warnings)
     if not row["error"]:
         uninstalled_certificates.remove(state_dir, path)
@@ -430,9 +433,9 @@ def _install_certificates(
         del installations[path]
 
     try:
-        _write_files(list(installations.values()))
+        _write_files(list(installations.values()), state_dir)
     except FileError:  # one batch is faster, but does not reveal whose file it is
-        errors.update(_write_separately(installations))
+        errors.update(_write_separately(installations, state_dir))
 
     rows: list[protocol.WriteRow] = []
     for new in new_certificates:
@@ -501,7 +504,8 @@ def _plan_installation(new: protocol.NewCertificate, item: protocol.KeyItem, sta
         from .._pki.ca import ca_history
 
         former_ca_name = ca_history.plan_former_name(path, old.certificates, chain[0])
-    return _Installation(new_ders[0], new_file, existing, [*backups, note_file], backup_path, former_ca_name)
+    now = times.parse(new["now"])
+    return _Installation(new_ders[0], new_file, existing, [*backups, note_file], backup_path, former_ca_name, now)
 
 
 def _require_no_clock_conflict(path: str, new: CertificateFacts, installed: CertificateFacts) -> None:
@@ -521,7 +525,7 @@ def _read_validity(certificate: CertificateFacts) -> clocks.Validity | None:
     return clocks.parse_validity(description["not_before"], description["not_after"])
 
 
-def _write_files(installations: Sequence[_Installation]) -> None:
+def _write_files(installations: Sequence[_Installation], state_dir: str) -> None:
     """Write the backups and installation notes, and then the certificates."""
     state_files = []
     for installation in installations:
@@ -530,20 +534,22 @@ def _write_files(installations: Sequence[_Installation]) -> None:
             safe_directories.create_with_parents(os.path.dirname(installation.former_ca_name.path), 0o755)
             safe_files.replace(installation.former_ca_name)
     installed_certificates.store(state_files)
+    for installation in installations:
+        installed_certificates.record_time(state_dir, installation.der, installation.controller_time)
 
     new_files = [installation.new_file for installation in installations]
     old_files = [installation.old_file for installation in installations]
     safe_files.replace_all(new_files, old_files)
 
 
-def _write_separately(installations: Mapping[str, _Installation]) -> dict[str, ErrorRow]:
+def _write_separately(installations: Mapping[str, _Installation], state_dir: str) -> dict[str, ErrorRow]:
     """Finish the installations of a failed batch one by one, and return the errors by certificate path."""
     errors = {}
     for path, installation in installations.items():
         try:
             existing = safe_files.read_existing(path)
             if existing is None or existing.content != installation.new_file.content:
-                _write_files([installation])
+                _write_files([installation], state_dir)
         except FileError as error:
             errors[path] = _describe_error(error)
     return errors

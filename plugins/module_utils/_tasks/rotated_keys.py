@@ -105,7 +105,7 @@ def _install_supplied(task: HostTask[Any]) -> FlowResult[None, WriteRow]:
     supplied = rotation_certificates.read_supplied(item, request["key_id"], request["digest"])
     warnings = rotation_certificates.warn_of_dropped_names(item)
     state_dir = receipt_files.choose_state_dir(task.params["state_dir"])
-    row = key_certificate.install(item, supplied.text, state_dir, warnings)
+    row = key_certificate.install(item, supplied.text, request["now"], state_dir, warnings)
     return FlowResult(not row["error"], [row], warnings=warnings)
 
 

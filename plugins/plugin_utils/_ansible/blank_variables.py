@@ -25,7 +25,7 @@ _MAY_BE_BLANK = """
     people_departures people_dir people_domains people_lost_device people_new_device people_passwords_to
     people_resend policy predecessor proof_sample rebuilt receipts recipient_file recover_into recover_keys
     report_metrics_file report_title request_all request_destination request_email request_file returned revoke_first
-    revoked_by_hand rotate_before state_dir status_file unfreeze vault_copy wheels write_off
+    renew_before revoked_by_hand rotate_before state_dir status_file unfreeze vault_copy wheels write_off
 """
 
 

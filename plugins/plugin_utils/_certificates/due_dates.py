@@ -77,20 +77,20 @@ def read_ahead(period: str, now: datetime.datetime) -> datetime.timedelta:
     return periods.add_period(now, period) - now
 
 
-def read_before(text: str) -> datetime.datetime:
-    """Parse the option ``before``, the time before which keys count as too old; wait if it is a few seconds ahead.
+def read_before(text: str, option: str = "before", effect: str = "keys would be rotated") -> datetime.datetime:
+    """Parse an option with the time before which keys or certificates are too old; wait if it is a few seconds ahead.
 
-    A later time is refused, because new keys would be due again on every run until then.
+    A later time is refused, because new ones would be due again on every run until then.
     """
     try:
         before = times.parse(text)
     except FormatError as error:
-        raise OptionError(f"before: {error}") from error
+        raise OptionError(f"{option}: {error}") from error
 
     remaining = before - times.now()
     if remaining > _MAX_CLOCK_SKEW:
         raise OptionError(
-            f"before: {text} is in the future (it is now {times.format_time(times.now())}), so keys would be rotated "
+            f"{option}: {text} is in the future (it is now {times.format_time(times.now())}), so {effect} "
             "again on every run until then; specify a time in the past"
         )
     time.sleep(max(remaining.total_seconds(), 0))

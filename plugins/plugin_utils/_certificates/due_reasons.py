@@ -21,10 +21,13 @@ from ...module_utils._base.formats.names import escape_controls
 from ...module_utils._base.remedy_rows import offer
 from .._state.ledger.archive_defects import ArchiveDefect
 from .._state.ledger.certificate_standing import RevocationCause
-from .._state.ledger.commands import format_rotation_option
+from .._state.ledger.commands import format_option, format_renewal_options, format_rotation_option
 from . import due_dates, placeholders
 from .ca_lineages import CaChange
 from .key_facts import Criteria, InstalledCertificate, KeyFacts, KeyOptions
+
+#: How the reason of ``Check.INSTALLED_BEFORE`` begins. The summary of a run recognizes it in a result by this.
+INSTALLED_BEFORE_TEXT = "its certificate was installed before"
 
 
 class ForHost(enum.Enum):
@@ -79,6 +82,7 @@ class Check(enum.Enum):
     RENEWAL_REQUESTED = (17, ForHost.CERTIFICATE_DUE, ForPerson.KEPT)
     ISSUER_CHANGED = (18, ForHost.CERTIFICATE_DUE, ForPerson.MOVE_TO_ISSUER)
     PLACEHOLDER = (19, ForHost.CERTIFICATE_DUE, ForPerson.KEPT)
+    INSTALLED_BEFORE = (20, ForHost.CERTIFICATE_DUE, ForPerson.KEPT)
 
     def __init__(self, _number: int, for_host: ForHost, for_person: ForPerson) -> None:
         self.for_host = for_host
@@ -89,6 +93,8 @@ OUTDATED = frozenset(check for check in Check if check.for_host is ForHost.OUTDA
 EXPOSED = frozenset(check for check in Check if check.for_host is ForHost.EXPOSED)
 UNRECOVERABLE = frozenset(check for check in Check if check.for_host is ForHost.UNRECOVERABLE)
 OF_CERTIFICATE = frozenset(check for check in Check if check.for_host is ForHost.CERTIFICATE_DUE)
+#: These alone replace no key, even without ``reuse_key``.
+KEEPING_KEY = frozenset([Check.ROLLED_BACK, Check.INSTALLED_BEFORE])
 
 
 @dataclass(frozen=True)
@@ -116,6 +122,7 @@ def find(key: KeyFacts, criteria: Criteria) -> list[Reason]:
             reasons += check(key, key.certificate, criteria)
     elif key.options.can_certify:
         reasons.append(Reason(Check.UNCERTIFIED, "it has no certificate"))
+    reasons += _check_installation(key, criteria)
     return reasons
 
 
@@ -176,7 +183,7 @@ def _check_ca(key: KeyFacts, certificate: InstalledCertificate, _criteria: Crite
     elif certificate.ca_change in (CaChange.SAME_ROOT, CaChange.RENAMED):
         yield Reason(Check.CA_CHANGED, certificate.ca_change.value)
     elif certificate.ca_change in (CaChange.OTHER_ROOT, CaChange.RENAMED_ROOT):
-        yield Reason(Check.CA_CHANGED, certificate.ca_change.value, futility=_explain_kept_root(key.key_id))
+        yield Reason(Check.CA_CHANGED, certificate.ca_change.value, futility=_explain_kept_root(key))
 
 
 def _check_renewal(key: KeyFacts, certificate: InstalledCertificate, criteria: Criteria) -> Iterator[Reason]:
@@ -199,10 +206,42 @@ def _check_issuer(key: KeyFacts, certificate: InstalledCertificate, _criteria: C
         yield Reason(Check.PLACEHOLDER, "its certificate is a self-signed placeholder")
 
 
-def _explain_kept_root(key_id: str) -> str:
+def _check_installation(key: KeyFacts, criteria: Criteria) -> Iterator[Reason]:
+    """Yield a reason if ``keyops_renew_before`` asks for a new certificate."""
+    if criteria.renew_before is None:
+        return
+    options = key.options
+    if key.certificate and key.certificate.was_installed_before(criteria.renew_before, criteria.now):
+        text = f"{INSTALLED_BEFORE_TEXT} {times.format_time(criteria.renew_before)}"
+        yield Reason(Check.INSTALLED_BEFORE, text, futility=_explain_kept_certificate(key, key.certificate))
+    elif options.is_selected and not options.certificate:
+        futility = "Its item has no certificate. To replace the key, set keyops_rotate_before instead"
+        yield Reason(Check.INSTALLED_BEFORE, "keyops_renew_before does not apply to it", futility=futility)
+
+
+def _explain_kept_certificate(key: KeyFacts, certificate: InstalledCertificate) -> str:
+    """Return why ``keyops_renew_before`` leaves a certificate as it is, or an empty string.
+
+    A selected key without an issuer has no such excuse, so its plan fails.
+    """
+    options = key.options
+    if certificate.is_own_root and options.issuer_id not in (None, certificate.issuer_id):
+        return placeholders.KEPT_ROOT
+    if options.is_selected:
+        return ""
+    if not options.can_certify:
+        return "It is not renewed, because its item lacks request or issuer. Set both, or replace it yourself"
+    if options.is_ca or key.usage == "certificate_signing":
+        selection = format_option("keyops_rotate_only", options.key)
+        return f"A CA's certificate is renewed only if its key is named. To renew it, add {selection}"
+    return ""
+
+
+def _explain_kept_root(key: KeyFacts) -> str:
     return (
         "Clients may not trust that root yet, so the certificate stays until it is due. Once they do, run rotate "
-        f"with {format_rotation_option(key_id)} (to keep the key, see docs/reference/rotation.md, When a CA changes)"
+        f"with {format_rotation_option(key.key_id)} (or, to keep the key, with "
+        f"{format_renewal_options(key.options.key)})"
     )
 
 

@@ -36,6 +36,7 @@ class KeyOptions:
         replaces_placeholder: Whether a self-signed placeholder makes the key due, instead of causing a warning.
         is_ca: Whether provisioning reports the key as lost if it is missing, because it is a CA's.
         changed_limits: The options that limit a CA, and differ from its certificate.
+        is_selected: Whether ``keyops_rotate_only`` names the key.
     """
 
     key: str
@@ -50,6 +51,7 @@ class KeyOptions:
     is_ca: bool = False
     next_certificate: str | None = None
     changed_limits: tuple[str, ...] = ()
+    is_selected: bool = False
 
 
 @dataclass(frozen=True)
@@ -66,6 +68,7 @@ class InstalledCertificate:
         is_own_root: Whether it is a root from the issuer self_signed.
         ca_change: How its CA has changed since; None if it has not, or that is unknown.
         host_time: The time on its host's clock, if the host has just reported it.
+        installed: When it was put in use, if that is known.
     """
 
     not_before: datetime.datetime
@@ -79,6 +82,17 @@ class InstalledCertificate:
     is_restored: bool = False
     ca_change: CaChange | None = None
     host_time: datetime.datetime | None = None
+    installed: datetime.datetime | None = None
+
+    def was_installed_before(self, time: datetime.datetime, now: datetime.datetime) -> bool:
+        """Return whether the certificate may have been installed before a time.
+
+        If its installation is undated, or a wrong clock has dated it, the start of its validity counts instead.
+        """
+        for known in (self.installed, self.not_before):
+            if known and not clocks.is_future(known, now):
+                return known < time
+        return True
 
     def is_postdated(self, now: datetime.datetime) -> bool:
         """Return whether the certificate is not valid yet, on the controller's clock and on the host's."""
@@ -206,6 +220,7 @@ class Criteria:
         ahead: The longest time before its expiry at which a certificate or cryptoperiod is due.
         key_ids: The IDs of the keys to rotate, or their leading digits.
         before: Keys that were generated before this time are rotated.
+        renew_before: Certificates that were installed before this time are renewed.
         keep: How long a predecessor is kept after its replacement. If empty, only the policy decides.
         compromised: The stolen keys of the present incident. They count as banned, and their copies are removed.
         fresh_key_ids: The successors that this run has generated.
@@ -219,3 +234,4 @@ class Criteria:
     policy: Policy | None = field(default=None, repr=False)
     compromised: frozenset[str] = frozenset()
     fresh_key_ids: frozenset[str] = frozenset()
+    renew_before: datetime.datetime | None = None

@@ -206,7 +206,7 @@ def _read_text(kind: str, text: str, name: str, short_name: str, warn: typed_tim
     """
     if short_name in typed_times.PERIODS:
         return typed_times.read_period(text, name, short_name, warn)
-    if short_name == "before":
+    if short_name in ("before", "renew_before"):
         return typed_times.read_timestamp(text, name)
     if short_name in _DIGESTS:
         return re.sub(r"[\s:]", "", text).lower()

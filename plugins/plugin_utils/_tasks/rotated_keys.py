@@ -38,6 +38,7 @@ from .._ansible.controller_task import ControllerTask
 from .._ansible.host_reply import HostFailed, KeysFailed, add_warnings
 from .._ansible.managed_host import ManagedHost
 from .._ansible.outcomes import Outcome
+from .._certificates import due_dates
 from .._custody.archive import lost_keys
 from .._custody.disks import declared_disks, undeclared_disks
 from .._custody.disks.disk_plans import Rotation
@@ -129,6 +130,9 @@ def _start(task: _Task, peers: Peers, declared: Sequence[Declaration]) -> Rotati
     locations = items.locations + [item["device"] for item in params["disks"]]
     rotation_peers.require_known_paths(params["only"], locations, peers)
     compromised = frozenset(check_id(key_id, "compromised") for key_id in params["compromised"])
+    renew_before = None
+    if params["renew_before"]:
+        renew_before = due_dates.read_before(params["renew_before"], "renew_before", "certificates would be renewed")
 
     progress = Progress()
     previous: rotation_progress.Previous | None = params["previous"]
@@ -144,7 +148,7 @@ def _start(task: _Task, peers: Peers, declared: Sequence[Declaration]) -> Rotati
         params=params,
         host=task.describe_host(connection),
         expected=task.expected,
-        criteria=replace(key_rotation_info.read_criteria(task), compromised=compromised),
+        criteria=replace(key_rotation_info.read_criteria(task), compromised=compromised, renew_before=renew_before),
         items=items,
         progress=progress,
         connection=connection,

@@ -100,6 +100,13 @@ argument_specs:
           - Rotate keys that were generated before this time (UTC, C(YYYY-MM-DDTHH:MM:SSZ)). It must be in the past.
           - The role people replaces only those whose certificates are from a former CA.
         type: str
+      keyops_renew_before:
+        description:
+          - Renew the certificates that were installed before this time (UTC, C(YYYY-MM-DDTHH:MM:SSZ)), and keep their keys. It must be
+            in the past.
+          - A CA's certificate is renewed only if C(keyops_rotate_only) names its key.
+        type: str
+        version_added: 1.7.0
       keyops_rotate_ahead:
         description:
           - A key is due this long before its certificate or usage period expires, for example V(30d) or V(2mo).

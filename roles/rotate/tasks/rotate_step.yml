@@ -13,6 +13,7 @@
         only: "{{ keyops_rotate_only }}"
         key_ids: "{{ keyops_rotate_key_ids }}"
         before: "{{ keyops_rotate_before | default(omit, true) }}"
+        renew_before: "{{ keyops_renew_before | default(omit, true) }}"
         ahead: "{{ keyops_rotate_ahead }}"
         keep: "{{ keyops_rotate_keep | default(omit) }}"
         compromised: "{{ __keyops_stolen | default([]) }}"

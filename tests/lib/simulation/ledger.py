@@ -250,6 +250,8 @@ class Ledger:
         self.forgotten_holds: dict[str, str] = {}
         self.revoked: dict[int, x509.Certificate] = {}
         self.stopped_services: dict[tuple[Host, str], int] = {}
+        #: By each time given as ``keyops_renew_before``, the files that existed then.
+        self.files_at_renewal: dict[str, dict[str, bytes]] = {}
         self.chainless_files: set[bytes] = set()
         self.misdirected_hosts: set[Host] = set()
         self.lost_token_keys: dict[tuple[Token, str], Key] = {}

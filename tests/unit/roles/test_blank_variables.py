@@ -20,7 +20,7 @@ NOT_SET = """
     known_lost_heads people_add_device people_confirm people_page_text people_profile
     people_departures people_dir people_domains people_lost_device people_new_device people_passwords_to
     people_resend predecessor proof_sample rebuilt recipient_file recover_into recover_keys request_destination
-    request_file returned revoke_first revoked_by_hand rotate_before vault_copy wheels write_off
+    renew_before request_file returned revoke_first revoked_by_hand rotate_before vault_copy wheels write_off
 """
 #: A blank is a valid value.
 ACCEPTED = """

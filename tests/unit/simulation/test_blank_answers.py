@@ -15,7 +15,7 @@ pytestmark = pytest.mark.system
 OPTIONAL = {
     "request": "former_host request_destination expires_in letters_dir agent_files request_all",
     "recover": "former_host recover_keys recover_into letters_dir agent_files",
-    "rotate": "rotate_before",
+    "rotate": "rotate_before renew_before",
     "status": "find status_file",
     "agents": "unfreeze write_off deposits letters_dir known_lost_heads",
     "check_vault": "duty",

@@ -34,7 +34,7 @@ def test_a_reload_without_verify_is_reported_as_not_checked(simulation):
     assert [Path(row["key"]).stem for row in unchecked] == ["api"]
 
     key_id = unchecked[0]["key_id"]
-    assert key_id in status.screen and "rotate with -e keyops_rotate_key_ids=KEY_ID" in status.screen
+    assert key_id in status.screen and "rotate with -e keyops_renew_before=" in status.screen
 
     host.items["api"]["verify"] = {"command": ["false"], "timeout": 1}
     assert "Without verify" not in simulation.run(Run("status")).screen

@@ -5,10 +5,14 @@
 
 An installation note is named by its certificate's digest, so it stays valid when a rotation moves the file. It is
 written before the certificate is installed. A certificate without a note was installed by another tool.
+
+A note's modification time is set to the time of the installation on the controller's clock, because that clock also
+limits ``keyops_renew_before``. A member for it would make the note unreadable for earlier releases.
 """
 
 from __future__ import annotations
 
+import datetime
 import os
 from dataclasses import asdict, dataclass
 
@@ -61,6 +65,29 @@ def read_note(state_dir: str, file: CertificateFile | None) -> InstallationNote 
 def was_installed(state_dir: str, der: bytes) -> bool:
     """Return whether this collection has installed a certificate on this host, or has replaced it there."""
     return any(os.path.lexists(_build_state_path(state_dir, der, suffix)) for suffix in ("json", "pem"))
+
+
+def record_time(state_dir: str, der: bytes, time: datetime.datetime) -> None:
+    """Record when a certificate is put in use, if it has a note. Call this before its file is replaced."""
+    path = _build_state_path(state_dir, der, "json")
+    if not os.path.lexists(path):
+        return
+    try:
+        os.utime(path, (time.timestamp(), time.timestamp()), follow_symlinks=False)
+    except OSError as error:
+        raise safe_directories.explain_error(error, path) from error
+
+
+def read_time(state_dir: str, der: bytes) -> datetime.datetime | None:
+    """Return when this collection last put a certificate in use; None if it has no note."""
+    path = _build_state_path(state_dir, der, "json")
+    try:
+        timestamp = os.lstat(path).st_mtime
+    except FileNotFoundError:
+        return None
+    except OSError as error:
+        raise safe_directories.explain_error(error, path) from error
+    return datetime.datetime.fromtimestamp(timestamp, datetime.timezone.utc)
 
 
 def build_note_file(state_dir: str, der: bytes, note: InstallationNote) -> safe_files.NewFile:

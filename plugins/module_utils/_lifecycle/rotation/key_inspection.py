@@ -61,6 +61,8 @@ def build_row(store: RotatingStore, rotation: Rotation, state_dir: str, warnings
     next_key_id = successor.facts.key_id if successor else None
     next_receipt = receipt_files.read_receipt(state_dir, next_key_id) if next_key_id else None
     unkept = current if current and not switch and not store.can_keep(rotation, current) else None
+    certificate = rotation_certificates.describe_current(item, key_id, state_dir)
+    switch_times = [replacement.on_controller for replacement in replacements.values()]
 
     return {
         "archived": predecessors.read_sealed_key_digest(current.facts, state_dir) if current else None,
@@ -73,7 +75,8 @@ def build_row(store: RotatingStore, rotation: Rotation, state_dir: str, warnings
         "algorithm": current.facts.algorithm if current else None,
         "usage": current.find_usage(item["usage"]) if current else item["usage"],
         "modified": modified,
-        **rotation_certificates.describe_current(item, key_id, state_dir),
+        **certificate,
+        "installed": rotation_certificates.read_installation_time(item, certificate["leaf"], switch_times, state_dir),
         "foreign": current is not None and current.is_foreign,
         "has_other_protection": current is not None and current.has_other_protection,
         "has_public_files": rotation_certificates.has_public_files(item),

@@ -141,6 +141,7 @@ def _prepare_successor(store: RotatingStore, rotation: Rotation, current: Stored
 
 def _record_switch(store: RotatingStore, rotation: Rotation, pending: PendingSwitch, state_dir: str) -> None:
     switch_files.note_former_ca_key(rotation.item, pending)
+    rotation_certificates.record_activation(rotation.item, pending.key_id, state_dir, rotation.controller_time)
     present = store.list_predecessor_ids(rotation)
     replaced_keys.add(state_dir, pending.key, pending.old_key_id, present, rotation.controller_time)
     rotation_files.write_pending_switch(state_dir, pending)

@@ -11,10 +11,11 @@ from __future__ import annotations
 
 import os
 import re
+from collections.abc import Iterable
 from typing import cast
 
 from ..._base.errors import FileError, FormatError
-from ..._base.formats import canonical, x509_loading
+from ..._base.formats import canonical, times, x509_loading
 from ..._base.fs import safe_files
 from ..._base.locations.location import build_successor_name
 from ..._base.remedy_rows import offer
@@ -267,6 +268,33 @@ def describe_current(item: KeyItem, key_id: str | None, state_dir: str) -> Curre
         other_key_id=None,
         is_restored=is_restored,
     )
+
+
+def record_activation(item: KeyItem, key_id: str, state_dir: str, controller_time: str | None) -> None:
+    """Date the certificate of the successor ``key_id`` from its switch, however long the successor has waited."""
+    leaf = read_successor_leaf(item, key_id)
+    if leaf:
+        now = times.parse(controller_time) if controller_time else times.now()
+        installed_certificates.record_time(state_dir, leaf.der, now)
+
+
+def read_installation_time(item: KeyItem, leaf: str | None, switch_times: Iterable[str], state_dir: str) -> str | None:
+    """Return when the certificate in use was installed, or None if that is unknown.
+
+    Args:
+        leaf: The certificate, as ``describe_current`` returns it.
+        switch_times: When rotations have replaced the keys at this location. A switch keeps the time of the file.
+    """
+    if not (leaf and item["certificate"]):
+        return None
+    der = bytes.fromhex(leaf)
+    recorded = installed_certificates.read_time(state_dir, der)
+    if recorded:
+        return times.format_time(recorded)
+    if installed_certificates.was_installed(state_dir, der):
+        return None  # it was replaced and then put back, so its file has the time of the rollback
+    file_time = rotation_files.read_modification_time(os.path.realpath(item["certificate"]))
+    return max([file_time, *switch_times])
 
 
 def has_public_files(item: KeyItem) -> bool:

@@ -505,7 +505,11 @@ def _build_write_request(plans: Sequence[CertificatePlan]) -> protocol.WriteRequ
         path = plan.item["certificate"]
         if plan.new_certificate and plan.csr:
             new = protocol.NewCertificate(
-                path=path, content=plan.new_certificate.pem, digest=plan.inspection["digest"], asked=plan.csr.digest
+                path=path,
+                content=plan.new_certificate.pem,
+                digest=plan.inspection["digest"],
+                asked=plan.csr.digest,
+                now=times.format_time(times.now()),
             )
             request["write"].append(new)
 

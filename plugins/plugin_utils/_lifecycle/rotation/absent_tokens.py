@@ -26,7 +26,7 @@ from .rotation_state import RotationState
 
 def skip_current_keys(state: RotationState) -> None:
     """Turn the failure of each key that is on an absent token, and has nothing to renew, into a warning."""
-    if state.params["only"] or state.criteria.before:
+    if state.params["only"] or state.criteria.before or state.criteria.renew_before:
         return
     for key, item in state.items.rotated.items():
         progress = state.progress.of(key)

@@ -7,7 +7,7 @@
 ``plan_key`` is pure. rotate and compromise execute its plan, provision warns from it, and the audit reports from it.
 
 - Facts alone determine the plan, so a killed run or a repeated command rotates no key twice: a command names the ID of
-  the key to replace, or a time before which keys were generated.
+  the key to replace, or a time before which keys were generated or certificates were installed.
 - A rotation that has started is finished, even if its reason no longer applies.
 - A CA's key is replaced only if it is named, banned or revoked; its age and algorithm cause a warning.
 - A defect of a key's archive causes a warning: the host still has the key, so the operator chooses the remedy.
@@ -23,6 +23,7 @@ from __future__ import annotations
 
 import datetime
 import enum
+from collections.abc import Iterable
 from dataclasses import dataclass, replace
 
 from ....module_utils._base.algorithms import SIGNING
@@ -239,13 +240,17 @@ def _plan_replaceable_key(
     """Plan a key that could have a successor, and has none yet."""
     if all(reason.futility for reason in plan.reasons):
         return _plan_without_renewal(plan, options, host)
-    is_only_retry = all(reason.futility or reason.check is Check.ROLLED_BACK for reason in defects.of_certificate)
-    keeps_key = options.reuse_key or host.certificate is None or is_only_retry
+    keeps_key = options.reuse_key or host.certificate is None or not _asks_for_new_key(defects.of_certificate)
     if keeps_key and all(reason.futility for reason in defects.of_key):
         return _plan_renewal(plan, options)
     if not plan.is_banned and may_split_shared_key(options, host.usage) and (vault.using_hosts or vault.former_hosts):
         return replace(plan, state="shared", problem=_explain_sharing(options, vault))
     return _unless_obstructed(replace(plan, state="due", step=NextStep.PREPARE), host)
+
+
+def _asks_for_new_key(reasons: Iterable[Reason]) -> bool:
+    """Return whether these reasons replace a key whose item lacks ``reuse_key``."""
+    return any(not reason.futility and reason.check not in due_reasons.KEEPING_KEY for reason in reasons)
 
 
 def may_split_shared_key(options: KeyOptions, usage: str | None) -> bool:
@@ -359,7 +364,7 @@ def _plan_key_with_fixed_name(
         plan = _plan_without_renewal(plan, options, host)
     else:
         plan = _plan_renewal(plan, options)
-        if options.can_certify and host.certificate and not options.reuse_key:
+        if options.can_certify and host.certificate and not options.reuse_key and _asks_for_new_key(plan.reasons):
             warnings.append(f"{host.obstacle}. Only its certificate is renewed; reuse_key: true ends this warning")
     return replace(plan, warnings=(*plan.warnings, *warnings))
 

@@ -10,7 +10,7 @@ from collections.abc import Callable
 
 from ....module_utils._base.errors import IssuerRefused, KeyNotFound
 from ....module_utils._base.formats.names import escape_controls
-from ..._certificates import absent_cas
+from ..._certificates import absent_cas, due_reasons
 from .key_plans import NextStep
 from .rotation_state import RotationState
 
@@ -62,7 +62,8 @@ def postpone_renewals(state: RotationState) -> None:
         progress = state.progress.of(key)
         is_named = str(planned.row["key_id"]).startswith(tuple(criteria.key_ids))
         is_requested = is_named or (criteria.before is not None and planned.plan.step is not NextStep.CERTIFY)
-        if is_requested or planned.plan.is_urgent or not planned.row["not_after"]:
+        is_renewal_requested = bool(due_reasons.select(planned.plan.reasons, [due_reasons.Check.INSTALLED_BEFORE]))
+        if is_requested or is_renewal_requested or planned.plan.is_urgent or not planned.row["not_after"]:
             state.progress.fail(key, IssuerRefused(progress.refusal))
             continue
         progress.is_stopped = True

@@ -438,6 +438,7 @@ def _build_host_facts(key: InspectedKey) -> HostFacts:
             is_placeholder=_has_placeholder(key),
             is_own_root=placeholders.is_own_root(key.item["usage"], row["issuer_id"]),
             host_time=times.parse(row["now"]),
+            installed=parse_optional_time(row["installed"]),
         )
     successor = None
     if row["next_key_id"]:

@@ -42,6 +42,7 @@ _INSPECTION_NULLABLE = (
     "usage",
     "archived",
     "modified",
+    "installed",
     "not_before",
     "not_after",
     "chain_not_after",
@@ -73,6 +74,7 @@ _REQUIRED_BY_STATE = {
 _DIGESTS = ("key_id", "next_key_id", "old_key_id", "archived", "next_archived")
 _TIMES = (
     "now",
+    "installed",
     "modified",
     "next_modified",
     "not_before",

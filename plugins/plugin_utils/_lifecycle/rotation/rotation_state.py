@@ -172,6 +172,7 @@ class RotationState:
             replaces_placeholder=self.items.has_purpose(key),
             is_ca=self.items.is_ca(key),
             changed_limits=self.items.list_changed_limits(key, row["leaf"]),
+            is_selected=bool(self.params["only"]),
         )
         progress = self.progress.of(key)
         ca_lineage, ca_subject = self.progress.read_ca(key)

@@ -241,6 +241,8 @@ def _warn_of_undeclared(
         if text is None:
             continue
         reasons = due_warnings.describe_if_due(key, text, state.criteria.ahead)
+        if reasons == "" and state.criteria.renew_before:
+            reasons = "keyops_renew_before does not apply to it"
         if reasons == "":
             continue
         finding = reasons or f"{path} cannot be read as its certificate"

@@ -13,7 +13,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
-from ....module_utils._base.formats import canonical
+from ....module_utils._base.formats import canonical, times
 from ....module_utils._protocol.key_rotation import KeyItem
 from ....module_utils._protocol.rotated_keys import INSTALL_SUPPLIED, REMOVE_SUPPLIED, SuppliedRequest
 from ....module_utils._protocol.step import Step
@@ -75,7 +75,8 @@ def _note_certificate(state: RotationState, der: bytes, chain: tuple[bytes, ...]
 
 def _run_step(state: RotationState, key: PlannedKey, step: Step[SuppliedRequest, None, Any]) -> None:
     """Run a step for one key's supplied certificate, and stop the key if it fails."""
-    request = SuppliedRequest(key_id=str(key.row["key_id"]), digest=key.row["supplied"].digest)
+    now = times.format_time(times.now())
+    request = SuppliedRequest(key_id=str(key.row["key_id"]), digest=key.row["supplied"].digest, now=now)
 
     def work(items: Sequence[KeyItem]) -> Outcome[Any]:
         return Outcome.of_reply(state.connection.call(step, request, keys=list(items)))

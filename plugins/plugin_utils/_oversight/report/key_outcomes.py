@@ -18,6 +18,7 @@ from ....module_utils._base.formats import age_locations
 from ....module_utils._lifecycle.certification.held_requests import PENDING
 from ....module_utils._protocol.common import ErrorRow
 from ..._ansible.failures import Failure, FailureValues
+from ..._certificates.due_reasons import INSTALLED_BEFORE_TEXT
 from . import unreachable_hosts
 
 if TYPE_CHECKING:
@@ -361,21 +362,32 @@ def _read_rotate(result: RotationResult) -> Iterator[KeyOutcome]:
         yield KeyOutcome(Subject.of_row(old), "removed")
     subjects = {row["key"]: Subject.of_row(row) for row in result["results"]}
     states = {row["key"]: row["state"] for row in result["results"]}
+    requests = {row["key"]: _find_renewal_request(row) for row in result["results"]}
     for key in dict.fromkeys([*subjects, *outcomes]):
-        yield from _read_rotated_key(subjects.get(key, Subject(key)), states.get(key), outcomes.get(key, {}))
+        subject = subjects.get(key, Subject(key))
+        yield from _read_rotated_key(subject, states.get(key), outcomes.get(key, {}), requests.get(key))
     for key, action in result.get("recorded", {}).items():
         text = "archived again" if action == "archived" else "added to the signing register"
         yield KeyOutcome(subjects.get(key, Subject(key)), text)
 
 
-def _read_rotated_key(found: Subject, state: str | None, outcome: OutcomeRow) -> Iterator[KeyOutcome]:
+def _find_renewal_request(row: key_rotation_info.Row) -> str | None:
+    """Return the reason that ``keyops_renew_before`` has given for a key, if any."""
+    return next((text for text in row.get("reasons", ()) if text.startswith(INSTALLED_BEFORE_TEXT)), None)
+
+
+def _read_rotated_key(
+    found: Subject, state: str | None, outcome: OutcomeRow, renewal_request: str | None
+) -> Iterator[KeyOutcome]:
     """Yield what has happened to a key that the rotation has found in ``state``, if anything."""
     in_use = replace(found, key_id=outcome.get("key_id") or found.key_id)
     error = outcome.get("error")
     if outcome.get("outcome") == "rotated":
         yield KeyOutcome(in_use, "rotated")
     elif outcome.get("outcome") == "renewed":
-        yield KeyOutcome(found, "renewed")
+        yield KeyOutcome(found, f"renewed ({renewal_request})" if renewal_request else "renewed")
+    elif renewal_request and state == "current" and not outcome:
+        yield KeyOutcome(found, "NOT renewed (see the warning)")
     elif error and outcome["key_id"]:
         yield _describe_error(in_use, "switched, but NOT confirmed in service", error)
     elif outcome.get("outcome") != "delivered":

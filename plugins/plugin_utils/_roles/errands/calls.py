@@ -74,6 +74,7 @@ class RotateOptions(RecordOptions, total=False):
     only: list[str]
     key_ids: list[str]
     before: str
+    renew_before: str
     ahead: str
     keep: str
     compromised: list[str]

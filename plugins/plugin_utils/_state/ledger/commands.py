@@ -68,6 +68,11 @@ def format_rotation_option(key_id: str) -> str:
     return format_option("keyops_rotate_key_ids", key_id)
 
 
+def format_renewal_options(key: str) -> str:
+    """Return the options with which the playbook rotate renews one key's certificate. The shell inserts the time."""
+    return f"-e keyops_renew_before=$(date -u +%FT%TZ) {format_option('keyops_rotate_only', key)}"
+
+
 def format_pattern(hosts: Iterable[str], patterns: Iterable[str] = ()) -> str:
     """Return the host pattern that selects exactly these hosts of the inventory, and whatever ``patterns`` select."""
     parts = [*patterns, *(_select_host(host) for host in hosts if host)]

@@ -204,3 +204,61 @@ def test_key_with_a_fixed_name_fails_for_any_other_reason(today, criteria):
     refused = plan(facts(has_fixed_name=True, obstacle="Use a new label"), today, **criteria)
     assert refused.step is NextStep.NONE
     assert "Use a new label" in str(refused.problem)
+
+
+def installed_on(number, **changed):
+    certificate = InstalledCertificate(START, day(90), installed=None if number is None else day(number))
+    return facts(certificate=certificate, **changed)
+
+
+@pytest.mark.parametrize(
+    ("installed", "step"),
+    [(4, NextStep.CERTIFY), (5, NextStep.NONE), (None, NextStep.CERTIFY), (365, NextStep.CERTIFY)],
+    ids=["earlier", "at that time", "undated", "dated by a wrong clock"],
+)
+def test_requested_renewal_compares_the_time_of_installation(installed, step):
+    assert plan(installed_on(installed), 6, renew_before=day(5)).step is step
+
+
+def test_undated_certificate_that_is_valid_from_a_later_time_is_not_renewed():
+    assert plan(installed_on(None), 6, renew_before=day(-1)).step is NextStep.NONE
+
+
+def test_requested_renewal_yields_to_a_rotation():
+    assert plan(installed_on(1), 70, renew_before=day(5)).step is NextStep.PREPARE
+    assert plan(installed_on(1, successor=Successor("new")), 6, renew_before=day(5)).step is NextStep.SWITCH
+
+
+def test_requested_renewal_keeps_a_key_that_cannot_be_replaced_without_a_warning():
+    shared = plan(installed_on(1, usage="key_agreement"), 6, vault=VaultFacts(using_hosts=("b",)), renew_before=day(5))
+    fixed = plan(installed_on(1, has_fixed_name=True, obstacle="fixed"), 6, renew_before=day(5))
+    assert [(planned.step, planned.warnings) for planned in (shared, fixed)] == [(NextStep.CERTIFY, ())] * 2
+
+
+@pytest.mark.parametrize(("is_ca", "usage"), [(True, "signature"), (False, "certificate_signing")])
+def test_requested_renewal_of_a_ca_needs_its_name(is_ca, usage):
+    host = installed_on(1, usage=usage)
+    options = replace(OPTIONS, is_ca=is_ca)
+    kept = plan(host, 6, options, renew_before=day(5))
+    assert kept.step is NextStep.NONE and "keyops_rotate_only=/k/www.key" in kept.warnings[0]
+    assert plan(host, 6, replace(options, is_selected=True), renew_before=day(5)).step is NextStep.CERTIFY
+
+
+def test_requested_renewal_gives_no_root_to_another_issuer():
+    certificate = InstalledCertificate(START, day(90), issuer_id="self_signed", is_own_root=True)
+    options = replace(OPTIONS, issuer_id="other", is_selected=True)
+    assert plan(facts(certificate=certificate), 6, options, renew_before=day(5)).step is NextStep.NONE
+
+
+def test_requested_renewal_without_an_issuer_warns_or_fails_if_the_key_is_named():
+    options = replace(OPTIONS, can_certify=False)
+    unnamed = plan(installed_on(1), 6, options, renew_before=day(5))
+    assert unnamed.problem is None and "lacks request or issuer" in unnamed.warnings[0]
+    named = plan(installed_on(1), 6, replace(options, is_selected=True), renew_before=day(5))
+    assert "lacks request or issuer" in str(named.problem)
+
+
+@pytest.mark.parametrize("is_selected", [False, True])
+def test_requested_renewal_warns_of_a_key_without_a_certificate_only_if_it_is_named(is_selected):
+    planned = plan(facts(certificate=None), 6, KeyOptions("/k/jwt.key", is_selected=is_selected), renew_before=day(5))
+    assert (planned.step, bool(planned.warnings)) == (NextStep.NONE, is_selected)
