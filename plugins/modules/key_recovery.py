@@ -148,6 +148,10 @@ options:
     type: list
     elements: str
     version_added: 1.6.0
+  _creates_directories:
+    description: Internal. Create the missing directories of the keys and their certificates, as for a new key.
+    type: bool
+    version_added: 1.7.0
 extends_documentation_fragment:
   - keyops.lifecycle.options.agent_files
   - keyops.lifecycle.options.letters
@@ -277,6 +281,7 @@ ARGUMENT_SPEC = {
         },
     },
     "_reads_policy": {"type": "bool"},
+    "_creates_directories": {"type": "bool"},
     "_listed_keys": {"type": "list", "elements": "str", "no_log": False},
     "_listed_patterns": {"type": "list", "elements": "str"},
 }

@@ -100,6 +100,8 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
     in_memory_recovery.require_matching_request(pending_requests.find(state_dir, request_id), task.params)
     new_directory = recovered_certificates.find_missing_directory(task.params["into"])
     _require_unique(items)
+    if task.params.get("_creates_directories") and not task.check_mode:
+        _create_directories(items)
 
     with contextlib.ExitStack() as stack:
         stores = _open_stores(task, state_dir, stack)
@@ -133,6 +135,14 @@ def _check_options(item: protocol.KeyItem) -> None:
     for option, is_applicable in applies.items():
         if item.get(option) and not is_applicable:
             raise OptionError(f"{option}: it does not apply to {item['key']}; leave it out")
+
+
+def _create_directories(items: Sequence[protocol.KeyItem]) -> None:
+    """Create the missing directories of these keys' files, as on a reinstalled host."""
+    for item in items:
+        for path in (KeyLocation.of_item(item).file, item["certificate"]):
+            if path:
+                safe_files.create_missing_parents(path)
 
 
 def _open_stores(

@@ -8,3 +8,5 @@ from __future__ import annotations
 
 ROLE_LINE = "keyops_keys__ROLE: {role: ROLE}"
 DECLARE_ROLE = f"If a role declares it, add only this line to the host's inventory variables: {ROLE_LINE}"
+RECOVER_IN_PLAY = "run the play that declares the key, with -e keyops_apply_recover=true"
+REPLACE_IN_PLAY = "If a play declares it with the role apply, run that play, which replaces the key"

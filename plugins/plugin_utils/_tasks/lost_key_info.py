@@ -37,7 +37,7 @@ from .._ansible.host_reply import HostReply
 from .._custody.approvals import disk_requests, lost_key_requests
 from .._custody.archive import key_history, lost_keys
 from .._items.list_advice import DECLARE_ROLE
-from .._lifecycle.declaration import derived_items, requested_keys
+from .._lifecycle.declaration import derived_items, own_requests, requested_keys, unlisted_keys
 from .._state.ledger import location_notes, records
 from .._state.vault.contract import Vault
 from .._state.vault.suggestion import suggest
@@ -63,6 +63,24 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         owners = key_history.list_owners_to_request(task.vault, task.params["key_owner"])
         requests = [{**requests[0], "key_owner": owner} for owner in owners]
     return {**result, "requests_to_create": requests}
+
+
+def find_requested(task: ControllerTask[protocol.Options]) -> TaskResult:
+    """Return the keys that the host's open requests restore to the items of ``keys``, instead of the usual report."""
+    listing = task.call(protocol.INSPECT, [], keys=[], selection=None)
+    request_ids = [request["request_id"] for request in listing.relay["requests"]]
+    expected = location_notes.find_expected(task.vault, task.host) if request_ids else {}
+    items = own_requests.Items(task.params["keys"])
+    keys, warnings = own_requests.list_requested(task.vault, request_ids, items, expected)
+
+    rows: dict[str, protocol.InspectRow] = {}
+    if keys:
+        owning = {key["key"]: items.find_owning(key["key"]) for key in keys}
+        inspected = [{**item, "key": location} for location, item in owning.items()]
+        rows = dict(zip(owning, task.call(protocol.INSPECT, [], keys=inspected, selection=None).results))
+    usable, obstacles = own_requests.drop_obstructed(keys, rows, expected)
+    named_warnings = [f"{task.host}: {warning}" for warning in (*warnings, *obstacles)]
+    return {"changed": False, "requested": usable, "warnings": [*listing.warnings, *named_warnings]}
 
 
 def _compare(task: ControllerTask[protocol.Options]) -> TaskResult:
@@ -123,6 +141,7 @@ def _compare(task: ControllerTask[protocol.Options]) -> TaskResult:
     unusable_ids = reply.relay["unusable_request_ids"]
     usable = [request for request in reply.relay["requests"] if request["request_id"] not in unusable_ids]
     plan = lost_key_requests.plan(task.vault, _choose_owners(task, lost, items_by_location), rows, usable)
+    advice = _advise_on_unlisted(task, rows, pruned)
     return {
         **reply.raw,
         "results": rows,
@@ -132,9 +151,31 @@ def _compare(task: ControllerTask[protocol.Options]) -> TaskResult:
         "open_request_problem": _explain_open_request_problem(task.host, reply.relay),
         "unknown_host": unknown_host,
         "omitted_disks": omitted_disks,
-        "request_problem": _explain_request_problem(task, rows, lost, unknown_host),
-        "restore_problem": _explain_restore_problem(task.host, rows, bool(plan.request_ids)),
+        "request_problem": _append(_explain_request_problem(task, rows, lost, unknown_host), advice),
+        "restore_problem": _append(_explain_restore_problem(task.host, rows, bool(plan.request_ids)), advice),
+        "_unlisted_advice": advice,
     }
+
+
+def _advise_on_unlisted(
+    task: ControllerTask[protocol.Options], rows: Sequence[protocol.Row], pruned: Collection[str]
+) -> list[str]:
+    """Return the lines on how to request and recover the lost keys that have no item. The last has the command."""
+    lost = unlisted_keys.select_lost(row for row in rows if row["key"] not in pruned)
+    revisions_by_key = records.read_valid(task.vault, lost.values())
+    recorded = {location: key_id for location, key_id in lost.items() if revisions_by_key[key_id]}
+    if not recorded:
+        return []
+    former_host = task.params["former_host"]
+    request = lost_keys.offer_requests(task.inventory, task.host, recorded, revisions_by_key, former_host)
+    return [unlisted_keys.FINISH_IN_PLAY, f"For each lost key without an item, first {request}"]
+
+
+def _append(problem: str | None, advice: Sequence[str]) -> str | None:
+    """Return a problem, followed by the advice; None if there is no problem."""
+    if problem is None or not advice:
+        return problem
+    return " ".join([f"{problem.removesuffix('.')}.", *advice])
 
 
 def _declare_matches(task: ControllerTask[protocol.Options], declared: Collection[str]) -> dict[str, protocol.KeyItem]:

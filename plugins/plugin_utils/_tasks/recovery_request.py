@@ -112,13 +112,16 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     policy_warnings, violations = _compare_with_policy(task.policy, items, requested)
     warnings = [*reply.warnings, *layer_warnings, *selection.warnings, *policy_warnings]
     warnings += _warn_of_unextractable_keys(items, request)
-    warnings += _warn_of_unlisted_keys(task, items, disk_keys, reply.relay["user"])
+    unlisted_warnings = _warn_of_unlisted_keys(task, items, disk_keys, reply.relay["user"])
+    warnings += unlisted_warnings
     warnings += disk_requests.list_doubts(task.vault, disk_keys)
     warnings += known_heads.list_warnings(task.vault)
     alarm_reasons = alarms.read_with_log(task.vault, key_ids, activity.read_events)
     warnings += alarms.list_warnings(alarm_reasons)
     warnings += describe_problems(archived.revisions[key_id] for key_id in key_ids)
     result = {**reply.raw, **_describe_request(request, selection.key_owner, disk_keys), "warnings": warnings}
+    if unlisted_warnings:
+        result["_unlisted_advice"] = [unlisted_keys.FINISH_IN_PLAY]
 
     if request is not None and not task.check_mode:  # 5
         envelope = reply.relay["envelope"]

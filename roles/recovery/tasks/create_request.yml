@@ -28,7 +28,7 @@
 
 - name: Show what to tell the agents
   ansible.builtin.debug:
-    msg: "{{ __keyops_request_lines + keyops_request.letter_lines | default(__keyops_file_lines) + __keyops_next_run }}"
+    msg: "{{ __keyops_request_lines + keyops_request.letter_lines | default(__keyops_file_lines) + __keyops_unlisted_advice + __keyops_next_run }}"
   vars:
     __keyops_request_lines:
       - "Request ID: {{ keyops_request.request_id | default('(none in check mode)', true) }}"
@@ -48,8 +48,10 @@
     __keyops_next_variables:
       keyops_host: "{{ inventory_hostname }}"
       keyops_request_id: "{{ keyops_request.request_id | default('') if __keyops_next_playbook == 'recover' else '' }}"
+    __keyops_unlisted_advice: "{{ keyops_request['_unlisted_advice'] | default([]) }}"
+    __keyops_when: "{{ 'Otherwise, when' if __keyops_unlisted_advice else 'When' }} they have approved"
     __keyops_next_run:
-      - "When they have approved, run {{ 'this' if __keyops_next_playbook == 'recover' else 'this again, with any other variables of this run' }}:"
+      - "{{ __keyops_when }}, run {{ 'this' if __keyops_next_playbook == 'recover' else 'this again, with any other variables of this run' }}:"
       - "{{ __keyops_next_playbook | keyops.lifecycle._command(ansible_inventory_sources | default([]), __keyops_next_variables) }}"
 
 - name: Keep each owner's request for the summary and the role testing

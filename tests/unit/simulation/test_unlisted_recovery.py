@@ -74,3 +74,19 @@ def test_printed_requests_work_without_the_owners_in_the_inventory(simulation, p
     for variables in printed:
         outcome = play(simulation, "request", variables, keyops_keys=[], keyops_key_owner="another")
         assert outcome.succeeded, outcome.message
+
+
+@pytest.mark.parametrize("playbook", ["request", "restore_host"])
+def test_lost_keys_without_items_get_a_request_command_that_works(simulation, playbook):
+    host = lose(simulation, "alice", "backup")
+    failed = play(simulation, playbook, HOST | {"keyops_reason": "a test"}, keyops_keys=[])
+    printed = read_requests(failed.output)
+
+    assert not failed.succeeded and "keyops_apply_recover=true" in failed.message
+    assert {variables["keyops_request_places"] for variables in printed} == {
+        item["key"] for item in host.items.values()
+    }
+    for variables in printed:
+        outcome = play(simulation, "request", variables, keyops_keys=[])
+        assert outcome.succeeded, outcome.message
+        assert "finish its recovery there" in outcome.screen

@@ -339,18 +339,18 @@ def _format_remedy(
             former_host = revisions[-1].host
             if not _is_noted(vault, [host, former_host], key, key_id):
                 return _format_request_by_key_id(host, inventory, key, revisions[-1])
-            request = _offer_requests(inventory, host, lost, revisions_by_key, former_host)
+            request = offer_requests(inventory, host, lost, revisions_by_key, former_host)
             return f"It was archived from the host {former_host!r}. Only if that is a former name of {host}, {request}"
 
     departed_ids = standing.find_departed_keys(vault, lost.values())
     for key, key_id in lost.items():
         if key_id in departed_ids:
             return _format_request_for_departed(host, inventory, key, revisions_by_key[key_id])
-    request = _offer_requests(inventory, host, lost, revisions_by_key)
+    request = offer_requests(inventory, host, lost, revisions_by_key)
     return f"Unless the playbook status already lists a request for its recovery, {request}"
 
 
-def _offer_requests(
+def offer_requests(
     inventory: Sequence[str],
     host: str,
     lost: Mapping[str, str],

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Warn of a recovery to a file that no item declares. Only an item supplies a passphrase, an owner and a mode."""
+"""Advise on the recovery of keys that no item declares. Only an item supplies a passphrase, an owner and a mode."""
 
 from __future__ import annotations
 
@@ -13,13 +13,36 @@ from ....module_utils._base.formats.names import escape_controls, join_first
 from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._base.receipt_files import normalize_location
 from ....module_utils._pki.keys.key_patterns import KeyPattern
-from ..._items.list_advice import DECLARE_ROLE
+from ....module_utils._protocol.lost_key_info import Row
+from ..._items.list_advice import DECLARE_ROLE, RECOVER_IN_PLAY
 from . import derived_items
 
 _MAX_NAMED_FILES = 10
 
-BEFORE_RECOVERY = "To protect it, declare it before you run recover"
+FINISH_IN_PLAY = (
+    "If a play passes a key to the role apply, finish its recovery there: when the agents have approved, "
+    f"{RECOVER_IN_PLAY}. The playbooks recover and restore_host do not know that key's passphrase and owner."
+)
+BEFORE_RECOVERY = (
+    f"If a play passes it to the role apply, do not run recover, but {RECOVER_IN_PLAY}. "
+    "Otherwise, declare it before you run recover"
+)
 AFTER_RECOVERY = "To protect it, declare it, and add its passphrase as docs/how-to/change-a-key.md describes"
+
+
+def select_lost(rows: Iterable[Row]) -> dict[str, str]:
+    """Return, by location, the IDs of the lost keys that have no item, and that an item would have requested.
+
+    Successors and old keys are left out. So is a location that Ansible would evaluate in a printed command: any
+    archiver can store one.
+    """
+    lost: dict[str, str] = {}
+    for row in rows:
+        location = age_locations.get_file(row["key"])
+        is_current = KeyLocation.parse(location).without_rotation_suffix == location
+        if row["state"] == "lost" and not row["named"] and row["key_id"] and is_current and "{" not in location:
+            lost.setdefault(location, row["key_id"])
+    return lost
 
 
 def drop_matches(destinations: Iterable[str], pattern_texts: Iterable[str]) -> list[str]:

@@ -25,6 +25,7 @@ if TYPE_CHECKING:  # a run loads only the modules that it calls
     from ....module_utils._protocol.issuer_types import IssuedRow, RevocationRow
     from ..._certificates.revocation_offers import Offer
     from ..._certificates.revocation_outcomes import RevokedValues
+    from ..._lifecycle.declaration.own_requests import RequestedValues
     from ..._lifecycle.provisioning.pass_results import CertifiedValues, GeneratedValues, ProvisionedValues
     from ..._lifecycle.provisioning.service_outcomes import Action, Notification
     from ..._lifecycle.rotation.rotation_progress import Previous
@@ -174,6 +175,14 @@ class RecoveryOptions(TypedDict):
     letters: bool
 
 
+class ItemRecoveryOptions(KeysOptions):
+    request_id: str
+    recovery_groups: list[Any]
+    letters: bool
+    _reads_policy: bool
+    _creates_directories: bool
+
+
 class JointLetters(TypedDict):
     #: The IDs of the requests that are in them.
     joined: list[str]
@@ -186,6 +195,8 @@ GENERATE_REQUESTER: Call[KeysOptions, GeneratedValues] = Call("private_key", _ST
 CERTIFY_REQUESTER: Call[RequesterOptions, RequesterValues] = Call("requester_certificate")
 REQUEST: Call[RequestOptions, RequestResult] = Call("recovery_request", _STATE)
 RECOVER: Call[RecoveryOptions, RecoveryResult] = Call("key_recovery", _STATE)
+FIND_REQUESTED: Call[KeysOptions, RequestedValues] = Call("lost_key_info", _STATE)
+RECOVER_ITEMS: Call[ItemRecoveryOptions, RecoveryResult] = Call("key_recovery", _STATE)
 WITHDRAW_LETTERS: Call[LetterOptions, object] = Call("key_recovery", _STATE)
 JOIN_LETTERS: Call[RecoveryOptions, JointLetters] = Call("key_recovery", _STATE)
 

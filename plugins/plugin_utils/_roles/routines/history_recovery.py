@@ -14,7 +14,6 @@ from typing import TYPE_CHECKING
 from ....module_utils._base.errors import OptionError, QuorumNotReached, VaultForbidden
 from ....module_utils._protocol._people_keys import HistoryRequest, HistoryResult
 from ..._ansible.module_calls import CallResult
-from ..._ansible.variable_scope import VariableScope
 from ..._state.ledger.history_requests import Needed
 from ..._tasks.key_recovery import withdraw_history_letters, write_joint_letters
 from ..._workflows.letters.request_letters import APPROVED
@@ -38,7 +37,7 @@ _KEY_URI = re.compile("[A-Za-z0-9]+:")
 def request_or_recover(run: Run, histories: Sequence[HistoryRequest]) -> list[HistoryResult]:
     """Create each recovery request unless it is open, and otherwise recover its keys if the agents have approved."""
     requester = _prepare_requester(run)
-    letters_dir = _evaluate(run, {"letters_dir": "keyops_letters_dir"})
+    letters_dir = run.read_options({"letters_dir": "keyops_letters_dir"}, _OPTIONAL_VARIABLES)
     results = []
     for history in histories:
         options = calls.RequestOptions(
@@ -66,7 +65,7 @@ def request_or_recover(run: Run, histories: Sequence[HistoryRequest]) -> list[Hi
 def withdraw_letters(run: Run, needed: Needed) -> None:
     """Withdraw the letters that these histories no longer need. A run without the duty restorer leaves them."""
     try:
-        letters_dir = _evaluate(run, {"letters_dir": "keyops_letters_dir"})
+        letters_dir = run.read_options({"letters_dir": "keyops_letters_dir"}, _OPTIONAL_VARIABLES)
     except OptionError as error:  # a nightly job needs that variable for nothing else
         run.warn(f"letters of a withdrawn order may be open: {error}")
         return
@@ -117,7 +116,7 @@ def _build_result(
 def _prepare_requester(run: Run) -> dict[str, str]:
     """Ensure a key and a certificate as the role recovery does, and return the options that sign a request."""
     state_dir = run.get_common_option("state_dir") or "/var/lib/keyops"
-    options = _evaluate(run, _REQUESTER_VARIABLES)
+    options = run.read_options(_REQUESTER_VARIABLES, _OPTIONAL_VARIABLES)
     path = options.setdefault("signing_key", f"{state_dir}/requester.key")
     certificate = options.setdefault("signing_certificate", f"{state_dir}/requester.pem")
     if _KEY_URI.match(path) or not certificate.startswith("/"):  # the user manages those
@@ -136,11 +135,3 @@ def _prepare_requester(run: Run) -> dict[str, str]:
     certified = require_success(run.call(calls.CERTIFY_REQUESTER, subject, settings=key))
     # Check mode does not write a new certificate to the file.
     return {**options, "signing_certificate": certified["results"][0].get("predicted") or certificate}
-
-
-def _evaluate(run: Run, variables: Mapping[str, str]) -> dict[str, str]:
-    """Return, by option, the values of those variables that are not empty."""
-    scope = VariableScope(run.play.templar, run.play.variables)
-    unset = run.find_unset(name for name in variables.values() if name in _OPTIONAL_VARIABLES)
-    values = {option: scope.read(variable) for option, variable in variables.items() if variable not in unset}
-    return {option: str(value) for option, value in values.items() if value not in (None, "")}

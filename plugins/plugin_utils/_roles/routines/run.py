@@ -14,7 +14,7 @@ change between tasks through ``remember``.
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from typing import Any, Generic, TypeVar
 
 from ....module_utils._base.errors import OptionError, StateError
@@ -146,6 +146,13 @@ class Run:
         for name in unset:
             self.warn(f"{name} uses an undefined value, so it counts as not set. Define that value, or give a default")
         return unset
+
+    def read_options(self, variables: Mapping[str, str], optional: Collection[str]) -> dict[str, str]:
+        """Return, by option, the values of those variables that are not empty. See ``find_unset`` for ``optional``."""
+        scope = VariableScope(self.play.templar, self.play.variables)
+        unset = self.find_unset(name for name in variables.values() if name in optional)
+        values = {option: scope.read(variable) for option, variable in variables.items() if variable not in unset}
+        return {option: str(value) for option, value in values.items() if value not in (None, "")}
 
     def send(self, errand: Errand[ReplyT]) -> Ticket[ReplyT]:
         """Queue an errand, which runs when the routine next waits."""

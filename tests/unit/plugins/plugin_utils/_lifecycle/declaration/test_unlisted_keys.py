@@ -42,3 +42,19 @@ def test_one_warning_names_the_files_their_protection_and_the_line_to_add() -> N
 def test_an_existing_identity_file_keeps_its_owner_and_mode() -> None:
     (warning,) = warn(f"/keys/other.txt{IDENTITY}")
     assert "no item for /keys/other.txt." in warning and "keeps its own" in warning
+
+
+@pytest.mark.parametrize(
+    ("row", "selected"),
+    [
+        ({}, "/keys/b.key"),
+        ({"key": f"/keys/other.txt{IDENTITY}"}, "/keys/other.txt"),
+        ({"named": True}, None),
+        ({"state": "sound"}, None),
+        ({"key": "/keys/b.key.0123456789abcdef"}, None),
+        ({"key": "/keys/{{ name }}.key"}, None),
+    ],
+)
+def test_the_printed_request_has_only_current_lost_keys_without_an_item(row: dict, selected: str | None) -> None:
+    lost = unlisted_keys.select_lost([{"key": "/keys/b.key", "key_id": "b", "state": "lost", "named": False, **row}])
+    assert lost == ({selected: "b"} if selected else {})
