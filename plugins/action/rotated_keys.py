@@ -10,6 +10,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from types import MappingProxyType
 from typing import Any
 
+from ..module_utils._base import playbook_names
 from ..module_utils._base.errors import OptionError
 from ..module_utils._protocol.common import TaskResult
 from ..modules.rotated_keys import ARGUMENT_SPEC
@@ -154,6 +155,7 @@ class ActionModule(LifecycleAction):
             read_result=lambda host: read_registered(host, self._variables, _RESULT, {}),
             scope=self._name_scope(),
             play=run_notes.name_play(self._variables),
+            may_call_again=playbook_names.is_apply() and "__keyops_role" not in self._variables,
         )
         return rotated_keys.run(task, peers, self._declared, self._read_trusted_roots)
 

@@ -29,7 +29,7 @@ from typing import Any, Callable
 from ansible.module_utils.basic import AnsibleModule
 
 from . import _vault_match
-from ._base import fips, masking, option_specs, predictions, rejected_pins, remedy_rows, supported
+from ._base import fips, masking, option_specs, playbook_names, predictions, rejected_pins, remedy_rows, supported
 from ._base.errors import AlgorithmUnavailable, AnsibleNotKnown, KeyopsError, require_libraries
 from ._base.formats import canonical
 from ._base.fs import extended_attributes, selinux_labels
@@ -100,6 +100,7 @@ def run_module(argument_spec: ArgumentSpec, flow: Callable[[HostTask[Any]], AnyF
     find_type = module.find_selinux_type if module.selinux_enabled() else None
     with (
         rejected_pins.remembered(json.loads(module.params["logins"] or "[]")) as verdicts,
+        playbook_names.use(bool(module.params["_is_apply"])),
         selinux_labels.use_policy(find_type) as label_warnings,
         extended_attributes.collect_warnings() as attribute_warnings,
     ):

@@ -179,7 +179,13 @@ SUCCESSOR = {
 }
 
 #: Internal options: the requested step, its data as JSON, ``HostTask.standalone``, and the scopes of rejected_pins.py.
-STEP = {"step": {"type": "str"}, "relay": {"type": "str"}, "standalone": {"type": "bool"}, "logins": {"type": "str"}}
+STEP = {
+    "step": {"type": "str"},
+    "relay": {"type": "str"},
+    "standalone": {"type": "bool"},
+    "logins": {"type": "str"},
+    "_is_apply": {"type": "bool"},
+}
 
 #: The location and passphrase of a key.
 EXISTING_KEY = {

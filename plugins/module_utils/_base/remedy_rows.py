@@ -13,6 +13,8 @@ from __future__ import annotations
 import json
 from collections.abc import Mapping
 
+from . import playbook_names
+
 #: ``text``, ``action``, and the action's details.
 Remedy = dict[str, str]
 
@@ -29,6 +31,9 @@ def offer(text: str, action: str, **details: str) -> str:
     ``text``. Otherwise keep paths and IDs out of it, because a result is searched once for each text.
     """
     remedy = {"text": text, "action": action, **details}
+    if playbook_names.is_apply() and details.get("playbook") in playbook_names.NAMES:
+        remedy["action"] = "repeat"  # the play does the work of that playbook
+        del remedy["playbook"]
     _offers.setdefault(text, {})[json.dumps(remedy)] = remedy
     return text
 

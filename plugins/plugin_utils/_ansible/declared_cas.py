@@ -16,6 +16,7 @@ from typing import Any
 from ...module_utils._base.errors import OptionError
 from ...module_utils._base.formats import canonical
 from ...module_utils._base.locations.location import KeyLocation
+from ...module_utils._base.playbook_names import choose
 from ...module_utils._base.remedy_rows import offer
 from .._items import declarations
 from . import key_lists, named_hosts, role_drift, run_logins, run_notes
@@ -145,7 +146,9 @@ class DeclaredCas:
             remedy = offer(f"Run the play with the role {role}", "run_role", role=role)
             return f"its item on {host} is a role's, whose own call creates it. {remedy}"
 
-        first = offer(f"Run provision for {host} first", "run", playbook="provision")
+        first = offer(
+            f"Run {choose('provision', 'the play that declares the CA')} for {host} first", "run", playbook="provision"
+        )
         play_hosts = list(self._variables.get("ansible_play_hosts_all", ()))
         if host not in play_hosts:
             alternative = "add that host to keyops_hosts and --limit"

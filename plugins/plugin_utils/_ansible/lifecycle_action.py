@@ -37,7 +37,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Protocol
 from ansible import constants as C
 from ansible.errors import AnsibleConnectionFailure, AnsibleError
 
-from ...module_utils._base import masking, mistaken_secrets, option_specs, remedy_rows, supported
+from ...module_utils._base import masking, mistaken_secrets, option_specs, playbook_names, remedy_rows, supported
 from ...module_utils._base.errors import (
     AnsibleNotKnown,
     DigestMismatch,
@@ -61,6 +61,7 @@ from .._state.vault.required import MISSING_VAULT
 from .._state.vault.servers import outages
 from . import (
     advisory_policy,
+    apply_calls,
     batch_sizes,
     blank_variables,
     controller_paths,
@@ -223,7 +224,8 @@ class LifecycleAction(ModuleRunner):
             self._user_options = self._take_and_mask_options(self._mask)
             self._require_plugin_members()
             super().run(tmp, task_vars)
-            return self._run_and_note_failure()
+            with playbook_names.use(apply_calls.is_task_of_apply(self._variables)):
+                return self._run_and_note_failure()
         except AnsibleNotKnown as error:
             return Failure.of_error(error).build_result()
 
@@ -430,6 +432,8 @@ class LifecycleAction(ModuleRunner):
         # If the run has other playbooks, one of them may create what this task needs.
         if self._is_check_mode and params.get("_standalone") and self._is_in_only_playbook():
             arguments["standalone"] = True
+        if playbook_names.is_apply():
+            arguments["_is_apply"] = True
         send = partial(self._send_arguments, module, arguments)
         host = self._get_target_host()
         used_hsms = silent_hsms.find_used(self._shared_keys, arguments, relay)

@@ -18,12 +18,13 @@ from ...module_utils._base.errors import FileMissing, FormatError, HostError, Ke
 from ...module_utils._base.formats import times
 from ...module_utils._base.formats.names import escape_controls
 from ...module_utils._base.locations.location import KeyLocation
+from ...module_utils._base.playbook_names import choose
 from ...module_utils._base.remedy_rows import offer
 from ...module_utils._protocol.common import TaskResult
 from ...module_utils._protocol.issuer_types import CaOptions
 from .._ansible import named_hosts
 from .._state.ledger import known_cas, observed_standing, standing
-from .._state.ledger.commands import format_command
+from .._state.ledger.commands import format_key_run
 from .._state.ledger.entries import ca_copies
 from .._state.ledger.entries.ca_copies import CaCopy
 from .._state.vault.contract import Vault
@@ -56,7 +57,11 @@ def add_remedy(message: str, error_class: object, params: CaOptions) -> str:
         return message
     remedy = f"{offer(NEEDED, 'bring_ca_online')}, and repeat this command" if params.get("offline") else OPTION_HINT
     if error_class == FileMissing.__name__ and not params.get("offline"):
-        create = offer("run provision if the CA is new in keyops_keys", "run", playbook="provision")
+        create = offer(
+            f"run {choose('provision', 'the play that declares it')} if the CA is new in keyops_keys",
+            "run",
+            playbook="provision",
+        )
         remedy = f"Correct the path, restore the file, or {create}. {remedy}"
     elif error_class in KEY_ERRORS and not params.get("offline"):
         remedy = f"{offer('Correct issuer.authority.key, or restore the key', 'correct')}. {remedy}"
@@ -78,7 +83,7 @@ def explain_failure(failure: TaskResult, params: CaOptions) -> TaskResult:
 def describe_ceremony(inventory: Sequence[str]) -> str:
     """Return the instruction that renews whatever is due at an offline CA."""
     return (
-        f"{offer('Bring its host and key online', 'bring_ca_online')}, and run: {format_command(inventory, 'rotate')}"
+        f"{offer('Bring its host and key online', 'bring_ca_online')}, and run: {format_key_run(inventory, 'rotate')}"
     )
 
 

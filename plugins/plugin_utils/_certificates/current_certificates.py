@@ -21,6 +21,7 @@ from ...module_utils._base.errors import (
     record_missing_library,
 )
 from ...module_utils._base.formats import canonical, clocks, times
+from ...module_utils._base.playbook_names import ROTATE
 from ...module_utils._base.remedy_rows import offer
 from ...module_utils._pki.discovery import describe
 from ...module_utils._pki.keys import certificate_parts, identity, post_quantum
@@ -338,20 +339,20 @@ def list_warnings(item: KeyItem, inspection: InspectionRow, csr: HostCsr, curren
     if unmet_limits:
         yield (
             f"{item['certificate']}: it lacks the declared {' and '.join(unmet_limits)}. With the issuer authority or "
-            "self_signed, run the playbook rotate; otherwise ask the CA for a certificate with these limits"
+            f"self_signed, run {ROTATE.playbook}; otherwise ask the CA for a certificate with these limits"
         )
 
     parsing_problem = _find_parsing_problem(current)
     if parsing_problem:
         yield (
             f"{item['certificate']}: it is kept, but not compared with request, because {parsing_problem}. To replace "
-            f"it and its key, run the playbook rotate with {format_rotation_option(csr.content.key_id)}"
+            f"it and its key, run {ROTATE.playbook} with {format_rotation_option(csr.content.key_id)}"
         )
     elif inspection["foreign_key"]:
         differences = _list_differences(current, csr)
         if all(_list_differences(current, other) for other in _list_equivalent_csrs(csr, item, item["issuer_id"])):
             key_id = csr.content.key_id
-            command = f"run the playbook rotate with {format_rotation_option(key_id)}"
+            command = f"run {ROTATE.playbook} with {format_rotation_option(key_id)}"
             yield (
                 f"{item['certificate']}: another tool installed this certificate, so it is kept, although it "
                 f"{describe.escape_for_display('; '.join(differences))}. Correct request, or replace it and its key "
@@ -361,7 +362,7 @@ def list_warnings(item: KeyItem, inspection: InspectionRow, csr: HostCsr, curren
     current_issuer = inspection["issuer_id"]
     if current_issuer and item["issuer_id"] and current_issuer != item["issuer_id"]:
         is_root = placeholders.is_own_root(csr.usage, current_issuer)
-        remedy = placeholders.KEPT_ROOT if is_root else "Run the playbook rotate to replace it"
+        remedy = placeholders.explain_kept_root() if is_root else f"Run {ROTATE.playbook} to replace it"
         yield (
             f"{item['certificate']}: it is from the issuer {describe.escape_for_display(current_issuer)}, but the "
             f"inventory specifies {item['issuer_id']}. {remedy}"

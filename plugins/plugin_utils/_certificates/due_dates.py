@@ -14,6 +14,7 @@ import time
 
 from ...module_utils._base.errors import FormatError, OptionError
 from ...module_utils._base.formats import periods, times
+from ...module_utils._base.playbook_names import ROTATE
 
 #: The default of ``keyops_rotate_ahead``.
 DEFAULT_AHEAD = datetime.timedelta(days=periods.DEFAULT_AHEAD_DAYS)
@@ -66,8 +67,8 @@ def warn_of_expiry_before_next_run(
 
 def _explain_schedule(lead_time: datetime.timedelta) -> str:
     return (
-        f"It is due only in its last {lead_time / _HOUR:.2g} hours, so run rotate more often than that, or have the "
-        "CA issue for at least three days"
+        f"It is due only in its last {lead_time / _HOUR:.2g} hours, so run {ROTATE.name} more often than that, or "
+        "have the CA issue for at least three days"
     )
 
 

@@ -18,6 +18,7 @@ from dataclasses import dataclass
 
 from ...module_utils._base.formats import periods, times
 from ...module_utils._base.formats.names import escape_controls
+from ...module_utils._base.playbook_names import ROTATE
 from ...module_utils._base.remedy_rows import offer
 from .._state.ledger.archive_defects import ArchiveDefect
 from .._state.ledger.certificate_standing import RevocationCause
@@ -201,7 +202,8 @@ def _check_issuer(key: KeyFacts, certificate: InstalledCertificate, _criteria: C
     wanted = key.options.issuer_id
     if certificate.issuer_id and wanted and certificate.issuer_id != wanted:
         text = f"its certificate is from the issuer {escape_controls(certificate.issuer_id)}, and {wanted} is wanted"
-        yield Reason(Check.ISSUER_CHANGED, text, futility=placeholders.KEPT_ROOT if certificate.is_own_root else "")
+        futility = placeholders.explain_kept_root() if certificate.is_own_root else ""
+        yield Reason(Check.ISSUER_CHANGED, text, futility=futility)
     elif certificate.is_placeholder and key.options.replaces_placeholder:
         yield Reason(Check.PLACEHOLDER, "its certificate is a self-signed placeholder")
 
@@ -226,7 +228,7 @@ def _explain_kept_certificate(key: KeyFacts, certificate: InstalledCertificate) 
     """
     options = key.options
     if certificate.is_own_root and options.issuer_id not in (None, certificate.issuer_id):
-        return placeholders.KEPT_ROOT
+        return placeholders.explain_kept_root()
     if options.is_selected:
         return ""
     if not options.can_certify:
@@ -239,8 +241,8 @@ def _explain_kept_certificate(key: KeyFacts, certificate: InstalledCertificate) 
 
 def _explain_kept_root(key: KeyFacts) -> str:
     return (
-        "Clients may not trust that root yet, so the certificate stays until it is due. Once they do, run rotate "
-        f"with {format_rotation_option(key.key_id)} (or, to keep the key, with "
+        "Clients may not trust that root yet, so the certificate stays until it is due. Once they do, run "
+        f"{ROTATE.name} with {format_rotation_option(key.key_id)} (or, to keep the key, with "
         f"{format_renewal_options(key.options.key)})"
     )
 

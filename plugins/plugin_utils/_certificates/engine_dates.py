@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING
 
 from ...module_utils._base.errors import KeyopsError, VaultError, record_missing_library
 from ...module_utils._base.formats import times
+from ...module_utils._base.playbook_names import ROTATE
 from ...module_utils._pki.ca import crl_dates
 from ...module_utils._pki.ca.authority import CertificateAuthority, get_utc_time
 from ...module_utils._protocol.revoked_certificates import CaDates
@@ -41,7 +42,7 @@ def record_mounts(vault: Vault | None, mounts: Collection[str]) -> list[str]:
     try:
         engine_mounts.add(vault, mounts)
     except VaultError as error:
-        return [f"the status may lack a PKI engine until the playbook rotate records it: {error}"]
+        return [f"the status may lack a PKI engine until {ROTATE.playbook} records it: {error}"]
     return []
 
 

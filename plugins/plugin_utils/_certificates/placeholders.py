@@ -12,6 +12,7 @@ certificate, because ``openssl req -x509`` marks every certificate as a CA's.
 from __future__ import annotations
 
 from ...module_utils._base.option_specs import SELF_SIGNED
+from ...module_utils._base.playbook_names import PROVISION, ROTATE
 from .._state.ledger.commands import format_rotation_option
 
 
@@ -31,8 +32,8 @@ def explain_kept(path: str, key_id: str) -> str:
     """Return the warning about a placeholder that stays in service."""
     return (
         f"{path}: this certificate is self-signed, and stays in service although a CA is configured. To replace only "
-        "the certificate, give the key a purpose in keyops_keys, and run the playbook provision. To replace the key "
-        f"too, even with reuse_key, run the playbook rotate with {format_rotation_option(key_id)}"
+        f"the certificate, give the key a purpose in keyops_keys, and run {PROVISION.playbook}. To replace the key "
+        f"too, even with reuse_key, run {ROTATE.playbook} with {format_rotation_option(key_id)}"
     )
 
 
@@ -41,8 +42,9 @@ def is_own_root(usage: str | None, installed_issuer_id: str | None) -> bool:
     return usage == "certificate_signing" and installed_issuer_id == SELF_SIGNED
 
 
-#: Why such a root is kept. Typically ``keyops_issuer`` now names this very root, and its item has no issuer.
-KEPT_ROOT = (
-    "It is a root, so it is kept. Set issuer: self_signed for its key or, to have the other issuer certify the key, "
-    "remove the certificate and run the playbook provision"
-)
+def explain_kept_root() -> str:
+    """Return why such a root is kept. Typically ``keyops_issuer`` now names this root, and its item has no issuer."""
+    return (
+        "It is a root, so it is kept. Set issuer: self_signed for its key or, to have the other issuer certify the "
+        f"key, remove the certificate and run {PROVISION.playbook}"
+    )

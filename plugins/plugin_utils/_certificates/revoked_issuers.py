@@ -14,6 +14,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from ...module_utils._base.errors import CertificateRefused
+from ...module_utils._base.playbook_names import choose
 from ...module_utils._base.remedy_rows import offer
 from .._state.ledger import certificate_standing
 from .._state.ledger.certificate_chains import Leaf
@@ -53,7 +54,11 @@ def _record_chain(vault: Vault, host: str, certificate: IssuedCertificate) -> No
 
 
 def _drop_certificate(plan: CertificatePlan) -> CertificatePlan:
-    rotate = offer("If the CA is in keyops_keys, run rotate for its host and then repeat this run", "investigate")
+    rotate = offer(
+        f"If the CA is in keyops_keys, run {choose('rotate', 'the play that declares it')} for its host and then "
+        "repeat this run",
+        "investigate",
+    )
     message = (
         f"{plan.item['certificate']}: the new certificate is not installed, because it is from a banned or revoked "
         f"CA. {rotate}. Otherwise replace or remove the revoked certificate in the CA's chain, give the CA a new "

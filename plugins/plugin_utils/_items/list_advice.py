@@ -6,7 +6,14 @@
 
 from __future__ import annotations
 
+from ...module_utils._base.playbook_names import choose
+
 ROLE_LINE = "keyops_keys__ROLE: {role: ROLE}"
 DECLARE_ROLE = f"If a role declares it, add only this line to the host's inventory variables: {ROLE_LINE}"
 RECOVER_IN_PLAY = "run the play that declares the key, with -e keyops_apply_recover=true"
 REPLACE_IN_PLAY = "If a play declares it with the role apply, run that play, which replaces the key"
+
+
+def advise_on_role() -> str:
+    """Return ``DECLARE_ROLE``, except under apply, which needs no line."""
+    return choose(DECLARE_ROLE, "If a role declares it, run the play with that role, without skipping its tasks")

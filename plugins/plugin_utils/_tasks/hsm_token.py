@@ -21,6 +21,7 @@ from ...module_utils._base.formats.canonical import check_digest
 from ...module_utils._base.formats.names import escape_controls
 from ...module_utils._base.locations import spellings
 from ...module_utils._base.locations.location import KeyLocation
+from ...module_utils._base.playbook_names import PROVISION
 from ...module_utils._protocol import hsm_token as protocol
 from ...module_utils._protocol.common import TaskResult
 from .._ansible.controller_task import ControllerTask
@@ -87,8 +88,9 @@ def _warn_of_replaced_tokens(task: _Task, rows: Sequence[protocol.Row], erased: 
 
 def _explain_replacement(host: str, uri: str) -> str:
     return (
-        f"{uri}: a new, empty token is initialised, although {host} has had keys on a token with this label. Unless it "
-        "replaces a broken one, attach the former token or mount its store, remove the new one, and run provision again"
+        f"{uri}: a new, empty token is initialised, although {host} has had keys on a token with this label. Unless "
+        "it replaces a broken one, attach the former token or mount its store, remove the new one, and run "
+        f"{PROVISION.name} again"
     )
 
 

@@ -24,6 +24,7 @@ from ...module_utils._base.formats import times
 from ...module_utils._base.formats.names import escape_controls
 from ...module_utils._base.locations.location import KeyLocation
 from ...module_utils._base.option_specs import KEYS_OPTION_BY_MODULE
+from ...module_utils._base.playbook_names import PROVISION, ROTATE
 from ...module_utils._protocol import disk_keys, key_archive
 from ...module_utils._protocol.common import TaskResult
 from ...module_utils._protocol.provisioned_keys import Options
@@ -209,7 +210,7 @@ def _list_offline_cas(task: _Task) -> list[str]:
         may_be_offline = item["lost"] == "replace" or any(copy and copy.is_offline for copy in copies)
         if may_be_offline and task.is_offline(task.host, key):
             keys.append(key)
-            remedy = "To change it, run provision without offline in its issuers"
+            remedy = f"To change it, run {PROVISION.name} without offline in its issuers"
             task.show(escape_controls(f"{task.host}: {key} is skipped, because its CA is offline. {remedy}."))
     return keys
 
@@ -263,7 +264,7 @@ def _warn_of_due_certificates(
     for key, text in kept.items():
         reasons = due_warnings.describe_if_due(key, text, ahead, revoked.get(key))
         if reasons:
-            warnings.append(f"{key} is due for renewal: {reasons}. Run the playbook rotate, and schedule it")
+            warnings.append(f"{key} is due for renewal: {reasons}. Run {ROTATE.playbook}, and schedule it")
     return warnings
 
 
@@ -279,8 +280,8 @@ def _record_managed_keys(task: _Task) -> list[str]:
         managed_keys.record(task.vault, task.host, certificate_paths)
     except VaultForbidden:
         return [
-            "this credential may not note in the vault which keys are managed, so rotate cannot warn of those that the "
-            "inventory lacks: run the playbook keyops.lifecycle.vault again, which gives it the right"
+            f"this credential may not note in the vault which keys are managed, so {ROTATE.name} cannot warn of those "
+            "that the inventory lacks: run the playbook keyops.lifecycle.vault again, which gives it the right"
         ]
     return []
 

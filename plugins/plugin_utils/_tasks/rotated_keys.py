@@ -30,6 +30,7 @@ from functools import partial
 from ...module_utils._base.errors import KeyLost, KeyopsError, PolicyRefused
 from ...module_utils._base.formats.record import check_id
 from ...module_utils._base.locations.location import KeyLocation
+from ...module_utils._base.playbook_names import PROVISION
 from ...module_utils._protocol import disk_keys
 from ...module_utils._protocol.common import TaskResult
 from ...module_utils._protocol.disk_keys import DiskItem
@@ -362,7 +363,7 @@ def _report_missing_keys(state: RotationState) -> None:
             role_keys.warn_of_missing(state, key.key)
         elif key.plan.state == "missing" and not problem:
             state.warnings.append(
-                f"{state.host.name}: {advice}{key.key} does not exist. Generate it with the playbook provision"
+                f"{state.host.name}: {advice}{key.key} does not exist. Generate it with {PROVISION.playbook}"
             )
 
 

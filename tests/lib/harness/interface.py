@@ -25,7 +25,7 @@ _OPTION_PARTS = ("type", "elements", "default", "choices", "required", "aliases"
 #: The types of plugins that a play can name, in addition to modules.
 _PLUGIN_TYPES = ("filter", "lookup", "test", "callback")
 #: The options that only the collection itself sets.
-_INTERNAL_OPTIONS = {"step", "relay", "standalone", "logins"}
+_INTERNAL_OPTIONS = {"step", "relay", "standalone", "logins", "_is_apply"}
 #: The file that lists the variables which users can set in a checkout.
 _VARIABLE_NAMES = "plugins/plugin_utils/**/variable_names.py"
 #: The file that defines the error classes, and its path up to release 1.5.0.

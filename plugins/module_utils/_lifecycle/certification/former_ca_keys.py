@@ -23,6 +23,7 @@ from ..._base.errors import FormatError, KeyNotFound, KeyopsError, WrongPin, rec
 from ..._base.formats import times, x509_loading
 from ..._base.host_task import FlowResult, HostTask
 from ..._base.locations.location import KeyLocation
+from ..._base.playbook_names import PROVISION, ROTATE
 from ..._pki.ca import crl_dates, former_keys, former_names, shared_revocations
 from ..._pki.ca.authority import CertificateAuthority
 from ..._pki.ca.ca_records import CRL_PEM, KEY_COMPROMISE, Records, Revocation
@@ -229,9 +230,8 @@ class _Merger:
         except KeyNotFound:
             if former.is_needed():
                 self._warnings.append(
-                    f"{_describe(former)} is missing, so its CRL is not renewed. Restore it and run rotate; "
-                    "or replace its "
-                    f"certificates, and remove {former.certificate}"
+                    f"{_describe(former)} is missing, so its CRL is not renewed. Restore it and run {ROTATE.name}; or "
+                    f"replace its certificates, and remove {former.certificate}"
                 )
 
     def _announce_removal(self, former: FormerKey, params: protocol.Options) -> None:
@@ -241,7 +241,7 @@ class _Merger:
                 pass
         self._warnings.append(
             f"{_describe(former)} can be removed, because its last recorded certificate has expired: give it an item "
-            "of its own with state: absent, and run provision"
+            f"of its own with state: absent, and run {PROVISION.name}"
         )
 
     def _note_renewal(self, outcome: _Outcome) -> None:

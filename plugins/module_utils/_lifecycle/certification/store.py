@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Protocol, runtime_checkable
 
 from ..._base.errors import KeyNotFound, KeyopsError, PossessionNotProven
 from ..._base.model import KeyFacts
+from ..._base.playbook_names import PROVISION
 from ..._base.remedy_rows import offer
 from ..._pki.usage import csr_profiles
 from ..._protocol.challenge import Challenge
@@ -104,5 +105,5 @@ class ProvingStore(Protocol):
 
 def explain_missing_key() -> KeyNotFound:
     """Return the error for a key that is to sign, but does not exist."""
-    remedy = offer("generate it with private_key or the playbook provision", "run", playbook="provision")
+    remedy = offer(f"generate it with private_key or {PROVISION.playbook}", "run", playbook="provision")
     return KeyNotFound(f"there is no key; {remedy}")

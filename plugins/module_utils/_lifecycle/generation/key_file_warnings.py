@@ -10,6 +10,8 @@ from __future__ import annotations
 
 import stat
 
+from ..._base.playbook_names import choose
+
 
 def list_warnings(mode: int, links: int = 1, has_mode_option: bool = False) -> list[str]:
     """Return the warnings about a key file or keystore, each without the file's path.
@@ -35,14 +37,14 @@ def explain_public_mode(mode: int) -> str:
     """Return why a key that every user can read is not rotated, and the remedy."""
     return (
         f"its mode {mode:04o} gives every user access to the private key. A new key does not inherit that, and a "
-        "service may rely on it, so rotate refuses this key until its item has a mode: give mode: '0600', or mode: "
-        "'0640' with the service's group as group"
+        f"service may rely on it, so {choose('rotate', 'a rotation')} refuses this key until its item has a mode: "
+        "give mode: '0600', or mode: '0640' with the service's group as group"
     )
 
 
 def explain_hard_links() -> str:
     """Return why a file with other hard links is not rotated, and the remedy."""
     return (
-        "it has other hard links, which would keep the old content, so rotate refuses this key. List them with find "
-        "-samefile, and remove them or replace them with symbolic links"
+        f"it has other hard links, which would keep the old content, so {choose('rotate', 'a rotation')} refuses this "
+        "key. List them with find -samefile, and remove them or replace them with symbolic links"
     )

@@ -22,6 +22,7 @@ from ..._base.algorithms import DEFAULT_BY_USAGE, check_can_generate
 from ..._base.errors import KeyExists, KeyopsError, OptionError
 from ..._base.locations.capabilities import Capabilities
 from ..._base.locations.location import KeyLocation, StoreKind
+from ..._base.playbook_names import ROTATE
 from ..._base.remedy_rows import offer
 from ..._pki.keys import usage_attribute
 from ..._protocol.private_key import KeyItem
@@ -181,7 +182,7 @@ def _explain_mismatch(spec: KeySpec, existing: ExistingKey, differences: str) ->
     if existing.file and spec.passphrase is not None and not existing.encrypted:
         message += f". {HOW_TO_REENCRYPT}"
     if spec.algorithm and existing.facts.algorithm != spec.algorithm:
-        remedy = offer("To change the algorithm of a key in use, run the playbook rotate", "run", playbook="rotate")
+        remedy = offer(f"To change the algorithm of a key in use, run {ROTATE.playbook}", "run", playbook="rotate")
         message += f". {remedy}"
         by_name = KeyLocation.parse(spec.key).kind.locate_by_name(spec.key)
         if by_name and by_name != spec.key:  # rotate does not replace a key that is selected by its ID

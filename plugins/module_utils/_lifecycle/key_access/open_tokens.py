@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Any
 
 from ..._base.errors import KeyExists, KeyopsError, OptionError, TokenAmbiguous, TokenError, TokenMissing
 from ..._base.locations.uri import TokenUri
+from ..._base.playbook_names import ROTATE
 from ..._base.remedy_rows import offer
 from ..._pki.tokens import capabilities, new_objects, objects, session
 from ..._pki.tokens import library as libraries
@@ -200,9 +201,7 @@ class OpenToken:
         if not matches:
             return None
         if len(matches) > 1:
-            finish = offer(
-                "If a rotation was interrupted, finish it with the playbook rotate", "run", playbook="rotate"
-            )
+            finish = offer(f"If a rotation was interrupted, finish it with {ROTATE.playbook}", "run", playbook="rotate")
             raise TokenAmbiguous(
                 f"the URI matches several keys. {finish}; otherwise name one by its id=: "
                 f"{objects.describe_private_keys(matches)}"

@@ -16,6 +16,7 @@ from __future__ import annotations
 import enum
 from collections.abc import Iterable
 
+from ..._base.playbook_names import PROVISION, ROTATE
 from ..._base.remedy_rows import offer
 from . import removal_evidence
 from .removal_evidence import RemovalEvidence
@@ -81,8 +82,8 @@ def explain_kept(location: str, key_id: str, is_ca: bool) -> str:
     else:
         cause = "nothing proves that it is dispensable. If it is"
     return (
-        f"{location}: the key {key_id[:16]}... is kept, because {cause}, give it an item of its own with "
-        "state: absent, and run provision"
+        f"{location}: the key {key_id[:16]}... is kept, because {cause}, give it an item of its own with state: "
+        f"absent, and run {PROVISION.name}"
     )
 
 
@@ -109,7 +110,7 @@ def explain_second_label(location: str) -> str:
     waive = offer(text, "set_option", key=location, option="destroy_unarchived", value="true")
     return (
         f"{location}: this CA's key is not replaced, because its token cannot relabel it, so the switch would destroy "
-        f"it. To change to a new key, {declare}, and run provision. If that is a root, have clients trust it. "
-        "Then name it in the issuers, and run rotate. Once no certificate depends on the old key, set state: absent "
-        f"in its item, and run provision. To lose the old key at the switch instead, {waive}"
+        f"it. To change to a new key, {declare}, and run {PROVISION.name}. If that is a root, have clients trust it. "
+        f"Then name it in the issuers, and run {ROTATE.name}. Once no certificate depends on the old key, set state: "
+        f"absent in its item, and run {PROVISION.name}. To lose the old key at the switch instead, {waive}"
     )

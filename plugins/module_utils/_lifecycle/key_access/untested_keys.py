@@ -13,6 +13,7 @@ import hashlib
 import os
 
 from ..._base.fs import safe_files
+from ..._base.playbook_names import PROVISION
 from ..._base.remedy_rows import offer
 from ..._pki.tokens.library import TokenFacts
 
@@ -46,5 +47,5 @@ class UntestedKeys:
 
 def explain(label: str) -> str:
     """Return why a noted key is not used, with the remedy."""
-    remedy = offer("run the playbook provision", "run", playbook="provision")
+    remedy = offer(f"run {PROVISION.playbook}", "run", playbook="provision")
     return f"an interrupted run has left the new key {label!r} untested; {remedy}, or private_key with this key"

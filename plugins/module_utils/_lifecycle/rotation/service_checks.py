@@ -16,6 +16,7 @@ from dataclasses import replace
 from ..._base.algorithms import SIGNING
 from ..._base.errors import KeyopsError, StateError
 from ..._base.locations.location import KeyLocation, build_successor_name
+from ..._base.playbook_names import ROTATE
 from ..._pki.keys import pem
 from ..._protocol.key_services import Confirmation, ConfirmationRow, KeyItem, Previous
 from ..certification import certificate_restore, served_certificates, uninstalled_certificates
@@ -173,5 +174,5 @@ def _describe_rejected(item: KeyItem, state_dir: str) -> str:
     path = build_successor_name(rotation_files.build_base_path(item, "certificate"))
     return (
         f"The next rotation installs {path} again. To try another certificate, replace that file; to withdraw the "
-        "change, remove it. Then run rotate"
+        f"change, remove it. Then run {ROTATE.name}"
     )

@@ -23,6 +23,7 @@ from ..._base.errors import FileError, FormatError, KeyopsError, OptionError, St
 from ..._base.formats import canonical, times, x509_loading
 from ..._base.fs import safe_directories, safe_files
 from ..._base.host_task import FlowResult, HostTask
+from ..._base.playbook_names import PROVISION, ROTATE
 from ..._base.remedy_rows import offer
 from ..._pki.ca import crl_sets, shared_issuer_names, trust_entries, trusted_cas
 from ..._pki.ca.trust_entries import Entry
@@ -135,10 +136,10 @@ class _Update:
 
         cause = "its certificate is another key's" if key.mismatch else "the key or its certificate is missing"
         if key.is_half_switched:
-            repair = offer("Run rotate to finish the switch to its new key", "run", playbook="rotate")
+            repair = offer(f"Run {ROTATE.name} to finish the switch to its new key", "run", playbook="rotate")
         else:
             repair = "If the key was removed or overwritten, put it back. "
-            repair += offer("Run provision for a matching certificate", "run", playbook="provision")
+            repair += offer(f"Run {PROVISION.name} for a matching certificate", "run", playbook="provision")
         message = (
             f"{key.item['key']}: its services cannot load the current roots and CRLs, and may still accept a revoked "
             f"peer, because {cause}. {repair}, and run this again"
@@ -232,8 +233,8 @@ class _Update:
         for entry in content.list_kept(set(needed).difference(self._request["explained"])):
             self._warnings.append(
                 f"{file.path} keeps {entry.description}, which its CA no longer reports, because valid certificates "
-                "depend on it. Run rotate to replace those; to drop it now, remove the file. If job slicing has "
-                "removed that CA from the inventory, give each job the whole inventory and a limit instead"
+                f"depend on it. Run {ROTATE.name} to replace those; to drop it now, remove the file. If job slicing "
+                "has removed that CA from the inventory, give each job the whole inventory and a limit instead"
             )
         self._report_problems(plan)
         if plan.gap and plan.gap["is_optional"]:

@@ -19,6 +19,7 @@ from dataclasses import dataclass, field
 
 from ..._base.errors import FormatError, StateError, record_missing_library
 from ..._base.formats import times, x509_loading
+from ..._base.playbook_names import ROTATE, choose
 from ..._base.remedy_rows import offer
 from ..._protocol.key_services import CrlDates, SourcedCrl, TrustRequest
 from ..keys import der, pem
@@ -89,7 +90,7 @@ def _has_next_update(crl: x509.CertificateRevocationList) -> bool:
 
 def offer_renewal() -> str:
     """Return the remedy for a CRL that expires."""
-    return f"{offer('Run rotate with that CA online', 'bring_ca_online')}, or update its file in keyops_crls"
+    return f"{offer('Run {ROTATE.name} with that CA online', 'bring_ca_online')}, or update its file in keyops_crls"
 
 
 def select(
@@ -146,7 +147,9 @@ def select(
                 selection.lasting_problems.append(problem)
             selection.crls += [crl for crl in present if trusted_cas.has_issued(ca, crl) and crl not in selection.crls]
     if not (available or selection.problems):
-        renew = offer("Renew or replace the root with rotate", "run", playbook="rotate")
+        renew = offer(
+            f"Renew or replace the root with {choose('rotate', 'the play that declares it')}", "run", playbook="rotate"
+        )
         selection.problems.append(
             f"no CA under the trusted roots is usable. {renew}, or add a valid one to keyops_trusted_roots"
         )
@@ -164,7 +167,7 @@ def select_for_ca(
         return _replace(selected, present)
     remedy = "Add its file to keyops_crls, or name another CA in crl_ca"
     if trusted_cas.read_key_id(ca) in request["banned"]:
-        remedy = f"Its key is banned. {offer('Run rotate to replace it', 'run', playbook='rotate')}"
+        remedy = f"Its key is banned. {offer('Run {ROTATE.name} to replace it', 'run', playbook='rotate')}"
     return Selection(problems=[f"there is no CRL of {trusted_cas.describe(ca)}. {remedy}"])
 
 
@@ -194,11 +197,13 @@ def _explain_missing_crl(ca: x509.Certificate, own_chains: Mapping[str, Sequence
     """Name the member's keys below the CA: they are not due if it has only a new name, or is under a new root."""
     message = f"there is no CRL of {trusted_cas.describe(ca)}. Add its file to keyops_crls, or declare that CA"
     rotations = [
-        offer(f"run rotate with -e keyops_rotate_key_ids={key_id}", "replace_key", key_id=key_id)
+        offer(f"run {ROTATE.name} with -e keyops_rotate_key_ids={key_id}", "replace_key", key_id=key_id)
         for key_id, chain in own_chains.items()
         if key_id and ca in chain
     ]
-    remedy = ", and ".join(rotations) or offer("run rotate to renew the certificates from it", "run", playbook="rotate")
+    remedy = ", and ".join(rotations) or offer(
+        f"run {ROTATE.name} to renew the certificates from it", "run", playbook="rotate"
+    )
     return f"{message}. If it was replaced or renamed, {remedy}"
 
 

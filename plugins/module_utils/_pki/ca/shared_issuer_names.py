@@ -14,6 +14,7 @@ from collections.abc import Sequence
 from ..._base.errors import record_missing_library
 from ..._base.formats.key_id_placeholder import PLACEHOLDER
 from ..._base.formats.names import escape_controls
+from ..._base.playbook_names import choose
 from .authority import get_utc_time
 
 try:
@@ -36,8 +37,9 @@ def list_warnings(
             warnings.append(
                 f"crl_file has the CRLs of {len(keys)} keys of the CA {escape_controls(issuer.rfc4514_string())}. "
                 "Java and rustls cannot tell them apart, and reject valid certificates. If such a program reads the "
-                f"file, add {PLACEHOLDER} to that CA's names, and run provision and then rotate; for a root, declare a "
-                "new one instead (see docs/reference/ca.md, Former keys of a CA)"
+                f"file, add {PLACEHOLDER} to that CA's names, and run "
+                f"{choose('provision and then rotate', 'the play that declares it')}; for a root, declare a new one "
+                "instead (see docs/reference/ca.md, Former keys of a CA)"
             )
     return warnings
 

@@ -70,6 +70,7 @@ from ..._base.errors import (
     UsageAlgorithmRefused,
     UsageConflictRefused,
 )
+from ..._base.playbook_names import ROTATE
 from ..._base.remedy_rows import offer
 from ..keys.usage_attribute import CONFLICT, classify_bits
 from . import usages
@@ -244,7 +245,7 @@ def _check_algorithm_supports_usage(evidence: Evidence, source: str, usage: str)
     try:
         algorithms.check_usage(usage, evidence.facts.algorithm)
     except AlgorithmError as error:
-        remedy = offer("If you have changed the key's algorithm, run the playbook rotate", "run", playbook="rotate")
+        remedy = offer(f"If you have changed the key's algorithm, run {ROTATE.playbook}", "run", playbook="rotate")
         raise UsageAlgorithmRefused(
             f"{_describe_key(evidence)}: {source} is {usage}, which a key of the type {evidence.facts.algorithm} "
             "cannot have. RSA and ML-KEM keys can have key_transport; "

@@ -10,6 +10,7 @@ from collections.abc import Mapping
 from ..._base.errors import OptionError
 from ..._base.formats import age_locations
 from ..._base.locations.location import TOKEN
+from ..._base.playbook_names import ROTATE
 from ..._base.remedy_rows import offer
 
 #: By option, why it cannot apply.
@@ -38,5 +39,5 @@ def check(item: Mapping[str, object]) -> None:
         if item.get(option) not in (None, value):
             raise OptionError(f"{option}: with format: age, {offer(f'set it to {value}', 'correct')}")
     if item.get("regenerate") == "always":
-        remedy = offer("leave it out, and add a new identity with the playbook rotate", "correct")
+        remedy = offer(f"leave it out, and add a new identity with {ROTATE.playbook}", "correct")
         raise OptionError(f"regenerate: an age identity file is never overwritten; {remedy}")

@@ -321,7 +321,7 @@ def _check_keystore(decision: PlannedAction) -> None:
 
 
 def _offer_rotation(decision: PlannedAction) -> str:
-    return offer("The playbook rotate replaces its key", "replace_key", key_id=decision.required_key.facts.key_id)
+    return offer("A rotation replaces its key", "replace_key", key_id=decision.required_key.facts.key_id)
 
 
 def _serialize_key_file(key: PrivateKey, decision: PlannedAction) -> bytes:

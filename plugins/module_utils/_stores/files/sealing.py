@@ -12,6 +12,7 @@ from collections.abc import Iterator
 from ..._base.errors import KeyNotFound, KeyopsError, OptionError, StateError
 from ..._base.locations.location import KeyLocation, build_predecessor_name, build_rotation_base
 from ..._base.model import KeyFacts
+from ..._base.playbook_names import PROVISION
 from ..._base.remedy_rows import offer
 from ..._lifecycle.archiving.store import SealingJob, SealingStore
 from ..._lifecycle.key_access.key_files import explain_passphrase_change
@@ -40,7 +41,7 @@ class KeyFiles(SealingStore):
             return facts
         if reference.is_pkcs12(item["key"]):
             raise KeyNotFound(f"{item['key']}: there is no such file; remove it from keys if it is already archived")
-        remedy = offer("generate it with private_key or the playbook provision", "run", playbook="provision")
+        remedy = offer(f"generate it with private_key or {PROVISION.playbook}", "run", playbook="provision")
         if "*" in item["key"]:
             pattern = offer("If that is meant as a pattern, give its directory as key and the rest as match", "correct")
             raise KeyNotFound(f"{item['key']}: there is no key. {pattern}. Otherwise {remedy}")

@@ -221,7 +221,7 @@ class TokenStorage(GeneratingStore):
                     raise
                 text = "set state: present until the rotation is finished"
                 remedy = offer(text, "set_option", key=spec.key, option="state", value="present")
-                raise TokenAmbiguous(f"{error}. The playbook rotate skips absent keys, so {remedy}") from error
+                raise TokenAmbiguous(f"{error}. A rotation skips absent keys, so {remedy}") from error
             if pair is None:
                 return None
             token_key_match.require_match(pair.private)

@@ -11,6 +11,7 @@ from collections.abc import Mapping
 from ..._base.algorithms import NONSIGNING
 from ..._base.errors import KeyExists, NotArchivedRefused, NotWrappable, OptionError, TokenError
 from ..._base.locations.location import KeyLocation
+from ..._base.playbook_names import ROTATE
 from ..._base.remedy_rows import offer
 from ..._lifecycle.generation.store import ExistingKey, KeySpec, PlannedAction
 from ..._lifecycle.key_access.open_tokens import OpenToken, key_in_errors
@@ -111,7 +112,7 @@ def warn_without_pss(token: OpenToken, spec: KeySpec, key: ExistingKey) -> list[
         return []
     return [
         f"{spec.key}: the token cannot make RSA-PSS signatures with this new key, so TLS 1.3 will fail with it. For "
-        "TLS, set algorithm: ec-p256 and run the playbook rotate"
+        f"TLS, set algorithm: ec-p256 and run {ROTATE.playbook}"
     ]
 
 
@@ -132,8 +133,8 @@ def check_label_and_id(token: OpenToken, spec: KeySpec) -> None:
         raise KeyExists("this token cannot relabel keys, so it cannot replace one safely; give another object=")
     if token.capabilities.relabelling == "by_id" and token.list_private_keys(uri.label):
         raise KeyExists(
-            "regenerate: two keys cannot share a label on this token, so it cannot replace one in a single step; "
-            "use the playbook rotate, or give another object="
+            "regenerate: two keys cannot share a label on this token, so it cannot replace one in a single step; use "
+            f"{ROTATE.playbook}, or give another object="
         )
     if uri.object_id is None:
         return

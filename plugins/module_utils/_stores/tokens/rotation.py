@@ -31,6 +31,7 @@ from ..._base.locations import uri
 from ..._base.locations import uri as uris
 from ..._base.locations.batches import StoreContext
 from ..._base.locations.location import TOKEN, build_predecessor_name, build_successor_name, normalize
+from ..._base.playbook_names import PROVISION, ROTATE
 from ..._base.remedy_rows import offer
 from ..._lifecycle.certification import certificate_files
 from ..._lifecycle.certification.store import WantedCertificate
@@ -160,9 +161,7 @@ class TokenRotation(RotatingStore):
         if problem:
             return f"{problem}. {_offer_removal(successor)}"
         if private.label in untested_keys.UntestedKeys(self._state_dir, self._get_token(rotation).facts):
-            return (
-                f"an interrupted run has left {private.label!r} untested; the playbook rotate or private_key tests it"
-            )
+            return f"an interrupted run has left {private.label!r} untested; {ROTATE.playbook} or private_key tests it"
         if rotation.current is None:
             return None
         return self._find_label_obstacle(rotation, rotation.current)
@@ -342,15 +341,15 @@ def _offer_new_label(current: StoredKey) -> str:
         key=current.location,
     )
     return (
-        f"To change to a new key, {declare}, and run provision. Then configure its services, or a CA's issuers, with "
-        "that key. Once no data or certificate depends on the old key, set state: absent in its item, and run "
-        "provision. Until then, provision fails for the old key if that is banned"
+        f"To change to a new key, {declare}, and run {PROVISION.name}. Then configure its services, or a CA's "
+        "issuers, with that key. Once no data or certificate depends on the old key, set state: absent in its item, "
+        f"and run {PROVISION.name}. Until then, {PROVISION.name} fails for the old key if that is banned"
     )
 
 
 def _offer_removal(successor: StoredKey) -> str:
     """Return the remedy for a successor that cannot leave its label. It is not in use, so another can replace it."""
-    text = f"Give {successor.location} an item of its own with state: absent, and run provision"
+    text = f"Give {successor.location} an item of its own with state: absent, and run {PROVISION.name}"
     remove = offer(text, "remove_file", path=successor.location)
     return (
         f"{remove}; the removal is refused if this is its only usable copy. Then delete that item: the next rotation "
@@ -413,7 +412,7 @@ def _find_current_key(token: OpenToken, item: KeyItem, pending: PendingSwitch | 
     if len(keys) > 1:
         remedy = "give the one that is not in use another label"
         if item.get("shared_hsm"):
-            finish = offer("run the playbook rotate for that host", "run", playbook="rotate")
+            finish = offer(f"run {ROTATE.playbook} for that host", "run", playbook="rotate")
             remedy = (
                 f"if a rotation was interrupted on another host, {finish}, with state: present in its item. "
                 f"Otherwise {remedy}"

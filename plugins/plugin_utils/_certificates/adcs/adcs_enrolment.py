@@ -36,7 +36,7 @@ _EXPLANATIONS = {
     # CERTSRV_E_KEY_LENGTH
     "0x80094811": (
         "the key is below the template's minimum size, so set an algorithm that it accepts, such as rsa-3072, and "
-        "replace a host's key with the playbook rotate"
+        "rotate a host's key"
     ),
 }
 

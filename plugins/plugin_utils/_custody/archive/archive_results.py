@@ -10,6 +10,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from ....module_utils._base.formats.record import Record
+from ....module_utils._base.playbook_names import PROVISION, ROTATE
 from ....module_utils._base.remedy_rows import offer
 from ....module_utils._protocol.common import Diff, TaskResult
 from ....module_utils._protocol.key_archive import MatchRow, Row
@@ -19,7 +20,6 @@ from .archive_decisions import ArchiveDecision
 
 #: The maximum number of keys that a warning names.
 _MAX_NAMED_KEYS = 5
-_HOW_TO_REPLACE = "To replace a key of keyops_keys, run the playbook rotate with its key ID in keyops_rotate_key_ids"
 
 
 @dataclass(frozen=True)
@@ -94,7 +94,8 @@ def build_refused_outcome(decisions: list[ArchiveDecision], refused: list[Archiv
     error_class = classes[0] if len(classes) == 1 else "ArchiveRefusal"
     reasons = "; ".join(f"{decision.row['key']}: {_get_refusal_message(decision)}" for decision in refused)
     if any(decision.is_alarm or get_refusal_class(decision) == "DestroyedRefused" for decision in refused):
-        reasons = f"{reasons.rstrip('.')}. {_HOW_TO_REPLACE}"
+        remedy = f"To replace a key of keyops_keys, run {ROTATE.playbook} with its key ID in keyops_rotate_key_ids"
+        reasons = f"{reasons.rstrip('.')}. {remedy}"
 
     rows = []
     for decision in decisions:
@@ -109,7 +110,10 @@ def describe_refused_identities(refused: list[ArchiveDecision]) -> Failure:
     reasons = "; ".join(f"{decision.row['key']}: {_get_refusal_message(decision)}" for decision in refused)
     remedy = "Move each such line to a file that is not archived"
     if any(decision.is_alarm for decision in refused):
-        remedy += ". So that it does not count as lost, run provision once with the item {key: LOCATION, state: absent}"
+        remedy += (
+            f". So that it does not count as lost, run {PROVISION.name} once with the item "
+            "{key: LOCATION, state: absent}"
+        )
     for decision in refused:
         offer(remedy, "move_identity", key=decision.row["key"])
     message = f"Not archived, although any other identities were: {reasons.rstrip('.')}. {remedy}"

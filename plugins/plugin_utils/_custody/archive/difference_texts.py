@@ -13,8 +13,9 @@ from typing import NamedTuple
 from ....module_utils._base.formats import age_locations
 from ....module_utils._base.formats.record import Record
 from ....module_utils._base.locations.location import KeyLocation
+from ....module_utils._base.playbook_names import PROVISION
 from ....module_utils._base.remedy_rows import offer
-from ..._state.ledger.commands import format_command, format_variables
+from ..._state.ledger.commands import format_command, format_key_run, format_variables
 from ..._state.ledger.differences import Cause, Difference
 from . import lost_keys
 
@@ -45,15 +46,15 @@ def explain(
     if difference.cause is Cause.DISPLACED:
         detail = f"{key} is lost from this location, and a former key is back, as after the restore of an older backup"
         advice = offer("Rotate, which checks the former key and prints how to go on", "run", playbook="rotate")
-        return Explanation(detail, advice, format_command(inventory, "rotate"))
+        return Explanation(detail, advice, format_key_run(inventory, "rotate"))
     if not revisions and not difference.is_noted:
-        provision = offer("Restore the key, or have provision generate a new one", "run", playbook="provision")
+        provision = offer(f"Restore the key, or have {PROVISION.name} generate a new one", "run", playbook="provision")
         advice = (
             f"If someone else may have the key, report it as stolen. {provision} "
             "(for a CA or a shared HSM, only with lost: replace)"
         )
         detail = f"{key} was in service and is now missing from the host"
-        return Explanation(detail, advice, format_command(inventory, "provision"))
+        return Explanation(detail, advice, format_key_run(inventory, "provision"))
 
     on_date = f" on {revisions[0].created[:10]}" if revisions else ""
     detail = f"the key was archived{on_date} and is now missing from the host"
@@ -69,7 +70,7 @@ def explain(
     if revisions and has_owner_left:
         advice = (
             "Its owner has left, so remove its item from keyops_keys; for the host's next user, set lost: replace "
-            "instead, and run provision. Only if the host may still have this key, request it with"
+            f"instead, and run {PROVISION.name}. Only if the host may still have this key, request it with"
         )
         return Explanation(detail, advice, command)
     request = lost_keys.offer_request("Request its recovery before it is needed", host, [location], owner)

@@ -24,6 +24,7 @@ from ....module_utils._base.errors import KeyLost
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.formats.record import Record
 from ....module_utils._base.locations.location import KeyLocation
+from ....module_utils._base.playbook_names import PROVISION, ROTATE
 from ....module_utils._base.remedy_rows import offer
 from ..._ansible.managed_host import ManagedHost
 from ..._state.ledger import holdings, location_notes, records
@@ -64,7 +65,7 @@ class Displacement:
         """Return the error for a former key that the operator is not known to want."""
         key = self.location.text
         keep = offer(
-            "set 'lost: replace' in its item for one run of provision",
+            f"set 'lost: replace' in its item for one run of {PROVISION.name}",
             "set_option",
             key=key,
             option="lost",
@@ -72,7 +73,7 @@ class Displacement:
             key_id=self.lost_id,
         )
         rotate = offer(
-            f"run the playbook rotate with {format_rotation_option(self.former_id)}",
+            f"run {ROTATE.playbook} with {format_rotation_option(self.former_id)}",
             "replace_key",
             key_id=self.former_id,
         )

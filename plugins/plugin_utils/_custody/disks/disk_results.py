@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from ....module_utils._base.formats.names import escape_controls
+from ....module_utils._base.playbook_names import ROTATE
 from ....module_utils._base.remedy_rows import offer
 from ....module_utils._pki.disks import headers
 from ....module_utils._protocol.common import Diff, TaskResult
@@ -110,7 +111,7 @@ def _list_warnings(state: HostDisks, disk: Disk) -> Iterator[str]:
     for note in state.list_absent_notes(disk):
         text = f"the volume {note.uuid} is absent, and was not checked"
         if note.key_id in state.exposed_ids:
-            text += ", although its disk key was RELEASED OR COMPROMISED. Attach it, and run rotate"
+            text += f", although its disk key was RELEASED OR COMPROMISED. Attach it, and run {ROTATE.name}"
         yield f"{text}. {slot_notes.explain_retirement(note.uuid)}"
     if disk.volume["needs_repair"]:
         command = headers.build_command("repair", device, disk.volume["uuid"])

@@ -10,6 +10,7 @@ from collections.abc import Sequence
 
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._protocol.disk_keys import INSPECT, DiskItem
+from ..._ansible import late_warnings
 from ..._ansible.host_reply import CallStep
 from ..._state.ledger import slot_notes, standing
 from ..._state.ledger.slot_notes import FORMER, STALE, SlotNote
@@ -28,7 +29,10 @@ def check(call: CallStep, vault: Vault, host: str, notes: Sequence[SlotNote], ch
     checked = slot_checks.check(current, volumes)
     if not check_mode:
         slot_notes.update(vault, host, current, checked)
-    return [_explain(host, note) for note in slot_notes.find_current(checked).values()]
+    warnings = []
+    for note in slot_notes.find_current(checked).values():
+        warnings += late_warnings.report_undeclared(host, note.device, f"volume {note.uuid}", _explain(host, note))
+    return warnings
 
 
 def _explain(host: str, note: SlotNote) -> str:

@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from ....module_utils._base.errors import OptionError
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.option_specs import SIGNING_CSR_CONTENT, USAGES
+from ....module_utils._base.playbook_names import PROVISION
 from ....module_utils._base.remedy_rows import offer
 from ..._ansible import validation
 from ..._items.declarations import Declaration
@@ -120,5 +121,5 @@ def explain_departure(item: OwnedItem, person: str) -> str:
 def offer_removal(location: str) -> str:
     """Return the remedy for a key whose owner has left."""
     setting = offer("Set state: absent in its item", "set_option", key=location, option="state", value="absent")
-    removal = offer("run provision", "run", playbook="provision")
+    removal = offer(f"run {PROVISION.name}", "run", playbook="provision")
     return f"{setting} and {removal}; the archive remains. If the key is not on the host, remove the item"

@@ -16,6 +16,7 @@ from dataclasses import dataclass
 
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.locations.location import KeyLocation
+from ....module_utils._base.playbook_names import ROTATE
 from ....module_utils._pki.disks.locations import is_disk
 from ....module_utils._protocol.key_archive import FactsRow, KeyItem
 from ..._state.ledger import owner_spellings, standing
@@ -78,7 +79,7 @@ def warn_of_new_owner(ownership: Ownership, former_owner: str) -> list[str]:
         return []
     remedy = "give this old or unused key an item of its own with state: absent"
     if KeyLocation.parse(ownership.location).without_rotation_suffix == ownership.location:
-        remedy = f"replace the key: run rotate with {format_rotation_option(ownership.key_id)}"
+        remedy = f"replace the key: run {ROTATE.name} with {format_rotation_option(ownership.key_id)}"
     message = (
         f"{ownership.host}: {ownership.location} passes from {former_owner} to {ownership.owner}, who can then also "
         f"request any archive of it. Unless they are the same person, {remedy}. A key stays its owner's if you record "
@@ -121,7 +122,7 @@ def _find_other_owner(row: FactsRow, vault_facts: KeysInVault, declared_owner: s
 def _explain(row: FactsRow, owner: str) -> str:
     remedy = "To remove it from the host, give it an item of its own with state: absent"
     if KeyLocation.parse(row["key"]).without_rotation_suffix == row["key"]:
-        remedy = f"If it is still in use, run rotate with {format_rotation_option(row['key_id'] or 'KEY_ID')}"
+        remedy = f"If it is still in use, run {ROTATE.name} with {format_rotation_option(row['key_id'] or 'KEY_ID')}"
     return escape_controls(
         f"{row['key']} is the key of a person who has left, and stays archived for {owner}. {remedy}"
     )

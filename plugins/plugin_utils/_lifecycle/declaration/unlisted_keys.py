@@ -14,7 +14,7 @@ from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._base.receipt_files import normalize_location
 from ....module_utils._pki.keys.key_patterns import KeyPattern
 from ....module_utils._protocol.lost_key_info import Row
-from ..._items.list_advice import DECLARE_ROLE, RECOVER_IN_PLAY
+from ..._items.list_advice import RECOVER_IN_PLAY, advise_on_role
 from . import derived_items
 
 _MAX_NAMED_FILES = 10
@@ -70,5 +70,5 @@ def list_warnings(host: str, user: str, destinations: Iterable[str], listed: Seq
         protection += " (an existing age identity file keeps its own)"
     return [
         f"{host} has no item for {join_first(paths, _MAX_NAMED_FILES)}. A key without an item is written {protection}. "
-        f"{remedy}. {DECLARE_ROLE}"
+        f"{remedy}. {advise_on_role()}"
     ]

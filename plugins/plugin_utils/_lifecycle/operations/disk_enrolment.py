@@ -23,6 +23,7 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 
 from ....module_utils._base.errors import OptionError
+from ....module_utils._base.playbook_names import PROVISION
 from ....module_utils._base.remedy_rows import offer
 from ....module_utils._protocol import disk_keys as protocol
 from ....module_utils._protocol.key_archive import ArchiveSettings, FactsRow
@@ -250,7 +251,7 @@ def _enrol(job: DiskEnrolment, state: HostDisks, disks: Sequence[Disk]) -> list[
 
 def _require_writable_vault(host: ManagedHost) -> None:
     if isinstance(host.vault, EmptyVault):
-        remedy = offer("create it with the playbook provision", "run", playbook="provision")
+        remedy = offer(f"create it with {PROVISION.playbook}", "run", playbook="provision")
         raise OptionError(f"keyops_disks: the vault does not exist. Correct keyops_vault, or {remedy}")
     host.required_vault.require_writable()
 

@@ -14,6 +14,7 @@ from collections.abc import Iterable, Mapping
 
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.locations.location import KeyLocation
+from ....module_utils._base.playbook_names import PROVISION
 from ....module_utils._base.remedy_rows import offer
 from ..._ansible.managed_host import ManagedHost
 from ..._state.ledger import holders
@@ -53,6 +54,6 @@ def _explain(host: ManagedHost, name: str, locations: Iterable[str]) -> str:
     )
     return escape_controls(
         f"The inventory lacks {name}, which is recorded as another user of {', '.join(sorted(locations))}. "
-        f"{host.name} cannot replace such a key alone. If that is its former name, run provision, and then "
+        f"{host.name} cannot replace such a key alone. If that is its former name, run {PROVISION.name}, and then "
         f"{retire}: {command}"
     )

@@ -34,6 +34,7 @@ from ....module_utils._base.errors import BannedRefused, FormatError, KeyLost, P
 from ....module_utils._base.formats import canonical, times
 from ....module_utils._base.formats.canonical import check_digest
 from ....module_utils._base.locations.location import KeyLocation
+from ....module_utils._base.playbook_names import ROTATE
 from ....module_utils._lifecycle.key_access import removal_evidence
 from ....module_utils._lifecycle.key_access.key_removal import Removal
 from ....module_utils._pki.keys import post_quantum
@@ -340,7 +341,7 @@ def _check_bans_and_replacements(host: ManagedHost, reply: _Reply) -> list[str]:
     found = {key: key_id for key, key_id in key_ids.items() if key not in created}
     return [
         f"{location}: this key was replaced by a rotation and has reappeared, probably from a backup. Replace it "
-        f"again with the playbook rotate and {format_rotation_option(key_id)}"
+        f"again with {ROTATE.playbook} and {format_rotation_option(key_id)}"
         for key_id, location in replaced_keys.find_reappeared(host.required_vault, host.name, found).items()
     ]
 

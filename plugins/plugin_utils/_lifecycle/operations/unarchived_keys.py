@@ -14,6 +14,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping, Sequence
 
 from ....module_utils._base.locations.location import KeyLocation
+from ....module_utils._base.playbook_names import PROVISION
 from ....module_utils._protocol.private_key import KeyItem, Row
 from ..._state.ledger import holdings
 from ..._state.vault.contract import Vault
@@ -61,6 +62,6 @@ def warn_of_new_keys(rows: Iterable[Row], former: Mapping[str, str]) -> list[str
             warnings.append(
                 f"{row['key']}: the token no longer has the key {former[row['key']][:16]}..., so a new key is "
                 "generated. If the former token is gone for good, revoke that key's certificates at their CA. "
-                "Otherwise attach it again, and run provision"
+                f"Otherwise attach it again, and run {PROVISION.name}"
             )
     return warnings

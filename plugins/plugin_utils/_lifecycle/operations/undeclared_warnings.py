@@ -15,10 +15,12 @@ from typing import Any
 
 from ....module_utils._base.errors import FormatError, KeyopsError, VaultForbidden
 from ....module_utils._base.formats.names import escape_controls, join_first
+from ....module_utils._base.playbook_names import choose, is_apply
 from ....module_utils._protocol.presence import CHECK_PRESENCE
+from ..._ansible import late_warnings
 from ..._ansible.host_reply import explain_malformed_reply
 from ..._ansible.managed_host import ManagedHost
-from ..._items.list_advice import DECLARE_ROLE
+from ..._items.list_advice import advise_on_role
 from ..._state.ledger import undeclared_keys
 from ..._state.ledger.undeclared_keys import Coverage, UndeclaredKey
 from ..._state.vault.open import EmptyVault
@@ -46,12 +48,11 @@ def list_warnings(
     try:
         keys = undeclared_keys.read(host.vault, host.name, declared, expected)
         keys = [key for key in keys if not any(key_id in found_ids for key_id in key.archived_ids)]
-        warnings = _examine(host, keys, recovery_groups) if keys else []
+        return _examine(host, keys, recovery_groups) if keys else []
     except VaultForbidden:  # provisioning warns that the credential lacks this right
         return []
     except KeyopsError as error:
-        warnings = [f"the keys that are not in keyops_keys were not checked: {error}"]
-    return [escape_controls(f"{host.name}: {warning}") for warning in warnings]
+        return [escape_controls(f"{host.name}: the keys that are not in keyops_keys were not checked: {error}")]
 
 
 def _examine(
@@ -66,7 +67,8 @@ def _examine(
     )
     due_crls = undeclared_keys.describe_due_crls(host.required_vault, keys)
     files = [key.file for key in keys if key.file and (key.archived_ids or key.location in due_crls)]
-    exists, warnings = _check_presence(host, files)
+    exists, obstacle = _check_presence(host, files)
+    warnings = _report_unchecked(host.name, [file for file in files if file not in exists], obstacle)
 
     for key in keys:
         is_gone = exists.get(key.location) is False
@@ -79,14 +81,15 @@ def _examine(
         if not is_gone and key.location in due_crls:
             problems.append(due_crls[key.location])
         if problems:
-            warnings.append(_format_warning(key, problems, is_gone))
+            warning = escape_controls(f"{host.name}: {_format_warning(key, problems, is_gone)}")
+            warnings += late_warnings.report_undeclared(host.name, key.location, "problem", warning)
     return warnings
 
 
-def _check_presence(host: ManagedHost, files: list[str]) -> tuple[Mapping[str, bool], list[str]]:
-    """Return whether each file exists, and a warning for those that the host could not check."""
+def _check_presence(host: ManagedHost, files: list[str]) -> tuple[Mapping[str, bool], str]:
+    """Return whether each file exists, and the cause and the remedy for any that the host could not check."""
     if not files:
-        return {}, []
+        return {}, ""
     # Not at the top: it imports Ansible, which the agents' CLI lacks.
     from ..._ansible.lifecycle_action import CallFailed
 
@@ -102,16 +105,26 @@ def _check_presence(host: ManagedHost, files: list[str]) -> tuple[Mapping[str, b
     except (CallFailed, KeyopsError) as error:  # the task may have had no other reason to contact the host
         cause = str(error)[:_MAX_ERROR_LENGTH].rstrip(". \n")
         remedy = "To check it, correct that error, so that this run can log in to the host and run modules there"
+    return exists, f"{cause}. {remedy}"
 
-    unchecked = [file for file in files if file not in exists]
-    if not unchecked:
-        return exists, []
-    names = join_first(unchecked, _MAX_NAMED_FILES)
-    return exists, [f"a key that is not in keyops_keys was not checked ({names}): {cause}. {remedy}"]
+
+def _report_unchecked(host: str, files: Sequence[str], obstacle: str) -> list[str]:
+    def explain(names: str) -> str:
+        return escape_controls(f"{host}: a key that is not in keyops_keys was not checked ({names}): {obstacle}")
+
+    if not is_apply():
+        return [explain(join_first(files, _MAX_NAMED_FILES))] if files else []
+    warnings = []
+    for file in files:  # another call may declare only some of them
+        warnings += late_warnings.report_undeclared(host, file, "unchecked", explain(file))
+    return warnings
 
 
 def _format_warning(key: UndeclaredKey, problems: Sequence[str], is_gone: bool) -> str:
     remedy = "Add it to keyops_keys, and run this again"
     if is_gone:
-        remedy += ", which prints how to recover it. To give it up, provision an item for it with state: absent"
-    return f"{key.location} is not in this run's keyops_keys, and {', and '.join(problems)}. {remedy}. {DECLARE_ROLE}"
+        action = choose("provision", "add")
+        remedy += f", which prints how to recover it. To give it up, {action} an item for it with state: absent"
+    return (
+        f"{key.location} is not in this run's keyops_keys, and {', and '.join(problems)}. {remedy}. {advise_on_role()}"
+    )

@@ -17,6 +17,7 @@ from dataclasses import dataclass
 from ....module_utils._base.errors import CertificateRefused, FormatError, VaultError
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.locations.location import KeyLocation
+from ....module_utils._base.playbook_names import choose
 from ....module_utils._pki.usage import usages
 from ....module_utils._protocol import private_key
 from ..._ansible import run_notes
@@ -24,7 +25,7 @@ from ..._ansible.hsm_keys import ReadSharedKeys
 from ..._ansible.managed_host import ListLocations
 from ..._certificates import issued
 from ..._state.ledger import certified_names, key_origins
-from ..._state.ledger.commands import format_command, format_variable
+from ..._state.ledger.commands import format_key_run, format_variable
 from ..._state.vault.contract import Vault
 from .pass_results import PassOutcome
 
@@ -174,9 +175,9 @@ def _explain(context: Context, clone: _Use, original: str) -> str:
             "with a new label (object=) and its own paths for certificate and CSR, set state: absent for this one, "
             "and run"
         )
-        command = format_command(context.inventory, "provision", limit=[clone.host])
+        command = format_key_run(context.inventory, "provision", limit=[clone.host])
     else:
-        remedy = f"If {clone.host} is a clone, give it its own key"
+        remedy = f"If {clone.host} is a clone, give it its own key{choose('', ' by running')}"
         selection = format_variable("keyops_rotate_key_ids", clone.key_id)
-        command = format_command(context.inventory, "rotate", selection, limit=[clone.host])
+        command = format_key_run(context.inventory, "rotate", selection, limit=[clone.host])
     return f"{clone.location} on {clone.host} {problem} ({_PAGE}). {remedy}: {command}"

@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from ....module_utils._base.errors import VaultError
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.locations.location import KeyLocation
+from ....module_utils._base.playbook_names import PROVISION
 from ....module_utils._base.remedy_rows import offer
 from ....module_utils._pki.usage import usages
 from ..._state.ledger import address_keys, records
@@ -55,10 +56,10 @@ def _explain(context: Context, address: str, source: AddressKey, target: Address
     hosts = " and ".join(sorted((source.host, target.host)))
     return escape_controls(
         f"{hosts} have different decryption keys for {address}, so {target.host} cannot read what is encrypted to "
-        f"{source.location} on {source.host}. If only one should have this address, correct the other's request. "
-        f"If you have just changed that, run provision with {format_limit([target.host])} to record it. "
-        f"To share one key ({_SHARING_PAGE}), move {target.location} and its certificate aside on {target.host}, "
-        f"and {_offer_transfer(context, source, target)}"
+        f"{source.location} on {source.host}. If only one should have this address, correct the other's request. If "
+        f"you have just changed that, run {PROVISION.name} with {format_limit([target.host])} to record it. To share "
+        f"one key ({_SHARING_PAGE}), move {target.location} and its certificate aside on {target.host}, and "
+        f"{_offer_transfer(context, source, target)}"
     )
 
 

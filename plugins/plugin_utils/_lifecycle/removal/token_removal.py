@@ -26,6 +26,7 @@ from dataclasses import dataclass, replace
 from ....module_utils._base.errors import KeyopsError, RotationRefused, StateError, VaultMoved, VaultRolledBack
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.locations.location import KeyLocation
+from ....module_utils._base.playbook_names import PROVISION, ROTATE
 from ....module_utils._base.remedy_rows import offer
 from ..._ansible import run_notes
 from ..._ansible.hsm_keys import ReadSharedKeys, SharedKey
@@ -69,12 +70,14 @@ class Obstacle:
         if self.stale:
             return RotationRefused(f"{self._name_key()} is not replaced, since other hosts may use it: {self.stale}")
         share = offer("If these hosts use one HSM, give all their items the same shared_hsm", "investigate")
-        release = offer("run provision on any host that already has state: absent for it", "run", playbook="provision")
+        release = offer(
+            f"run {PROVISION.name} on any host that already has state: absent for it", "run", playbook="provision"
+        )
         return RotationRefused(
-            f"{self._name_key()} is not replaced, because {self._describe_users()}{detail}. First {release}. "
-            f"{share}, and replace the key with the playbook rotate. Otherwise declare a new key with another label on "
-            "each host, set state: absent for this one wherever it is no longer needed, and run provision"
-            f"{self._offer_split()}{self._offer_retirement()}"
+            f"{self._name_key()} is not replaced, because {self._describe_users()}{detail}. First {release}. {share}, "
+            f"and replace the key with {ROTATE.playbook}. Otherwise declare a new key with another label on each "
+            "host, set state: absent for this one wherever it is no longer needed, and run "
+            f"{PROVISION.name}{self._offer_split()}{self._offer_retirement()}"
         )
 
     def explain_leaving(self) -> str:
@@ -113,8 +116,8 @@ class Obstacle:
         host = self.unlisted[0]
         remedy = offer("retire that name with -e keyops_host_is_gone=true", "retire_if_gone", host=host)
         return (
-            f". The inventory lacks {escape_controls(host)}: if that is a former name or a host that no longer exists, "
-            f"run provision on the remaining hosts, and then {remedy}. {presence.SLICING_ADVICE}"
+            f". The inventory lacks {escape_controls(host)}: if that is a former name or a host that no longer "
+            f"exists, run {PROVISION.name} on the remaining hosts, and then {remedy}. {presence.SLICING_ADVICE}"
         )
 
 

@@ -37,6 +37,7 @@ from ....module_utils._base.errors import (
 )
 from ....module_utils._base.formats import clocks
 from ....module_utils._base.locations.location import KeyLocation
+from ....module_utils._base.playbook_names import PROVISION, ROTATE
 from ....module_utils._base.remedy_rows import offer
 from ..._certificates import absent_cas, due_reasons, placeholders
 from ..._certificates.due_reasons import Check, Reason
@@ -151,7 +152,7 @@ def plan_key(options: KeyOptions, host: HostFacts, vault: VaultFacts, criteria: 
 
 
 def _warn_of_archive(key: KeyFacts, reason: Reason) -> str:
-    remedy = f"To replace it, run rotate with {format_rotation_option(key.key_id)}"
+    remedy = f"To replace it, run {ROTATE.name} with {format_rotation_option(key.key_id)}"
     if key.archive_defect is ArchiveDefect.WRITTEN_OFF:
         remedy = "Run the playbook archive, which archives it for today's agents"
     return f"{key.options.key} is in use, but cannot be recovered: {reason.text}. {remedy}"
@@ -279,9 +280,9 @@ def _plan_missing_key(options: KeyOptions, host: HostFacts) -> KeyPlan:
     # These remedies name the key, because they are not shown for an archived key, which is reported as lost.
     if host.successor is None and host.has_public_files:
         restore = offer(f"Restore {options.key}", "restore_file", path=options.key)
-        generate = offer("generate a new one with the playbook provision", "run", playbook="provision")
+        generate = offer(f"generate a new one with {PROVISION.playbook}", "run", playbook="provision")
         if options.is_ca:
-            text = "start a new CA with 'lost: replace' in keyops_keys and the playbook provision"
+            text = f"start a new CA with 'lost: replace' in keyops_keys and {PROVISION.playbook}"
             generate = offer(text, "set_option", key=options.key, option="lost", value="replace")
         remove = offer(f"remove {options.key} from keyops_keys", "remove_item", key=options.key)
         message = f"{options.key} is missing, but its certificate or CSR exists. {restore}, {generate}, or {remove}"
@@ -291,15 +292,15 @@ def _plan_missing_key(options: KeyOptions, host: HostFacts) -> KeyPlan:
     if host.successor is None:
         return KeyPlan("missing")
     restore = offer(f"restore {options.key}", "restore_file", path=options.key)
-    generate = offer("generate one with the playbook provision", "run", playbook="provision")
+    generate = offer(f"generate one with {PROVISION.playbook}", "run", playbook="provision")
     problem = KeyExists(f"{options.key}: a successor exists, but there is no key to replace; {restore}, or {generate}")
     return KeyPlan(_get_successor_state(host.successor), problem=problem)
 
 
 def _explain_kept_ca_key(key_id: str) -> str:
     return (
-        "A CA's key is replaced only if it is named, because its certificates depend on it. To replace it, run rotate "
-        f"with {format_rotation_option(key_id)}"
+        "A CA's key is replaced only if it is named, because its certificates depend on it. To replace it, run "
+        f"{ROTATE.name} with {format_rotation_option(key_id)}"
     )
 
 
@@ -354,7 +355,7 @@ def _plan_key_with_fixed_name(
     if host.successor:
         warnings.append(
             f"{options.key}: its successor {host.successor.key_id} can never take its label. To remove that key, give "
-            "it an item of its own with state: absent, and run provision"
+            f"it an item of its own with state: absent, and run {PROVISION.name}"
         )
 
     if any(not reason.futility for reason in key_reasons):

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Container
 
 from ....module_utils._base.errors import RotationRefused
+from ....module_utils._base.playbook_names import choose
 from ....module_utils._base.remedy_rows import offer
 from ....module_utils._lifecycle.key_access import removal_reasons
 from ....module_utils._lifecycle.key_access.removal_evidence import (
@@ -18,7 +19,7 @@ from ....module_utils._lifecycle.key_access.removal_evidence import (
     ReportedTheft,
 )
 from ....module_utils._protocol.key_rotation import InspectionRow, KeyItem
-from ..._state.ledger.commands import format_command, format_variable
+from ..._state.ledger.commands import format_key_run, format_variable
 from .rotation_rows import CheckedRow
 
 
@@ -67,9 +68,10 @@ def find_switch_refusal(
 
 
 def _explain_revoked_switch(location: str, key_id: str) -> str:
-    command = format_command([], "rotate", format_variable("keyops_rotate_key_ids", key_id))
+    command = format_key_run([], "rotate", format_variable("keyops_rotate_key_ids", key_id))
     remedy = offer(command, "run", playbook="rotate", keyops_rotate_key_ids=key_id)
+    run = choose("run this with your inventory:", "run")
     return (
         f"{location}: this CA's certificate counts as revoked, but its key is not replaced, because its token cannot "
-        f"relabel it, so the switch would destroy it. To accept that, run this with your inventory: {remedy}"
+        f"relabel it, so the switch would destroy it. To accept that, {run} {remedy}"
     )

@@ -18,7 +18,7 @@ from typing import Any
 from ....module_utils._base.errors import OptionError
 from ....module_utils._base.locations import spellings
 from ....module_utils._base.remedy_rows import offer
-from ..._ansible import run_notes
+from ..._ansible import late_warnings, run_notes
 from ..._state.ledger.holders import Sharers
 from ..._state.vault.suggestion import list_unknown
 
@@ -38,6 +38,7 @@ class Peers:
         read_result: Returns a host's latest result of rotated_keys; empty if it has none.
         scope: A name that only the hosts of this play with the same vault share; empty if there is none.
         play: A name that all hosts of this play share; empty outside a play.
+        may_call_again: Whether the play may pass other items in another call, which may know a name that these lack.
     """
 
     names: Sequence[str] = ()
@@ -50,6 +51,7 @@ class Peers:
     read_result: Callable[[str], Mapping[str, Any]] = lambda _host: {}
     scope: str = ""
     play: str = ""
+    may_call_again: bool = False
 
     @property
     def exist(self) -> bool:
@@ -74,6 +76,9 @@ def _list_known_ids(result: Mapping[str, Any]) -> Iterator[str]:
 
 def require_known_paths(only: Collection[str], declared: Collection[str], peers: Peers) -> None:
     """Raise OptionError if ``only`` has a location that no host of the play declares in any spelling."""
+    if peers.may_call_again:
+        _look_for_paths_in_all_calls(only, declared)
+        return
     read_keys = cache(lambda host: list(peers.list_keys(host)))
 
     def find_declaring(text: str, hosts: Sequence[str]) -> str | None:
@@ -95,6 +100,16 @@ def require_known_paths(only: Collection[str], declared: Collection[str], peers:
         )
 
 
+def _look_for_paths_in_all_calls(only: Collection[str], declared: Collection[str]) -> None:
+    for text in only:
+        topic = f"selected {text}"
+        if spellings.choose(text, declared):
+            run_notes.add(topic, "found")
+        else:
+            warning = f"keyops_rotate_only: no call of apply has the key {text}. Give the paths as in keyops_keys"
+            late_warnings.report_unless_noted(topic, warning)
+
+
 def require_known_key_ids(is_known_by_id: Mapping[str, bool], own_key_ids: Iterable[str], peers: Peers) -> None:
     """Raise OptionError if the user has named a key ID that neither the vault nor any host of the play knows."""
     known = {key_id for key_id, is_known in is_known_by_id.items() if is_known}
@@ -104,7 +119,11 @@ def require_known_key_ids(is_known_by_id: Mapping[str, bool], own_key_ids: Itera
             if key_id in known:
                 break
             known.update(_list_known_ids(peers.read_result(host)))
-    if peers.has_later_batches:
+    if peers.may_call_again:
+        for key_id in is_known_by_id.keys() - known:
+            warning = f"keyops_rotate_key_ids: no call of apply has found the key {key_id}. Correct the ID"
+            late_warnings.report_unless_noted(f"key {key_id}", warning)
+    if peers.has_later_batches or peers.may_call_again:
         return
 
     @cache

@@ -12,11 +12,13 @@ from ....module_utils._base.algorithms import NONSIGNING
 from ....module_utils._base.errors import IssuerRefused, OwnerRefused, RotationRefused, VaultForbidden
 from ....module_utils._base.formats import times
 from ....module_utils._base.formats.names import escape_controls
+from ....module_utils._base.playbook_names import choose, is_apply
 from ....module_utils._protocol import key_export_info, key_services
 from ....module_utils._protocol.rotated_keys import CERTIFICATES
+from ..._ansible import late_warnings
 from ..._certificates import due_dates
 from ..._custody.owners import declared_owners
-from ..._items.list_advice import DECLARE_ROLE
+from ..._items.list_advice import advise_on_role
 from ..._state.ledger import certificate_standing, observed_standing, standing
 from ..._state.ledger.entries import managed_keys
 from ..._state.vault.open import EmptyVault
@@ -237,7 +239,9 @@ def _warn_of_undeclared(
     for key, path in sorted(certificate_paths.items()):
         # After an item's key has moved, as when a typing error is corrected, the certificate is the new key's.
         text = None if path in declared_paths else certificates.get(key)
-        state.undeclared[key] = text
+        # Another call of apply may declare a key that is gone. It needs the record to report the loss.
+        if text is not None or path in declared_paths or not is_apply():
+            state.undeclared[key] = text
         if text is None:
             continue
         reasons = due_warnings.describe_if_due(key, text, state.criteria.ahead)
@@ -246,13 +250,12 @@ def _warn_of_undeclared(
         if reasons == "":
             continue
         finding = reasons or f"{path} cannot be read as its certificate"
-        state.warnings.append(
-            escape_controls(
-                f"{state.host.name}: {key} was provisioned but is not in keyops_keys, so it is not renewed, and "
-                f"{finding}. Add it to keyops_keys in the inventory, or run the role rotate where it is declared. "
-                f"{DECLARE_ROLE}"
-            )
+        remedy = choose(" in the inventory, or run the role rotate where it is declared", "")
+        warning = escape_controls(
+            f"{state.host.name}: {key} was provisioned but is not in keyops_keys, so it is not renewed, and "
+            f"{finding}. Add it to keyops_keys{remedy}. {advise_on_role()}"
         )
+        state.warnings += late_warnings.report_undeclared(state.host.name, key, "due", warning)
 
 
 def _is_affected(state: RotationState, planned: PlannedKey) -> bool:

@@ -25,6 +25,7 @@ from typing import Any
 
 from ....module_utils._base.errors import RotationRefused
 from ....module_utils._base.formats.names import escape_controls
+from ....module_utils._base.playbook_names import ROTATE
 from ....module_utils._base.remedy_rows import offer
 from ....module_utils._protocol import key_rotation
 from ..._ansible import hsm_keys
@@ -252,7 +253,7 @@ def _explain_waiting(key: PlannedKey, absent: Sequence[str], unready: Sequence[s
         causes.append(f"{format_hosts(absent)} (outside this run or batch, or failed)")
     if unready:
         causes.append(f"{format_hosts(unready)} (not ready; see its own messages)")
-    remedy = offer("Run the playbook rotate for all hosts of the key together", "run", playbook="rotate")
+    remedy = offer(f"Run {ROTATE.playbook} for all hosts of the key together", "run", playbook="rotate")
     return (
         f"the switch of {escape_controls(key.key)} waits for {' and '.join(causes)}. The old key stays in use. "
         f"{remedy}. Retire a host that no longer exists with the playbook retire_host"

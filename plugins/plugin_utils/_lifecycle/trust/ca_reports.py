@@ -12,6 +12,7 @@ from typing import Any
 
 from ....module_utils._base.errors import FileMissing, KeyopsError, StateError
 from ....module_utils._base.formats import times
+from ....module_utils._base.playbook_names import ROTATE, choose
 from ....module_utils._base.remedy_rows import attach, offer
 from ....module_utils._pki.ca import crl_sets, trusted_cas
 from ....module_utils._protocol.common import ErrorRow, TaskResult
@@ -147,10 +148,14 @@ def _report_absence(visit: Visit, problem: ErrorRow) -> CaReport:
     is_new = problem["class"] == FileMissing.__name__ and ca.item_host is not None
     remedy = absent_cas.OPTION_HINT
     if is_new:
-        create = offer(f"Run provision for {ca.item_host}", "run", playbook="provision")
+        create = offer(
+            f"Run {choose('provision', 'the play that declares the CA')} for {ca.item_host}",
+            "run",
+            playbook="provision",
+        )
         remedy = f"{create}, or restore that file"
     elif is_offline:
-        remedy = f"keyops_vault has no copy of it. {absent_cas.NEEDED}, and run rotate"
+        remedy = f"keyops_vault has no copy of it. {absent_cas.NEEDED}, and run {ROTATE.name}"
     problem["message"] = absent_cas.append_sentence(problem["message"], remedy)
     return CaReport(problem=problem, is_predicted=is_new and visit.check_mode)
 

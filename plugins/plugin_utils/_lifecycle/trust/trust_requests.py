@@ -15,6 +15,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 
 from ....module_utils._base.errors import HostError, StateError, record_missing_library
+from ....module_utils._base.playbook_names import ROTATE, choose
 from ....module_utils._base.remedy_rows import offer
 from ....module_utils._pki.ca import trusted_cas
 from ....module_utils._protocol.common import ErrorRow
@@ -207,10 +208,10 @@ def _explain(ca: InventoryCa, cas: Sequence[InventoryCa], reports: Mapping[str, 
         problem = reports.get(source.name, CaReport()).problem
         if problem:
             return {"class": problem["class"], "message": f"{source.describe()}: {problem['message']}"}
-    start = offer("Bring it online and run rotate", "bring_ca_online")
+    start = offer(f"Bring it online and run {ROTATE.name}", "bring_ca_online")
     message = (
         f"{ca.describe()}: it is absent, and no CA below it confirms the vault's copy. {start}, or list its "
         "certificate in keyops_trusted_roots as a file. If it has a new key, keep it online until that has certified "
-        "an intermediate, as the warning of rotate describes"
+        f"an intermediate, as the warning of {choose('rotate', 'its rotation')} describes"
     )
     return {"class": StateError.__name__, "message": message}

@@ -13,7 +13,7 @@ from dataclasses import asdict
 from ....module_utils._base.formats import canonical
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._protocol.key_certificate import get_declared_key
-from ..._ansible import ca_inventory, declared_cas, role_drift, role_files, run_files
+from ..._ansible import applied_items, ca_inventory, declared_cas, late_warnings, role_drift, role_files, run_files
 from ..._ansible.failures import Failure
 from ..._certificates import issued, role_names
 from ..._items import unknown_names
@@ -32,9 +32,28 @@ def check(run: Run, declared: Sequence[Declaration]) -> None:
     def check_once() -> None:
         role_drift.check(run.play.templar, run.play.variables, run.play.warn)
         _warn_of_other_roles(run, declared)
+        if late_warnings.has_warnings(run.play.host):  # from an earlier call of apply
+            late_warnings.note_declared(run.play.host, declared)
 
     if declared:
         run.remember(check_once)
+
+
+def check_for_apply(run: Run, declared: Sequence[Declaration], disks: object, default_issuer: object) -> None:
+    """Do as ``check`` does, but refuse an item that differs from an earlier call's. Note what this call manages."""
+
+    def check_once() -> None:
+        play = run.play
+        if declared:
+            role_drift.check(play.templar, play.variables, play.warn)
+            callers = role_files.list_callers(play.variables)
+            caller = f"the role {os.path.basename(callers[0])}" if callers else "the play"
+            applied_items.add(play.host, caller, declared, default_issuer)
+        items = disks if isinstance(disks, list) else []  # the modules refuse anything else
+        devices = [str(item["device"]) for item in items if isinstance(item, Mapping) and "device" in item]
+        late_warnings.note_declared(play.host, declared, devices)
+
+    run.remember(check_once)
 
 
 def verify_names(

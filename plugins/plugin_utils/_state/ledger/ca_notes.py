@@ -15,6 +15,7 @@ from collections.abc import Callable, Collection, Iterable, Mapping
 
 from ....module_utils._base.errors import FormatError, VaultError
 from ....module_utils._base.formats import canonical
+from ....module_utils._base.playbook_names import ROTATE
 from ....module_utils._pki.ca.ca_records import KEY_COMPROMISE
 from ....module_utils._pki.keys import identity
 from ....module_utils._pki.usage import certificate_reading
@@ -70,7 +71,10 @@ def record_reported(
             _record(vault, public_keys, key_notes.iterate_certificates(vault))
             revoked_cas.add_taints(vault, map(identity.key_id, public_keys))
     except VaultError as error:
-        return [f"rotate, the status and the audit may not know that a revoked CA's certificates are invalid: {error}"]
+        return [
+            f"{ROTATE.name}, the status and the audit may not know that a revoked CA's certificates are invalid: "
+            f"{error}"
+        ]
     return []
 
 

@@ -15,6 +15,8 @@ import re
 import shlex
 from collections.abc import Iterable, Mapping, Sequence
 
+from ....module_utils._base import playbook_names
+
 _PLAIN_VALUE = re.compile(r"[A-Za-z0-9/._:;=?%&+@~#-]+")
 #: Ansible takes a part of a pattern for the host of exactly that name, before it tries groups, wildcards and ranges.
 #: But first it splits at commas, strips spaces, and reads a leading !, & or @. A leading - would begin an option.
@@ -91,6 +93,16 @@ def _select_host(name: str) -> str:
 def format_limit(hosts: Iterable[str], patterns: Iterable[str] = ()) -> str:
     """Return the option ``--limit`` for the result of ``format_pattern``, quoted for the shell."""
     return shlex.join(["--limit", format_pattern(hosts, patterns)])
+
+
+def format_key_run(inventory: Iterable[str], playbook: str, *variables: str, limit: Sequence[str] = ()) -> str:
+    """Return the command for provision or rotate, as ``format_command`` does. Under apply, name the play instead."""
+    if not playbook_names.is_apply():
+        return format_command(inventory, playbook, *variables, limit=limit)
+    options = [format_options(variable) for variable in variables]
+    if limit:
+        options.append(format_limit(limit))
+    return f"this play with {' '.join(options)}" if options else "this play"
 
 
 def format_command(inventory: Iterable[str], playbook: str, *variables: str, limit: Sequence[str] = ()) -> str:

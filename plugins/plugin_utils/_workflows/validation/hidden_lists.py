@@ -11,6 +11,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Mapping
 from typing import Any
 
+from ....module_utils._base.playbook_names import choose
 from ..._ansible import ansible_internals, key_lists, role_files, role_lists, written_values
 from ..._ansible.ansible_internals import InventoryGroup
 from ..._ansible.variable_names import KEY_LIST_PREFIX, KEYS, list_key_lists
@@ -107,10 +108,12 @@ def warn_of_role(task_variables: Mapping[str, Any], hosts: Iterable[str]) -> lis
         inventory = ansible_internals.read_host_variables(host, task_variables)
         if key_lists.has_keys(inventory):
             hidden = " and ".join(name for name in (KEYS, *list_key_lists(inventory)) if inventory.get(name))
+            line = choose(
+                f". Then add this line to the inventory: {KEY_LIST_PREFIX}{role_name}: {{role: {role_name}}}", ""
+            )
             return [
                 f"{KEYS} in vars/ of the role {role_name} applies to the whole play, and hides the inventory's "
                 f"{hidden} ({host}) from {task_variables.get('ansible_role_name')}. In that role, rename it to "
-                f"{role_lists.name_list(role)} and pass it in the vars of include_role. Then add this line to "
-                f"the inventory: {KEY_LIST_PREFIX}{role_name}: {{role: {role_name}}}"
+                f"{role_lists.name_list(role)} and pass it in the vars of include_role{line}"
             ]
     return []

@@ -20,6 +20,7 @@ from typing import Any
 
 from ....module_utils._base.algorithms import is_post_quantum
 from ....module_utils._base.errors import InventoryMistake
+from ....module_utils._base.playbook_names import choose
 from ....module_utils._pki.keys import post_quantum
 from ....module_utils._protocol.common import TaskResult
 from ..._ansible import stray_secrets, variable_names
@@ -132,7 +133,9 @@ def require_variables(names: Sequence[str], hosts: Iterable[Host], is_partial: b
         "group_vars or host_vars; a collection's playbook does not read those of your playbook directory."
     )
     if variable_names.KEYS in names:
-        missing += f" For the keys of a role, add the line {ROLE_LINE}."
+        missing += choose(
+            f" For the keys of a role, add the line {ROLE_LINE}.", " For the keys of a role, run its play."
+        )
     if is_partial and not unknown:
         return [f"This playbook has no work within the limit. {missing}"]
     mistyped = [variable_names.describe_unknown(name, _join_first_names(on)) for name, on in unknown.items()]

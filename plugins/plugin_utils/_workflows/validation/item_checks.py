@@ -13,6 +13,7 @@ from typing import Any
 from ....module_utils._base import masking, option_specs
 from ....module_utils._base.algorithms import DEFAULT_BY_USAGE
 from ....module_utils._base.locations.location import KeyLocation
+from ....module_utils._base.playbook_names import choose
 from ....module_utils._lifecycle.generation import key_plan
 from ....module_utils._protocol.provisioned_keys import ItemsByModule
 from ..._ansible import validation
@@ -138,7 +139,9 @@ def _read_items(declaration: Declaration, issuer: object, label: str, findings: 
 
 def _check_generation(item: Any, policy: object, label: str, findings: Findings) -> None:
     if item["state"] == "present" and not item["usage"]:
-        findings.warnings.append(f"{label}: without usage or purpose, provision refuses it; other playbooks do not")
+        findings.warnings.append(
+            f"{label}: without usage or purpose, {choose('provision', 'apply')} refuses it; other playbooks do not"
+        )
         return
     location = KeyLocation.of_item(item)
     with findings.collect(label):

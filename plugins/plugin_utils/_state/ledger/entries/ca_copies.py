@@ -17,6 +17,7 @@ from typing import Any
 from .....module_utils._base.errors import FormatError, VaultError, record_missing_library
 from .....module_utils._base.formats import canonical, paths, times, x509_loading
 from .....module_utils._base.locations.location import KeyLocation
+from .....module_utils._base.playbook_names import ROTATE
 from .....module_utils._pki.keys import certificate_signature
 from .....module_utils._protocol.revoked_certificates import FormerCrl
 from ...vault import journal
@@ -104,7 +105,7 @@ def record(vault: Vault | None, copy: CaCopy) -> list[str]:
     try:
         journal.update(vault, paths.observed_ca, _JOURNAL, revise)
     except VaultError as error:
-        return [f"the vault's copy of the CA {copy.path} is out of date until the playbook rotate reaches it: {error}"]
+        return [f"the vault's copy of the CA {copy.path} is out of date until {ROTATE.playbook} reaches it: {error}"]
     return []
 
 

@@ -14,6 +14,7 @@ from typing import cast
 
 from .....module_utils._base.errors import FormatError, VaultError
 from .....module_utils._base.formats import canonical, paths, times
+from .....module_utils._base.playbook_names import ROTATE
 from .....module_utils._protocol.revoked_certificates import CaDates
 from ...vault import journal
 from ...vault.contract import Vault
@@ -52,7 +53,7 @@ def record(vault: Vault | None, reported: object) -> list[str]:
     try:
         journal.update(vault, paths.observed_ca, _hash(dates["id"]), revise)
     except VaultError as error:
-        return [f"the status may be out of date for a CA until the playbook rotate records its dates: {error}"]
+        return [f"the status may be out of date for a CA until {ROTATE.playbook} records its dates: {error}"]
     return []
 
 

@@ -21,6 +21,7 @@ from .....module_utils._base.formats import canonical, paths, periods, times
 from .....module_utils._base.formats.canonical import check_digest
 from .....module_utils._base.locations import spellings
 from .....module_utils._base.locations.location import KeyLocation
+from .....module_utils._base.playbook_names import ROTATE
 from .....module_utils._protocol.key_services import CrlDates
 from ...log import event_log
 from ...vault import journal
@@ -206,7 +207,7 @@ def _date_missing_keys(vault: Vault, keys: ObservedKeys) -> None:
 
 
 def _explain_failure(host: str, error: VaultError) -> str:
-    return f"the status may be out of date for {host} until the playbook rotate records its certificates: {error}"
+    return f"the status may be out of date for {host} until {ROTATE.playbook} records its certificates: {error}"
 
 
 def respell(keys: ObservedKeys, declared: Iterable[str]) -> None:
