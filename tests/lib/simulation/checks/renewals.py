@@ -13,15 +13,13 @@ from simulation.checks.transition import Transition, require
 
 
 def check_requested_renewals(step: Transition) -> Iterator[str]:
-    """Compare each selected certificate with the one that was installed at the requested time."""
+    """Compare each certificate with the one that was installed at the requested time."""
     time = step.run.variables.get("keyops_renew_before")
     if time not in step.ledger.files_at_renewal or step.run.check_mode or step.is_mistyped:
         return
-    only = step.run.variables["keyops_rotate_only"]
     for host in step.list_hosts():
         for name, item in host.list_present_items().items():
-            is_selected = not only or item["key"] in only
-            if is_selected and not host.is_out_of_service and item.get("certificate") in step.before.files:
+            if not host.is_out_of_service and item.get("certificate") in step.before.files:
                 yield from _check_item(step, item, time, f"{name} on {host.name}")
 
 
@@ -37,8 +35,7 @@ def _check_item(step: Transition, item: dict, time: str, subject: str) -> Iterat
         require(step.before.files[path] == old, "renew now: renewed twice", subject)
         is_key_kept = step.after.find_key(item["key"]) is key or "replaced by its successor" in step.outcome.screen
         require(is_key_kept, "renew now: key replaced", subject)
-        is_unnamed_ca = key is not None and key.is_ca and not step.run.variables["keyops_rotate_only"]
-        require(not is_unnamed_ca, "renew now: CA renewed unasked", subject)
+        require(not (key and key.is_ca), "renew now: CA renewed unasked", subject)
         yield "renew now: a certificate is renewed once, with its key"
     elif step.outcome.succeeded and step.after.files.get(path) == old:
         require(item["key"] in step.outcome.screen, "renew now: skipped in silence", subject)

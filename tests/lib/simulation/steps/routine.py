@@ -81,19 +81,16 @@ def rotate(simulation: Simulation, choices: Choices) -> None:
 
 @step("routine", weight=3)
 def renew_now(simulation: Simulation, choices: Choices) -> None:
-    """Renew all certificates or one, perhaps while a host's clock is wrong. Repeat the command once if it fails."""
+    """Renew the certificates, perhaps while a host's clock is wrong. Repeat the command once if it fails."""
     world = simulation.world
-    paths = {
-        f"{host.name}/{name}": item["key"] for host in world.hosts for name, item in host.list_present_items().items()
-    }
-    only = choices.maybe("only", list(paths), 0.3)
+    limit = _choose_limit(simulation, choices)
     slow_host = choices.maybe("slow_clock", [host.name for host in world.hosts], 0.2)
     manner = Manner.choose(choices)
 
     simulation.settle()
     time = times.format_time(world.clock.now())
     simulation.ledger.files_at_renewal[time] = simulation.state.files
-    run = Run("rotate", {"keyops_renew_before": time, "keyops_rotate_only": [paths[only]] if only else []})
+    run = Run("rotate", {"keyops_renew_before": time}, limit)
     if slow_host:
         world.clock.errors[slow_host] = datetime.timedelta(minutes=-30)
     if not simulation.run(run, manner).succeeded:
