@@ -18,6 +18,7 @@ plugin_routing:
 action_groups:
   # Every module of the collection.
   all:
+    - _apply
     - _certify
     - _people
     - _provision
@@ -158,6 +159,7 @@ action_groups:
     - vault_settings
   # The modules that take the option `policy`.
   policy:
+    - _apply
     - _certify
     - _people
     - _people_keys

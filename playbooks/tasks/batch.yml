@@ -46,7 +46,7 @@
         ansible_become: false
       check_mode: false
       when:
-        - __keyops_role != 'rotate'  # it still has the CRLs of a host's CAs renewed, and then fails that host itself
+        - __keyops_role not in ['rotate', 'apply']  # they still have the CRLs of a host's CAs renewed, and then fail that host themselves
         - (lookup('keyops.lifecycle.declared_keys', default=none) or keyops_keys | default([])) != [] or keyops_tokens | default([]) != []
 
     - name: Run the role

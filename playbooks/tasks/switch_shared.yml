@@ -29,3 +29,8 @@
   rescue:
     - name: Record the failure
       ansible.builtin.import_tasks: record_failure.yml
+  always:
+    - name: Add the switch to the result of apply
+      ansible.builtin.set_fact:
+        keyops_provisioned: "{{ keyops_provisioned | combine({'_rotation': keyops_rotation}) }}"
+      when: __keyops_role == 'apply'

@@ -26,7 +26,7 @@ from ..plugin_utils._items import declarations, unknown_names
 from ..plugin_utils._items.declarations import Declaration
 from ..plugin_utils._lifecycle.batches import timetable
 from ..plugin_utils._lifecycle.declaration import declared_keys
-from ..plugin_utils._lifecycle.rotation import rotation_peers
+from ..plugin_utils._lifecycle.rotation import apply_plans, rotation_peers
 from ..plugin_utils._lifecycle.rotation.rotation_peers import Peers
 from ..plugin_utils._lifecycle.rotation.rotation_progress import Progress
 from ..plugin_utils._state.vault.contract import Vault
@@ -34,6 +34,8 @@ from ..plugin_utils._tasks import rotated_keys
 
 #: The variable in which the role rotate registers this module's result.
 _RESULT = "keyops_rotation"
+#: That of the role apply, which has this module's result in its member ``_rotation``.
+_APPLY_RESULT = "keyops_provisioned"
 
 
 class ActionModule(LifecycleAction):
@@ -131,7 +133,7 @@ class ActionModule(LifecycleAction):
             message = f"{str(error).rstrip()}. {absent_cas.NEEDED}, and repeat this command"
             raise HostUnreachable(message) from None
         task.show(f"{task.host} is unreachable and skipped, because its CA is offline.")
-        return {
+        result: TaskResult = {
             "changed": False,
             "results": [],
             "key_ids": {},
@@ -141,6 +143,9 @@ class ActionModule(LifecycleAction):
             "switched": [],
             "removed": [],
         }
+        if (params["_apply"] or {}).get("plans"):
+            result["_plan"] = apply_plans.build_for_skipped_host([item.key for item in self._declared])
+        return result
 
     def _rotate(self, task: ControllerTask[Any, Vault | None]) -> TaskResult:
         others = [name for name in self._variables.get("ansible_play_hosts_all", ()) if name != task.host]
@@ -152,12 +157,21 @@ class ActionModule(LifecycleAction):
             have_all_answered=self._have_all_answered,
             uses_other_vault=task.uses_other_vault,
             batch=self._variables.get("ansible_play_batch", ()),
-            read_result=lambda host: read_registered(host, self._variables, _RESULT, {}),
+            read_result=self._read_result,
             scope=self._name_scope(),
             play=run_notes.name_play(self._variables),
             may_call_again=playbook_names.is_apply() and "__keyops_role" not in self._variables,
         )
         return rotated_keys.run(task, peers, self._declared, self._read_trusted_roots)
+
+    @property
+    def _result_variable(self) -> str:
+        return _RESULT if self._user_options.get("_apply") is None else _APPLY_RESULT
+
+    def _read_result(self, host: str) -> Mapping[str, Any]:
+        """Return another host's latest result of this module."""
+        result: Mapping[str, Any] = read_registered(host, self._variables, self._result_variable, {})
+        return result if self._result_variable == _RESULT else result.get("_rotation", {})
 
     def _read_trusted_roots(self) -> object:
         """Return ``keyops_trusted_roots``, unless the host has reported it as a fact."""
@@ -168,7 +182,7 @@ class ActionModule(LifecycleAction):
     def _name_scope(self) -> str:
         """Return ``Peers.scope``. A host that has a result already may be running the same play a second time."""
         play = run_notes.name_play(self._variables)
-        if not play or _RESULT in self._variables or self._host_vaults is None:
+        if not play or self._result_variable in self._variables or self._host_vaults is None:
             return ""
         return f"{play} {self._host_vaults.location}"
 
@@ -201,6 +215,6 @@ class ActionModule(LifecycleAction):
     def _find_unanswered(self, hosts: Sequence[str]) -> str | None:
         """Return the first of these hosts that has keys, but no result."""
         for name, _variables, own in iterate_host_variables(hosts, self._variables):
-            if _RESULT not in own and key_lists.is_defined(own):
+            if self._result_variable not in own and key_lists.is_defined(own):
                 return name
         return None

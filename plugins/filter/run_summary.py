@@ -31,7 +31,7 @@ options:
     description: The work to report.
     type: list
     elements: str
-    choices: [provision, archive, rotate, deliver, request, approve, recover, decrypt]
+    choices: [apply, provision, archive, rotate, deliver, request, approve, recover, decrypt]
     required: true
   check_mode:
     description: Whether the results are predictions.

@@ -20,7 +20,7 @@ options:
     description: The work to summarize. Without any, there is no summary.
     type: list
     elements: str
-    choices: [prepare, provision, archive, rotate, deliver, request, approve, recover, decrypt]
+    choices: [prepare, apply, provision, archive, rotate, deliver, request, approve, recover, decrypt]
     default: []
   result_of:
     description: The name of the playbook, if it sets C(keyops_result).
@@ -95,7 +95,18 @@ ARGUMENT_SPEC = {
     "steps": {
         "type": "list",
         "elements": "str",
-        "choices": ["prepare", "provision", "archive", "rotate", "deliver", "request", "approve", "recover", "decrypt"],
+        "choices": [
+            "prepare",
+            "apply",
+            "provision",
+            "archive",
+            "rotate",
+            "deliver",
+            "request",
+            "approve",
+            "recover",
+            "decrypt",
+        ],
         "default": [],
     },
     "result_of": {"type": "str"},

@@ -48,6 +48,10 @@ options:
     type: str
     default: 30d
     version_added: 1.1.0
+  _apply:
+    description: Private. The role P(keyops.lifecycle.apply#role) sets it. It may change in any release.
+    type: dict
+    version_added: 1.7.0
 extends_documentation_fragment:
   - keyops.lifecycle.disks
   - keyops.lifecycle.options.policy
@@ -192,6 +196,7 @@ ARGUMENT_SPEC = {
     **option_specs.DISKS,
     **option_specs.PROVISIONED_KEYS,
     **option_specs.DECLARED_KEYS,
+    "_apply": {"type": "dict"},
 }
 
 

@@ -109,6 +109,10 @@ options:
       Internal. The role sets it, to an empty dictionary at first, and then to the state of the run and the results of
       its own tasks.
     type: dict
+  _apply:
+    description: Private. The role P(keyops.lifecycle.apply#role) sets it. It may change in any release.
+    type: dict
+    version_added: 1.7.0
 extends_documentation_fragment:
   - keyops.lifecycle.disks
   - keyops.lifecycle.options.policy
@@ -232,6 +236,7 @@ ARGUMENT_SPEC = {
     **option_specs.SETTLING_TIME,
     "handlers": {"type": "bool", "default": False},
     "previous": {"type": "dict"},
+    "_apply": {"type": "dict"},
 }
 
 

@@ -15,6 +15,14 @@ from .disk_keys import DiskOptions
 from .step import Step
 
 
+class ApplyOptions(TypedDict):
+    """The keys and disks that the role apply leaves to its rotation."""
+
+    left_out: list[str]
+    #: These get their permissions and their archive, but no CSR, certificate or reload.
+    permissions_only: list[str]
+
+
 class Options(DiskOptions, key_archive.ArchiveSettings, StateDirOptions, PolicyOptions):
     """The module's options. The action converts ``keys``, ``issuer`` and ``notifies`` into the five lists."""
 
@@ -31,6 +39,8 @@ class Options(DiskOptions, key_archive.ArchiveSettings, StateDirOptions, PolicyO
     issuer: dict[str, Any] | None
     notifies: bool
     ahead: str
+    #: None unless the role apply calls.
+    _apply: ApplyOptions | None
 
 
 class NewKeyCheck(TypedDict):

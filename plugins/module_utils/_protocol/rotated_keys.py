@@ -15,6 +15,17 @@ from .key_rotation_info import CriteriaOptions
 from .step import Step
 
 
+class ApplyOptions(TypedDict, total=False):
+    """What the role apply asks of one call."""
+
+    #: Return ``_plan``, and end there unless the pass has nothing to do.
+    plans: bool
+    #: The keys and disks that provisioning has not completed. They are not inspected.
+    skipped: list[str]
+    #: Whether to request the services that were out of date before the rotation.
+    notifies_outdated: bool
+
+
 class Options(DiskOptions, CriteriaOptions, StateDirOptions, PolicyOptions):
     """The module's options. Hosts get the keys in the relay, each step only those that it needs."""
 
@@ -33,6 +44,8 @@ class Options(DiskOptions, CriteriaOptions, StateDirOptions, PolicyOptions):
     handlers: bool
     #: None, or a ``Previous`` of the controller's rotation_progress.py.
     previous: Any
+    #: None unless the role apply calls.
+    _apply: ApplyOptions | None
 
 
 class WatchedKey(TypedDict):

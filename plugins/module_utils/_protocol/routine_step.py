@@ -1,7 +1,7 @@
 # Copyright: keyops.lifecycle contributors
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Declare the options that the steps of all routines have: _provision, _rotate, _certify, _serve, _revoke, _people."""
+"""Declare the options that the steps of all routines have, such as _provision and _rotate."""
 
 from __future__ import annotations
 

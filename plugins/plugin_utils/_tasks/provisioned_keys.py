@@ -27,7 +27,7 @@ from ...module_utils._base.option_specs import KEYS_OPTION_BY_MODULE
 from ...module_utils._base.playbook_names import PROVISION, ROTATE
 from ...module_utils._protocol import disk_keys, key_archive
 from ...module_utils._protocol.common import TaskResult
-from ...module_utils._protocol.provisioned_keys import Options
+from ...module_utils._protocol.provisioned_keys import ApplyOptions, Options
 from .._ansible.controller_task import ControllerTask
 from .._ansible.declared_cas import DeclaredCas
 from .._ansible.failures import Failure
@@ -56,6 +56,7 @@ from .._state.vault.contract import Vault
 _Task = ControllerTask[Options, Vault | None]
 #: In the first step these are mistakes in the inventory, which stop the task before anything has changed.
 _MISTAKES: ErrorClasses = (*HOST_WIDE, OptionError, PolicyRefused)
+_KEY_LISTS = tuple(KEYS_OPTION_BY_MODULE.values())
 
 
 def run(task: _Task, declared: Sequence[Declaration] = (), cas: DeclaredCas | None = None) -> TaskResult:
@@ -68,6 +69,9 @@ def run(task: _Task, declared: Sequence[Declaration] = (), cas: DeclaredCas | No
         KeysFailed: A step failed for some keys.
         HostFailed: A step failed for all; the result includes everything that was done.
     """
+    limits = task.params["_apply"]
+    if limits is not None:
+        task = _leave_to_rotation(task, limits)
     offline = _list_offline_cas(task)
     if offline:
         task = _without_keys(task, offline)
@@ -215,10 +219,18 @@ def _list_offline_cas(task: _Task) -> list[str]:
     return keys
 
 
-def _without_keys(task: _Task, locations: Sequence[str]) -> _Task:
+def _leave_to_rotation(task: _Task, limits: ApplyOptions) -> _Task:
+    task = _without_keys(task, limits["left_out"])
+    task = _without_keys(task, limits["permissions_only"], ("request", "certify", "serve"))
+    disks = [item for item in task.params["disks"] if item["device"] not in limits["left_out"]]
+    params: Options = {**task.params, "disks": disks}
+    return replace(task, params=params)
+
+
+def _without_keys(task: _Task, locations: Sequence[str], options: Iterable[str] = _KEY_LISTS) -> _Task:
     skipped = set(locations)
     params: Any = dict(task.params)
-    for option in KEYS_OPTION_BY_MODULE.values():
+    for option in options:
         params[option] = [item for item in params[option] if item["key"] not in skipped]
     return replace(task, params=params)
 
@@ -257,6 +269,8 @@ def _warn_of_due_certificates(
     task: _Task, certificates: Mapping[str, str], outcome: PassOutcome, ahead: datetime.timedelta
 ) -> list[str]:
     """Return a warning for each certificate that is due, and that this run does not replace."""
+    if task.params["_apply"] is not None:  # its rotation renews them
+        return []
     replaced = {row["key"] for row in outcome.certificate_rows if row["problem"]}
     kept = {key: text for key, text in certificates.items() if text and key not in replaced}
     revoked = {} if outcome.fatal else due_warnings.find_revoked(task.vault, kept)

@@ -16,6 +16,8 @@
 7. Check the disks, and replace their keys that are due, once per run (disk_enrolment.py).
 8. Warn of undeclared keys that are lost, unrecoverable or without a current CRL, once per run (undeclared_warnings.py).
 
+For the role apply, a call may end after its survey, and return only a plan (apply_plans.py).
+
 Each step is the operation of a single module, and the keys that it has touched are then planned again. A key with a
 problem stops, and the others continue. Where only Ansible can go on, the result says what it must do, and the role
 rotate calls this module again afterwards (rotation_progress.py), and for each level of CAs on hosts (ca_passes.py).
@@ -51,6 +53,7 @@ from .._lifecycle.operations import disk_enrolment, hsm_sharers, undeclared_warn
 from .._lifecycle.provisioning import service_reloads
 from .._lifecycle.rotation import (
     absent_tokens,
+    apply_plans,
     ca_passes,
     kept_predecessors,
     offline_cas,
@@ -103,10 +106,11 @@ def run(
         declared = declarations.read(task.params["keys"])
     state = _start(task, peers, declared)
     state.read_trusted_roots = read_trusted_roots
-    stopped = Outcome[None].attempt(lambda: _advance(task, state, peers))
-    if stopped.failure:  # its rows would be another module's
-        changes = add_warnings(rotation_results.build_changes(state), stopped.warnings)
-        raise HostFailed({**stopped.further_values, **stopped.failure.build_result(), **changes})
+    _attempt(state, lambda: _repeat_if_overtaken(state, lambda _is_repeated: rotation_survey.survey(state, peers)))  # 1
+    plan = apply_plans.build(state) if (task.params["_apply"] or {}).get("plans") else None
+    if plan and not plan["is_idle"]:  # the warnings are left to the pass after provisioning
+        return {"changed": state.changed, "_plan": plan}
+    _attempt(state, lambda: _advance(task, state, peers))
 
     state.warnings += rotation_observations.record(state)
     state.warnings += _check_undeclared_keys(state)  # 8
@@ -115,10 +119,20 @@ def run(
     # The playbook compromise updates these files itself, after its revocations.
     if not task.params["compromised"] and any(item.has_trust_files for item in declared):
         values["has_trust_files"] = True
+    if plan:
+        values["_plan"] = plan
     result = {**rotation_results.build_changes(state), **values}
     if failure:
         raise KeysFailed({**result, **failure.build_result()})
     return result
+
+
+def _attempt(state: RotationState, work: Callable[[], None]) -> None:
+    """Call ``work``. If the host or the vault fails, raise HostFailed with the changes so far."""
+    stopped = Outcome[None].attempt(work)
+    if stopped.failure:  # its rows would be another module's
+        changes = add_warnings(rotation_results.build_changes(state), stopped.warnings)
+        raise HostFailed({**stopped.further_values, **stopped.failure.build_result(), **changes})
 
 
 def _start(task: _Task, peers: Peers, declared: Sequence[Declaration]) -> RotationState:
@@ -143,6 +157,9 @@ def _start(task: _Task, peers: Peers, declared: Sequence[Declaration]) -> Rotati
         rotation_progress.start_retry(progress)
         if previous.get("starts_ca_pass"):
             ca_passes.start_pass(progress, task.check_mode)
+    for key in _list_skipped(task):
+        if key in items.rotated:
+            progress.of(key).is_stopped = True
 
     connection = RotationConnection(task.send, _select_disks(task), lambda: items.archive_settings)
     return RotationState(
@@ -158,8 +175,7 @@ def _start(task: _Task, peers: Peers, declared: Sequence[Declaration]) -> Rotati
 
 
 def _advance(task: _Task, state: RotationState, peers: Peers) -> None:
-    """Take every step that is possible now."""
-    _repeat_if_overtaken(state, lambda _is_repeated: rotation_survey.survey(state, peers))  # 1
+    """Take every step that is possible after the survey."""
     if state.progress.is_first:
         offline_cas.skip_absent_keys(state, task.is_offline)
         absent_tokens.skip_current_keys(state)
@@ -184,9 +200,16 @@ def _advance(task: _Task, state: RotationState, peers: Peers) -> None:
         _record_disks(state, disks)
 
 
+def _list_skipped(task: _Task) -> list[str]:
+    limits = task.params["_apply"]
+    return limits.get("skipped", []) if limits else []
+
+
 def _select_disks(task: _Task) -> list[DiskItem]:
     only = task.params["only"]
-    return [item for item in task.params["disks"] if not only or item["device"] in only]
+    skipped = _list_skipped(task)
+    disks = [item for item in task.params["disks"] if item["device"] not in skipped]
+    return [item for item in disks if not only or item["device"] in only]
 
 
 def _rotate_disks(task: _Task, state: RotationState) -> Outcome[disk_keys.Row]:
@@ -195,7 +218,7 @@ def _rotate_disks(task: _Task, state: RotationState) -> Outcome[disk_keys.Row]:
     is_partial = bool(task.params["only"] or criteria.compromised)
     disks = _select_disks(task)
     if not disks:
-        return Outcome(warnings=[] if is_partial else _check_undeclared_disks(state.host))
+        return Outcome(warnings=[] if is_partial or task.params["disks"] else _check_undeclared_disks(state.host))
 
     settings = state.items.archive_settings
     job = disk_enrolment.DiskEnrolment(state.host, disks, settings, task.expected, task.read_disk_credential)

@@ -5,13 +5,9 @@
 - name: Update the cards, and report the keys' problems even if that fails
   block:
     - name: Put the new certificates on the cards
-      keyops.lifecycle.hsm_certificate:
-        keys: "{{ __keyops_on_cards }}"
-        state_dir: "{{ keyops_state_dir | default(omit) }}"
+      ansible.builtin.import_tasks: update_cards.yml
       vars:
-        __keyops_on_cards: >-
-          {{ keyops_exports | keyops.lifecycle.card_certificates(__keyops_keys, keyops_issuer) | selectattr('key', 'in', keyops_rotation.switched) | list }}
-      when: keyops_exports | length > 0 and __keyops_on_cards | length > 0 and not ansible_check_mode
+        __keyops_switched_keys: "{{ keyops_rotation.switched }}"
   always:
     - name: Fail for the keys that have a problem
       keyops.lifecycle._fail:

@@ -6,7 +6,8 @@
 
 from __future__ import annotations
 
-from typing import TypedDict
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, TypedDict
 
 from ....module_utils._base import algorithms
 from ....module_utils._base.errors import CertificateRefused, OptionError, ServiceError
@@ -25,6 +26,9 @@ from .key_plans import NextStep
 from .planned_keys import PlannedKey
 from .rotation_progress import DumpedProgress, Progress, UncertifiedKey
 from .rotation_state import RotationState
+
+if TYPE_CHECKING:
+    from .apply_plans import ApplyPlan
 
 
 class OutcomeRow(TypedDict, total=False):
@@ -54,6 +58,12 @@ class RotatedValues(TypedDict, total=False):
     instructions: list[str]
     has_trust_files: bool
     progress: DumpedProgress
+    _plan: ApplyPlan
+
+
+def list_replaced(outcomes: Mapping[str, OutcomeRow]) -> list[str]:
+    """Return the keys that have been rotated or renewed, or would be."""
+    return [key for key, row in outcomes.items() if row["outcome"] in ("rotated", "renewed")]
 
 
 def request_tasks(state: RotationState) -> None:
@@ -142,9 +152,8 @@ def _request_notification(state: RotationState) -> None:
         elif state.needs_notification(key):
             requests.announced.append(key)
 
-    # While certificates are being obtained, outdated services wait, so that they are notified only once.
     outdated: list[str] = []
-    if state.host.check_mode or not (requests.waiting or requests.uncertified):
+    if _is_time_for_outdated(state):
         outdated = progress.outdated
         progress.outdated = []
 
@@ -160,6 +169,17 @@ def _request_notification(state: RotationState) -> None:
         if key in state.planned:
             progress.of(key).served_key_id = state.planned[key].row["key_id"]
     requests.handlers = state.params["handlers"] and bool(requests.announced)
+
+
+def _is_time_for_outdated(state: RotationState) -> bool:
+    """Return whether to notify the outdated services now. They wait for new certificates, to be notified only once."""
+    progress = state.progress
+    limits = state.params["_apply"]
+    if limits is not None:  # that role notifies the remaining ones at its end
+        is_deferred = any(dependant["is_deferred"] for dependant in progress.dependants.values())
+        if not limits.get("notifies_outdated") or (is_deferred and not progress.ca_level):
+            return False
+    return state.host.check_mode or not (progress.requests.waiting or progress.requests.uncertified)
 
 
 def build_changes(state: RotationState) -> TaskResult:

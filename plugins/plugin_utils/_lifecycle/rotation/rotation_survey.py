@@ -16,7 +16,7 @@ from ....module_utils._base.playbook_names import choose, is_apply
 from ....module_utils._protocol import key_export_info, key_services
 from ....module_utils._protocol.rotated_keys import CERTIFICATES
 from ..._ansible import late_warnings
-from ..._certificates import due_dates
+from ..._certificates import ca_lineages, due_dates
 from ..._custody.owners import declared_owners
 from ..._items.list_advice import advise_on_role
 from ..._state.ledger import certificate_standing, observed_standing, standing
@@ -136,7 +136,9 @@ def _look_after_issuers(state: RotationState, peers: Peers) -> None:
         state.upkeep, issuers, state.host.vault, state.host.playbook_dir, state.host.check_mode, peers.scope
     )
     state.warnings += state.upkeep.warnings
-    state.progress.errors.update(state.upkeep.errors)
+    for certificate, error in state.upkeep.errors.items():
+        if not (state.host.check_mode and ca_lineages.has_overdue_renewal(ca_lineages.name_ca("", certificate))):
+            state.progress.errors[certificate] = error
     state.progress.crls = state.upkeep.needs_task
     for line in state.upkeep.describe_renewals(state.host.check_mode):
         state.changed = True

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Warn of the changes to items that make no key due, so that only provisioning applies them."""
+"""Warn of the changes to items that make no key due, so that only provisioning, or apply, applies them."""
 
 from __future__ import annotations
 
@@ -28,6 +28,8 @@ def list_absent_files(state: RotationState) -> list[str]:
     """Return, in the first task of an ordinary run, the key files whose items have ``state: absent``."""
     if not state.progress.is_first or state.params["only"] or state.criteria.compromised:
         return []
+    if state.params["_apply"] is not None:
+        return []
     if not state.list_open():  # a warning is no reason to contact a host, which may be down
         return []
     return [item.key for item in state.items.declared if item.is_absent and item.location.file == item.key]
@@ -35,7 +37,7 @@ def list_absent_files(state: RotationState) -> list[str]:
 
 def warn(state: RotationState, unremoved: Iterable[str]) -> None:
     """Warn once in a run, except in an incident. ``unremoved`` has the keys that exist despite ``state: absent``."""
-    if not state.progress.is_first or state.criteria.compromised:
+    if not state.progress.is_first or state.criteria.compromised or state.params["_apply"] is not None:
         return
     findings = [f"{key}: its item has state: absent. {_REMEDY}" for key in unremoved]
     for planned in state.select(NextStep.NONE, NextStep.CERTIFY):

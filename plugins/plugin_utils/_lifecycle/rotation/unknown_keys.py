@@ -30,17 +30,30 @@ from .planned_keys import PlannedKey
 from .rotation_state import RotationState
 
 
-def record(state: RotationState) -> None:
-    """Register the unknown signing keys, and then archive the keys whose receipts name an archive that is gone."""
-    host = state.host
-    if host.vault is None or isinstance(host.vault, EmptyVault) or state.criteria.compromised:
-        return
+def exist(state: RotationState) -> bool:
+    """Return whether ``record`` has anything to do."""
+    return any(_select(state))
+
+
+def _select(state: RotationState) -> tuple[list[PlannedKey], list[PlannedKey]]:
+    """Return the keys to register, and those to archive."""
+    vault = state.host.vault
+    if vault is None or isinstance(vault, EmptyVault) or state.criteria.compromised:
+        return [], []
     planned = [state.planned[key] for key in state.list_open(state.planned)]
     unknown = [key for key in planned if key.row["key_id"] and not (key.has_record or key.is_registered)]
     signing = [key for key in unknown if _is_signing_key(key)]
     # A key that is renewed or replaced is archived by that step.
     receipted = [key for key in unknown if key.row["archived"] and key.plan.step is NextStep.NONE]
+    return signing, receipted
 
+
+def record(state: RotationState) -> None:
+    """Register the unknown signing keys, and then archive the keys whose receipts name an archive that is gone."""
+    host = state.host
+    if host.vault is None:
+        return
+    signing, receipted = _select(state)
     if host.check_mode:
         state.progress.recorded.update({key.key: "registered" for key in signing})
     elif signing:

@@ -51,7 +51,7 @@ def _format_patterns(hosts: Sequence[Host], steps: Sequence[str]) -> list[str]:
 def _read_archived(host: Host, steps: Sequence[str]) -> ArchivedValues:
     if "archive" in steps:
         return host.variables.get("__keyops_archived", {})
-    if "provision" in steps:
+    if "provision" in steps or "apply" in steps:
         return host.variables.get("keyops_provisioned", {}).get("archived", {})
     return {}
 

@@ -119,6 +119,10 @@ def read_outcomes(
     variables: Variables, steps: Sequence[str], explain: bool, failure: Failure | None
 ) -> list[KeyOutcome]:
     """Return what these steps did on one host. With ``explain``, include ``failure`` and those of helper tasks."""
+    if "apply" in steps:
+        variables = variables.copy()
+        variables["keyops_rotation"] = variables.get("keyops_provisioned", {}).get("_rotation", {})
+        steps = ["provision", "rotate"]
     outcomes: list[KeyOutcome] = []
     for step in steps:
         outcomes += _STEPS[step](variables)

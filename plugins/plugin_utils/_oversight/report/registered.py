@@ -71,6 +71,14 @@ class RotationResult(RotatedValues, ServeResult, total=False):
     changed: bool
 
 
+class ApplyResult(ProvisionResult, total=False):
+    """The failure is that of both parts."""
+
+    changed: bool
+    #: It is missing until the rotation has begun.
+    _rotation: RotationResult
+
+
 class PeopleResult(FailureValues, total=False):
     lines: list[str]
     totals: _people_keys.Totals
@@ -135,7 +143,7 @@ Variables = TypedDict(
     {
         "__keyops_module_probe": FailureValues,
         "__keyops_sudo": FailureValues,
-        "keyops_provisioned": ProvisionResult,
+        "keyops_provisioned": ApplyResult,
         "keyops_rotation": RotationResult,
         "__keyops_served": ServeResult,
         "__keyops_people": PeopleResult,

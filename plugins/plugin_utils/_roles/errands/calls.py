@@ -20,7 +20,9 @@ if TYPE_CHECKING:  # a run loads only the modules that it calls
         acme_order,
         key_export_info,
         key_services,
+        provisioned_keys,
         requester_certificate,
+        rotated_keys,
     )
     from ....module_utils._protocol.issuer_types import IssuedRow, RevocationRow
     from ..._certificates.revocation_offers import Offer
@@ -62,6 +64,7 @@ class ProvisionOptions(RecordOptions, total=False):
     notifies: bool
     ahead: str
     predecessors: bool
+    _apply: provisioned_keys.ApplyOptions
     #: These three take the place of ``keys`` when certificates are installed.
     certify: Items
     archive: Items
@@ -85,6 +88,7 @@ class RotateOptions(RecordOptions, total=False):
     settling_time: object
     handlers: bool
     previous: Previous
+    _apply: rotated_keys.ApplyOptions
 
 
 class CertifyOptions(KeysOptions):

@@ -21,6 +21,8 @@ JOIN_SHARED_KEYS = _MAX_LEVELS + 1
 SWITCH_SHARED_KEYS = _MAX_LEVELS + 2
 #: No CA changes any more, so members can read their roots and CRLs.
 TRUST = _MAX_LEVELS + 3
+#: The distance between the same stage in two phases of a routine (``Run.begin_phase``).
+PHASE = TRUST + 1
 
 
 def below_cas(levels: int) -> int:

@@ -16,7 +16,12 @@ from ..errands.errand import HostErrand
 from . import routine
 
 #: By playbook, the variable in which it registers the steps of the routine with the same name.
-_RESULTS: Final = {"provision": "keyops_provisioned", "rotate": "keyops_rotation", "people": "__keyops_people"}
+_RESULTS: Final = {
+    "apply": "keyops_provisioned",
+    "provision": "keyops_provisioned",
+    "rotate": "keyops_rotation",
+    "people": "__keyops_people",
+}
 #: The routines through which the collection's playbooks run the user's tasks.
 _ROUTINES: Final = (*_RESULTS, "serve", "revoke")
 
@@ -44,7 +49,7 @@ def read(playbook: str | None, host: str, variables: Mapping[str, Any], since: f
         first_task = variables.get("__keyops_people_role", {}) if playbook == "people" else result
         return Progress.NO_WORK_LEFT if first_task.get("skipped") else Progress.NOT_VISITED
 
-    routines = [playbook, "serve"] if result.get("has_trust_files") else [playbook]
+    routines = [playbook, "serve"] if result.get("has_trust_files") and playbook != "apply" else [playbook]
     for name in routines:
         if not routine.has_started(name, host, since) or Board(name, host).must_continue():
             return Progress.INTERRUPTED

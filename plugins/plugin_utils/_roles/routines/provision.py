@@ -33,6 +33,7 @@ from .routine import Routine
 from .run import Run, Stopped, require_success
 
 if TYPE_CHECKING:
+    from ....module_utils._protocol.provisioned_keys import ApplyOptions
     from ..._lifecycle.provisioning.ca_order import UncheckedCa
     from ..._lifecycle.provisioning.pass_results import ProvisionedValues
     from ..._oversight.report.registered import ProvisionResult, TokenValues
@@ -49,7 +50,11 @@ class Inputs(TypedDict, total=False):
 
 
 class Provision(Routine[Inputs]):
-    """Give a host the keys and certificates that it declares."""
+    """Give a host the keys and certificates that it declares.
+
+    Attributes:
+        values: The result of provisioned_keys, with the outcome of the later certification.
+    """
 
     name = "provision"
     notifies = True
@@ -58,7 +63,7 @@ class Provision(Routine[Inputs]):
         super().__init__(run, inputs)
         self._options: calls.ProvisionOptions = inputs["options"]
         self._declared = declarations.read_leniently(self._options["keys"])  # provisioned_keys refuses anything else
-        self._values: ProvisionedValues = {}
+        self.values: ProvisionedValues = {}
         self._tokens: TokenValues | None = None
         #: By the key of an item, why its issuer has failed.
         self._uncertified: dict[str, str] = {}
@@ -67,38 +72,42 @@ class Provision(Routine[Inputs]):
         self._lost: list[Failure] = []
         self._certification = Certification(run, self._options["issuer"], self._describe_records, creates_cas=True)
         settings = services.Settings(self._options["issuer"], self._options["notifies"], inputs.get("settling_time"))
-        self._services = services.Services(run, self._declared, settings)
+        self.services = services.Services(run, self._declared, settings)
 
     def proceed(self) -> None:
         role_calls.check(self.run, self._declared)  # 1
-        self._require_archives()
-        self._create_tokens()
+        self.require_archives()
+        self.create_tokens()
         if self._options["keys"] == [] and self._options["disks"] == []:
             return
-        self._provision()  # 2
-        self._certify()  # 3
-        self._fail_for_urgent_requests()
-        self._find_cas(self._values.get("unchecked_cas", ()))  # 4
+        self.provide()  # 2, 3, 4
         self._serve()  # 5
 
+    def provide(self, limits: ApplyOptions | None = None) -> None:
+        """Generate, archive and certify the keys. The role apply gives the ``limits``."""
+        self._provision(limits)  # 2
+        self._certify()  # 3
+        self._fail_for_urgent_requests()
+        self._find_cas(self.values.get("unchecked_cas", ()))  # 4
+
     def build_result(self) -> ProvisionResult:
-        found = [*self._failures, self._certification.build_failure(), *self._services.list_failures(), *self._lost]
+        found = [*self._failures, self._certification.build_failure(), *self.services.list_failures(), *self._lost]
         return {
-            **self._values,
-            "by_key": provision_results.describe(self._values, self._declared),
+            **self.values,
+            "by_key": provision_results.describe(self.values, self._declared),
             "tokens": self._tokens,
             "uncertified": self._uncertified,
             "failures": [failure.dump() for failure in self._failures],
             "lost": [failure.dump() for failure in self._lost],
-            "services": self._services.describe(),
+            "services": self.services.describe(),
             **failures.defer(found),
         }
 
     @property
     def _certificate_rows(self) -> list[Row]:
-        return self._values.get("certified", {}).get("results", [])
+        return self.values.get("certified", {}).get("results", [])
 
-    def _require_archives(self) -> None:
+    def require_archives(self) -> None:
         """Check the policy before any key is generated, because csr would notice only keys that need a certificate."""
         policy = self.run.get_common_option("policy")
         if policy in (None, ""):  # the modules report an empty policy file
@@ -112,7 +121,8 @@ class Provision(Routine[Inputs]):
                 "archive: false from these keys in keyops_keys, or change the policy."
             )
 
-    def _create_tokens(self) -> None:
+    def create_tokens(self) -> None:
+        """Initialize the declared tokens that are missing."""
         if self.inputs["tokens"] == []:
             return
         declared = declared_keys.read(self._options["keys"])
@@ -122,16 +132,18 @@ class Provision(Routine[Inputs]):
         if not result.is_complete:
             raise Stopped(result.raw)
         self._tokens = result.values
-        self._note_failure(result.failure)
+        self.note_failure(result.failure)
 
-    def _provision(self) -> None:
+    def _provision(self, limits: ApplyOptions | None) -> None:
         options: calls.ProvisionOptions = {**self._options, "keys": self._skip_delivered()}
+        if limits is not None:
+            options["_apply"] = limits
         result = self.run.call(calls.PROVISION, options, duty="archiver")
-        self._values = result.values
+        self.values = result.values
         if result.failure and result.failure.is_any_of(KeyLost):
             self._lost.append(result.failure)
         elif result.is_complete or result.changed or self.inputs["tokens"]:  # the summary must show what was done
-            self._note_failure(result.failure)
+            self.note_failure(result.failure)
         else:
             raise Stopped(result.raw)
 
@@ -147,7 +159,7 @@ class Provision(Routine[Inputs]):
         return [item for item in keys if item["key"] not in delivered]
 
     def _certify(self) -> None:
-        waiting: list[WaitingRow] = self._values.get("certified", {}).get("waiting", [])
+        waiting: list[WaitingRow] = self.values.get("certified", {}).get("waiting", [])
         for level in sorted({row["round"] for row in waiting}):
             rows = [row for row in waiting if row["round"] == level]
             self.run.stage = order.below_cas(level)
@@ -162,7 +174,7 @@ class Provision(Routine[Inputs]):
         self._mark_certified({declared_keys_by_path[path] for path in self._certification.certified}, is_certified=True)
         causes = self._certification.list_causes()
         self._uncertified = {declared_keys_by_path[path]: cause for path, cause in causes.items()}
-        self._publish(set(self._values.get("staged", ())).intersection(declared_keys_by_path.values()))
+        self._publish(set(self.values.get("staged", ())).intersection(declared_keys_by_path.values()))
 
     def _fail_for_urgent_requests(self) -> None:
         rows = [row for row in self._certificate_rows if row["key"] not in self._uncertified]
@@ -189,7 +201,7 @@ class Provision(Routine[Inputs]):
             notifies=self._options["notifies"],
             key_owner=self._options["key_owner"],
         )
-        self._note_failure(self.run.call(calls.PROVISION, options, duty="archiver").failure)
+        self.note_failure(self.run.call(calls.PROVISION, options, duty="archiver").failure)
 
     def _find_cas(self, cas: Sequence[UncheckedCa]) -> None:
         """Predict the error with which a real run would fail for a CA that does not exist."""
@@ -212,11 +224,12 @@ class Provision(Routine[Inputs]):
 
     def _serve(self) -> None:
         trust = services.TrustUpdate()
-        if self._values.get("has_trust_files"):
-            trust = self._services.update_trust(self.name)
-        if self._values.get("services_outdated") or trust.served:
-            self._services.notify(None, [*self._values["changed_keys"], *trust.changed_keys], records_loaded=True)
+        if self.values.get("has_trust_files"):
+            trust = self.services.update_trust(self.name)
+        if self.values.get("services_outdated") or trust.served:
+            self.services.notify(None, [*self.values["changed_keys"], *trust.changed_keys], records_loaded=True)
 
-    def _note_failure(self, failure: Failure | None) -> None:
+    def note_failure(self, failure: Failure | None) -> None:
+        """Keep a failure for the end of the role."""
         if failure:
             self._failures.append(failure)

@@ -14,7 +14,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from typing import TYPE_CHECKING, NoReturn, TypedDict
 
 from ....module_utils._base.errors import HostError, OptionError
@@ -33,7 +34,9 @@ from .routine import Routine
 from .run import Run, Stopped
 
 if TYPE_CHECKING:
+    from ....module_utils._protocol.rotated_keys import ApplyOptions
     from ..._lifecycle.provisioning.service_outcomes import Notification
+    from ..._lifecycle.rotation.apply_plans import ApplyPlan
     from ..._lifecycle.rotation.rotation_results import RotatedValues
     from ..._oversight.report.registered import RotationResult
 
@@ -68,7 +71,7 @@ class Rotate(Routine[Inputs]):
         self._has_people = "keyops_people" in run.play.variables
         has_tasks = "notify_tasks" in self._options
         settings = services.Settings(self._options.get("issuer"), has_tasks, self._options.get("settling_time"))
-        self._services = services.Services(run, self._declared, settings)
+        self.services = services.Services(run, self._declared, settings)
 
     def proceed(self) -> None:
         if "earlier_result" in self.inputs:
@@ -81,8 +84,38 @@ class Rotate(Routine[Inputs]):
             self._switch_shared_keys()
             return
         role_calls.check(self.run, self._declared)
+        self.begin()
+        self.finish()
+
+    def plan(self) -> ApplyPlan:
+        """Return the plan for the role apply. If that is idle, this call has taken the place of ``begin``."""
+        self._options = {**self._options, "_apply": {"plans": True}}
+        with self._renewing_crls_if_down():
+            self._call({})
+        self._options["_apply"] = {}
+        return self._values.pop("_plan")
+
+    def begin(self, limits: ApplyOptions | None = None) -> None:
+        """Make the first call of the first pass. The role apply gives the ``limits``."""
+        if limits is not None:
+            self._options = {**self._options, "_apply": limits}
+        with self._renewing_crls_if_down():
+            self._call({})  # 1
+
+    def finish(self, ends_routine: bool = True) -> None:
+        """Do all that follows the first call. ``ends_routine`` is false if the caller has further steps."""
+        with self._renewing_crls_if_down():
+            self._finish_pass()
+        self._await_crls(ends_routine)  # 2
+        self._rotate_below_cas()  # 3
+        self._crl_failures += self._renew_delivered_crls()
+        if not self.inputs.get("defers_shared_keys"):
+            self._switch_shared_keys()  # 4
+
+    @contextmanager
+    def _renewing_crls_if_down(self) -> Iterator[None]:
         try:
-            self._run_pass({})  # 1
+            yield
         except HostUnreachable:
             self._renew_crls_without_host()
             raise
@@ -90,24 +123,22 @@ class Rotate(Routine[Inputs]):
             if interruption.failure.error_class == HostError.__name__:  # as an unreachable host in a batch is
                 self._renew_crls_without_host()
             raise
-        self._await_crls()  # 2
-        self._rotate_below_cas()  # 3
-        self._crl_failures += self._renew_delivered_crls()
-        if not self.inputs.get("defers_shared_keys"):
-            self._switch_shared_keys()  # 4
 
     def build_result(self) -> RotationResult:
         found = [self._failure, *self._crl_failures, *crls.list_failures(self._crl_tickets or ())]
         return {
             **self._values,
             "changed": self.run.has_changed,  # keyops_rotation covers all tasks of the role
-            "services": self._services.describe(),
+            "services": self.services.describe(),
             **failures.defer(found),
         }
 
     def _run_pass(self, previous: Previous) -> None:
         """Call rotated_keys and do what it requests, until it needs nothing more for this pass."""
         self._call(previous)
+        self._finish_pass()
+
+    def _finish_pass(self) -> None:
         while self._progress:
             if self._crl_tickets is None and not self._has_unfinished_ca(self._progress):
                 self._send_crl_errands()
@@ -149,8 +180,8 @@ class Rotate(Routine[Inputs]):
             "remedies": list(failure.remedies),
         }
         result.pop("progress", None)
-        if self._services.is_down:
-            result["services"] = self._services.describe()
+        if self.services.is_down:
+            result["services"] = self.services.describe()
         raise Stopped(result)
 
     def _has_unfinished_ca(self, progress: Progress) -> bool:
@@ -185,9 +216,9 @@ class Rotate(Routine[Inputs]):
 
     def _notify(self, requests: Requests) -> Notification:
         """Notify the requested services, and return what key_services has observed."""
-        notification = self._services.notify(requests.served, requests.announced, requests.handlers)
+        notification = self.services.notify(requests.served, requests.announced, requests.handlers)
         if notification is None:
-            self._stop(self._values, self._services.failure or Failure())
+            self._stop(self._values, self.services.failure or Failure())
         return notification
 
     def _send_crl_errands(self) -> None:
@@ -226,12 +257,13 @@ class Rotate(Routine[Inputs]):
         for failure in [*crls.list_failures(self._crl_tickets or ()), *self._renew_delivered_crls()]:
             self.run.warn(f"{self.run.play.host}: {failure.message}")
 
-    def _await_crls(self) -> None:
+    def _await_crls(self, ends_routine: bool) -> None:
         """Wait for the CRL renewals that are still pending. A host without other work then usually needs no task."""
         if not self._crl_tickets:
             return
         has_shared_keys = self._progress and self._progress.needs_pass and not self.inputs.get("defers_shared_keys")
-        self.run.wait(is_final=not (has_shared_keys or self._may_have_delivered() or self._list_keys_below_cas()))
+        has_more_steps = has_shared_keys or self._may_have_delivered() or self._list_keys_below_cas()
+        self.run.wait(is_final=ends_routine and not has_more_steps)
 
     def _list_keys_below_cas(self) -> list[str]:
         if not self._progress:

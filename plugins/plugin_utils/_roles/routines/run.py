@@ -86,6 +86,7 @@ class Run:
         self._common_options = common_options
         self._journal = journal
         self._position = 0
+        self._phase_start = 0
         self._reached_stage = order.FIRST
         self._tickets: list[Ticket[Any]] = []
 
@@ -160,17 +161,24 @@ class Run:
         self._tickets.append(ticket)
         return ticket
 
+    def begin_phase(self, name: str) -> None:
+        """Start the stages again, in a new scope. The next wait ends when all hosts have finished the earlier phase."""
+        self._phase_start += order.PHASE
+        self.stage = order.FIRST
+        self.scope = f"{self.scope} {name}"
+
     def wait(self, is_final: bool = False) -> None:
         """Wait until the errands are answered, and all hosts have finished the earlier stages. See ``Pause``."""
-        if self._tickets or self.stage > self._reached_stage:
+        if self._tickets or self._phase_start + self.stage > self._reached_stage:
             self.wait_for_round(is_final)
 
     def wait_for_round(self, is_final: bool = False) -> None:
         """Wait as ``wait`` does, and at least until the other hosts have finished the present task."""
+        stage = self._phase_start + self.stage
 
         def pause() -> list[DumpedAnswer]:
             errands = [ticket.errand for ticket in self._tickets]
-            raise Paused(Pause(errands, self.stage, is_final, self.owes_notification))
+            raise Paused(Pause(errands, stage, is_final, self.owes_notification))
 
         answers = self._take_step(WAIT, pause)
         if len(answers) != len(self._tickets):
@@ -178,7 +186,7 @@ class Run:
         for ticket, answer in zip(self._tickets, answers, strict=True):
             ticket.answer = Answer.load(answer)
         self._tickets = []
-        self._reached_stage = self.stage
+        self._reached_stage = stage
 
     def _take_step(self, name: str, perform: Callable[[], ValueT]) -> ValueT:
         """Return a step's result from the journal, after performing the step if no earlier task has."""

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, TypedDict
 
 from ..._ansible import failures
 from ..._lifecycle.declaration import declared_keys
+from ..._lifecycle.rotation import rotation_results
 from . import services
 from .routine import Routine
 from .run import Run
@@ -57,8 +58,7 @@ class Serve(Routine[Inputs]):
         if "distributes_after" not in inputs:
             self._services.notify(None, inputs.get("changed_keys", []))
             return
-        outcomes = inputs.get("outcomes", {})
-        replaced = [key for key, row in outcomes.items() if row["outcome"] in ("rotated", "renewed")]
+        replaced = rotation_results.list_replaced(inputs.get("outcomes", {}))
         trust = self._services.update_trust(inputs["distributes_after"], replaced)
         if trust.served:
             self._services.notify(trust.served, trust.changed_keys, inputs.get("handlers", False))

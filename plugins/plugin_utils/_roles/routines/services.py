@@ -6,7 +6,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING, Any
@@ -66,16 +66,19 @@ class Services:
     Attributes:
         is_down: Whether a service has not come back, which stops later batches.
         failure: That of the last notification.
+        notified: The keys of all notifications so far.
     """
 
     def __init__(self, run: Run, declared: Sequence[Declaration], settings: Settings) -> None:
         self.is_down = False
+        self.notified: set[str] = set()
         self._run = run
         self._declared = declared
         self._settings = settings
         self.failure: Failure | None = None
         self._notification: Notification | None = None
         self._trust = TrustUpdate()
+        self._written: list[str] = []
         self._unchecked: dict[str, list[Action]] = {}
         self._slow: set[str] = set()
 
@@ -85,6 +88,7 @@ class Services:
         changed_keys: Sequence[str],
         runs_handlers: bool = False,
         records_loaded: bool = False,
+        excluded: Collection[str] = (),
     ) -> Notification | None:
         """Notify and verify the services, and return what was observed; None without services, or if the host fails.
 
@@ -92,12 +96,15 @@ class Services:
             keys: The keys whose services are meant. If None, all keys that have services.
             changed_keys: The keys whose change the host's files may not show.
             records_loaded: Whether the first call needs the vault too. Otherwise its outage delays no reload.
+            excluded: The keys to leave out.
         """
         run = self._run
         settings = self._settings
-        options = calls.ServiceOptions(keys=self._select_items(keys), manage_services=True)
-        if not options["keys"]:
+        items = [item for item in self._select_items(keys) if item["key"] not in excluded]
+        if not items:
             return None
+        self.notified.update(item["key"] for item in items)
+        options = calls.ServiceOptions(keys=items, manage_services=True)
         if settings.settling_time is not None:
             options["settling_time"] = settings.settling_time
 
@@ -145,6 +152,7 @@ class Services:
         written = []
         for row in values.get("results") or ():
             written += row["written"]
+        self._written += written
         self._trust = TrustUpdate(written, values.get("changed_keys", ()), values.get("served", ()), result.failure)
         return self._trust
 
@@ -159,7 +167,7 @@ class Services:
             "is_down": self.is_down,
             "errors": notification["errors"] if notification else {},
             "not_notified": notification["not_notified"] if notification else {},
-            "trust_files": list(self._trust.written),
+            "trust_files": list(self._written),
         }
         if self._unchecked:
             report["_unchecked"] = self._unchecked

@@ -1,0 +1,37 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+---
+# Make each host match its keys: generate, correct, renew and replace them (docs/reference/apply.md):
+#   ansible-playbook -i inventory keyops.lifecycle.apply
+# For one host after the other, add -e keyops_serial=1.
+- name: Require a host to work on
+  ansible.builtin.import_playbook: imports/check_hosts.yml
+  vars:
+    __keyops_result_of: apply
+    __keyops_runs_on: hosts
+    __keyops_owes_verdict: true
+    __keyops_required: [keyops_keys]
+    __keyops_needs_policy: true  # a key that breaks an ignored policy would stay in use
+
+- name: Apply keys
+  hosts: "{{ keyops_hosts | default('all:!localhost') }}"
+  serial: "{{ keyops_serial | default(0) }}"
+  strategy: "{{ 'ansible.builtin.linear' if keyops_serial is defined else lookup('ansible.builtin.config', 'DEFAULT_STRATEGY') }}"
+  gather_facts: false
+  vars:
+    __keyops_role: apply
+  tasks:
+    - name: Run the role
+      ansible.builtin.import_tasks: tasks/{{ 'batch' if keyops_serial is defined else 'without_batches' }}.yml
+
+- name: Finish
+  hosts: "{{ keyops_hosts | default('all:!localhost') }}"
+  strategy: ansible.builtin.linear
+  gather_facts: false
+  vars:
+    __keyops_role: apply
+    __keyops_main_play: Apply keys
+  tasks:
+    - name: Report on the batches, or on a play that has ended early
+      ansible.builtin.import_tasks: tasks/{{ 'after_batches' if keyops_serial is defined else 'after_early_end' }}.yml

@@ -1,0 +1,21 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The action plugin of _apply."""
+
+from __future__ import annotations
+
+from ..modules._apply import ARGUMENT_SPEC
+from ..plugin_utils._ansible import guards
+from ..plugin_utils._roles.routines.apply import Apply
+from ..plugin_utils._roles.routines.step_action import StepAction
+
+
+class ActionModule(StepAction):
+    """Take one step of the role apply."""
+
+    argument_spec = ARGUMENT_SPEC
+    declared_guards = guards.Guards(destroys=(), policy=())  # the modules that it runs have their own
+    routine_class = Apply
+    usual_modules = ("rotated_keys", "provisioned_keys")

@@ -1,0 +1,164 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+---
+
+argument_specs:
+  main:
+    short_description: Make a host match its keys
+    version_added: 1.7.0
+    description:
+      - Missing keys are generated, archived and certified. Names and permissions are corrected. Keys that are due are renewed or replaced.
+        Each certificate is ordered once, and each service is reloaded once.
+      - A key that has vanished while its certificate remains is an error, unless its item has C(lost=replace). The values of C(regenerate)
+        that replace a key are ignored, with a warning. A key's problem fails the host after its other keys.
+      - The result C(keyops_provisioned.by_key) has each key's C(key_id) and C(certificate), and C(key_changed), C(certificate_changed) and C(changed).
+    options:
+      keyops_tokens:
+        description:
+          - The host's PKCS#11 tokens, as in C(tokens) of the module hsm_token. The role provision initializes missing tokens; the
+            role prepare only checks whether the list is empty.
+          - C(reinitialize) does not erase a token that holds a key of C(keyops_keys), or one that the vault knows to be in use.
+          - Keys on tokens are items of C(keyops_keys) whose C(key) is a C(pkcs11:) URI.
+        type: list
+        elements: dict
+        default: []
+      __keyops_keys:  # under its own name, Ansible would fail for names that use facts
+        aliases: [keyops_keys]
+        description: The host's keys. C(docs/reference/keys.md) lists the options of an item.
+        type: list
+        elements: dict
+        default: []
+      keyops_issuer:
+        description:
+          - The issuer for keys that have a C(request). An item of C(keyops_keys) can override it with C(issuer), or disable it
+            with C(issuer=false). Without an issuer, you obtain the certificates yourself.
+          - Set exactly one of C(acme), C(adcs), C(pki), C(authority), C(tasks) and C(self_signed).
+          - C(acme) is an ACME server, as in the option C(acme) of the module acme_order.
+          - C(adcs) is Active Directory Certificate Services. It requires C(url) and C(template), and accepts C(ca_cert). It logs in
+            with C(username) and C(password), or else with Kerberos.
+          - C(pki) is a PKI engine of a vault server. It requires C(role), and accepts C(mount) (default V(pki)), C(days), and
+            C(vault) for a server or credential other than C(keyops_vault).
+          - C(authority) is a CA whose key is in a file or on a token. It requires C(key) and C(certificate), and accepts the
+            other options of the module signed_certificates, except C(requests). C(host) is the inventory host that has the CA's
+            key; the default is the controller.
+          - C(tasks) is the absolute path of a task file on the controller. It is included for each certificate with
+            C(keyops_to_certify), like C(keyops_rotation_certify) of the role rotate. To revoke too, give a dictionary
+            with that path as C(certify), and as C(revoke) a file that is included on the controller with C(keyops_to_revoke).
+          - C(self_signed) has each signing key sign its own certificate. It accepts C(days). Without that, the string
+            V(self_signed) suffices.
+        type: raw
+        default: {}
+      keyops_exports:
+        description: The keys to deliver, as in C(exports) of the module key_export.
+        type: list
+        elements: dict
+        default: []
+      __keyops_disks:  # under its own name, Ansible would evaluate every credential
+        aliases: [keyops_disks]
+        description: The host's LUKS volumes, as in C(disks) of the module disk_keys. See C(docs/reference/disks.md).
+        type: list
+        elements: dict
+        default: []
+      keyops_key_owner:
+        description: The person or service that the keys belong to. The default is the host's inventory name.
+        type: str
+      __keyops_vault:  # Ansible would evaluate every login of a variable that is listed under its own name
+        aliases: [keyops_vault]
+        description: >-
+          The vault, as in the option C(vault) of the modules.
+          Required to archive or recover keys. Without it, signing keys are not entered in the signing register.
+        type: dict
+      keyops_recovery_groups:
+        description: The recovery groups, as in the module key_archive. If empty, nothing is archived.
+        type: list
+        elements: dict
+        default: []
+      keyops_minimum_threshold:
+        description: Recovery groups with a smaller threshold are refused.
+        type: int
+        default: 2
+      keyops_policy:
+        description:
+          - The policy to enforce, as in the option C(policy) of the modules. It is a dictionary or the name of a built-in
+            profile.
+          - If unset, no policy is checked.
+        type: raw
+      keyops_on_refusal:
+        description: Whether to V(fail) or V(skip) when a key is not eligible for archiving.
+        type: str
+        choices: [fail, skip]
+        default: fail
+      keyops_state_dir:
+        description: Directory on the host for receipts. The default is the same as in the modules.
+        type: path
+      keyops_rotate_only:
+        description:
+          - Consider only the keys at these paths, written as in C(keyops_keys). If empty, all key files are considered. A path
+            that no host of the play has is an error.
+        type: list
+        elements: path
+        default: []
+      keyops_rotate_key_ids:
+        description: IDs of keys to rotate, as in C(key_ids) of the module key_rotation_info.
+        type: list
+        elements: str
+        default: []
+      keyops_rotate_before:
+        description:
+          - Rotate keys that were generated before this time (UTC, C(YYYY-MM-DDTHH:MM:SSZ)). It must be in the past.
+          - The role people replaces only those whose certificates are from a former CA.
+        type: str
+      keyops_renew_before:
+        description:
+          - Renew the certificates that were installed before this time (UTC, C(YYYY-MM-DDTHH:MM:SSZ)), and keep their keys. It must be
+            in the past.
+          - A CA's certificate is renewed only if C(keyops_rotate_only) names its key.
+        type: str
+      keyops_rotate_ahead:
+        description:
+          - A key is due this long before its certificate or usage period expires, for example V(30d) or V(2mo).
+          - It is due no earlier than the last third of that lifetime, or the last half of one under ten days.
+          - The role rotate renews it then, and the role provision warns.
+        type: str
+        default: 30d
+      keyops_rotate_keep:
+        description:
+          - How long an old decryption key is kept on its host after it was replaced, for example V(90d).
+          - The default is the policy's C(recipient_usage_period). If neither is set, the key is kept indefinitely.
+        type: str
+      keyops_rotation_certify:
+        description:
+          - Absolute path of a task file on the controller that obtains one certificate. It is included for each new key with
+            C(keyops_to_certify), which has C(key), C(key_id), C(usage), C(request) and C(certificate), the path on the host where
+            the certificate is expected.
+          - Without it or an issuer, new keys wait until you have installed their certificates.
+        type: path
+      keyops_trusted_roots:
+        description:
+          - The roots for the items' C(ca_file) and C(crl_file). Each is a certificate file on the controller, PEM text, or a declared
+            CA as a dictionary with C(host) and C(certificate).
+        type: list
+        elements: raw
+      keyops_crls:
+        description: Files on the controller with the CRLs of CAs that the inventory does not declare, for the items' C(crl_file).
+        type: list
+        elements: path
+      keyops_settling_time:
+        description:
+          - Seconds after which restarted services must still be running, if their key has no C(verify). The default is 10, and 0
+            disables this second check.
+        type: float
+      keyops_rotation_notify:
+        description:
+          - Absolute path of a task file on the controller that notifies services when a key or certificate has changed. It is
+            included with C(keyops_switched), a list of items with C(key), C(key_id), C(old_key_id) and C(certificate). A new key
+            with its first certificate is not listed.
+          - With the role rotate, handlers of your own play can listen to C(keyops key rotated) instead.
+        type: path
+      keyops_strict:
+        description:
+          - Whether mistakes in the inventory are errors before any change, instead of warnings at the end. Mistakes are unknown
+            variables with the prefix C(keyops_), and encryption keys that would not be archived although C(archive) is not false.
+        type: bool
+        default: false
