@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""``keyops_renew_before`` through the playbook rotate (docs/reference/rotation.md, Renewing now)."""
+"""``keyops_renew_before`` through the playbooks rotate and apply (docs/reference/rotation.md, Renewing now)."""
 
 import datetime
 import shutil
@@ -50,21 +50,21 @@ def read(item, option="certificate"):
     return Path(item[option]).read_bytes()
 
 
-@pytest.mark.parametrize("clock_error", [0, -30, 30])
-def test_certificate_is_renewed_once_whatever_the_clock_of_the_host_shows(fleet, clock_error):
+@pytest.mark.parametrize(("playbook", "clock_error"), [("rotate", 0), ("rotate", -30), ("rotate", 30), ("apply", 0)])
+def test_certificate_is_renewed_once_whatever_the_clock_of_the_host_shows(fleet, playbook, clock_error):
     item = fleet.add_tls()
     fleet.clock.errors["host0"] = datetime.timedelta(minutes=clock_error)
     fleet.run("provision")
     key, certificate = read(item, "key"), read(item)
     time = fleet.pass_time()
 
-    predicted = fleet.run("rotate", check_mode=True, keyops_renew_before=time)
+    predicted = fleet.run(playbook, check_mode=True, keyops_renew_before=time)
     assert predicted.changed and f"installed before {time}" in predicted.screen and read(item) == certificate
 
-    renewed = fleet.run("rotate", keyops_renew_before=time)
+    renewed = fleet.run(playbook, keyops_renew_before=time)
     assert f"renewed (its certificate was installed before {time})" in renewed.screen
     assert read(item, "key") == key and read(item) != certificate
-    assert not fleet.run("rotate", keyops_renew_before=time).changed
+    assert not fleet.run(playbook, keyops_renew_before=time).changed
 
 
 @pytest.mark.parametrize("name", ["both.pem", "www.p12"])
@@ -80,17 +80,18 @@ def test_certificate_in_the_file_of_its_key_is_renewed(fleet, name):
     assert not fleet.run("rotate", keyops_renew_before=time).changed
 
 
-def test_ca_is_renewed_only_if_it_is_named(fleet):
+@pytest.mark.parametrize("playbook", ["rotate", "apply"])
+def test_ca_is_renewed_only_if_it_is_named(fleet, playbook):
     item = fleet.add_tls()
     fleet.run("provision")
     key, root = read(fleet.root, "key"), read(fleet.root)
 
-    skipped = fleet.run("rotate", keyops_renew_before=fleet.pass_time())
+    skipped = fleet.run(playbook, keyops_renew_before=fleet.pass_time())
     assert read(fleet.root) == root and f"keyops_rotate_only={fleet.root['key']}" in skipped.screen
     assert "NOT renewed" in skipped.screen
 
     leaf = read(item)
-    fleet.run("rotate", keyops_renew_before=fleet.pass_time(), keyops_rotate_only=[fleet.root["key"]])
+    fleet.run(playbook, keyops_renew_before=fleet.pass_time(), keyops_rotate_only=[fleet.root["key"]])
     assert read(fleet.root) != root and read(fleet.root, "key") == key and read(item) == leaf
 
 
@@ -133,16 +134,17 @@ def test_undeclared_certificate_is_named(fleet):
     assert f"{item['key']} was provisioned but" in fleet.run("rotate", keyops_renew_before=fleet.pass_time()).screen
 
 
-def test_time_is_read_like_that_of_a_rotation(fleet):
+@pytest.mark.parametrize("playbook", ["rotate", "apply"])
+def test_time_is_read_like_that_of_a_rotation(fleet, playbook):
     item = fleet.add_tls()
     fleet.run("provision")
     certificate = read(item)
     fleet.pass_time()
 
-    refused = fleet.run("rotate", succeeds=False, keyops_renew_before="2031-01-01T00:00:00Z")
+    refused = fleet.run(playbook, succeeds=False, keyops_renew_before="2031-01-01T00:00:00Z")
     assert "renew_before: 2031-01-01T00:00:00Z is in the future" in refused.message
-    assert not fleet.run("rotate", keyops_renew_before="").changed
+    assert not fleet.run(playbook, keyops_renew_before="").changed
     assert read(item) == certificate
 
-    fleet.run("rotate", keyops_renew_before="2030-01-01 02:05:00+02:00")
+    fleet.run(playbook, keyops_renew_before="2030-01-01 02:05:00+02:00")
     assert read(item) != certificate
