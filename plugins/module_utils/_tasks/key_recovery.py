@@ -39,7 +39,7 @@ from .._custody.release import approved_keys, pending_requests
 from .._lifecycle.certification import certificate_files
 from .._lifecycle.certification.store import WantedCertificate
 from .._lifecycle.key_access import key_file_facts
-from .._lifecycle.recovery import expected_locations, in_memory_recovery, recovered_certificates
+from .._lifecycle.recovery import expected_locations, in_memory_recovery, recovered_certificates, withheld_destinations
 from .._lifecycle.recovery.disk_key_files import DiskKeyFiles
 from .._lifecycle.recovery.recovered_chains import ChainFinder
 from .._lifecycle.recovery.store import InstallingStore, KeyToInstall
@@ -151,6 +151,7 @@ def _open_stores(
     """Open the destinations of the task's keys, and return them by key ID."""
     disk_key_ids = task.read_relay(protocol.CLOSE)["disk_key_ids"]  # the relay of RECOVER extends it
     stores: dict[str, InstallingStore] = dict.fromkeys(disk_key_ids, DiskKeyFiles())
+    stores.update(withheld_destinations.open_all(_list_items(task)))
     other_items = [item for item in _list_items(task) if item["key_id"] not in stores]
     for kind, items in group_by_kind(other_items, lambda item: KeyLocation.of_item(item).kind).items():
         store = open_store(kind, StoreContext(items, state_dir, task.check_mode, stack))

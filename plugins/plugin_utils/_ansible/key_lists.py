@@ -18,7 +18,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
@@ -26,7 +26,7 @@ from ...module_utils._base.errors import FileError, OptionError
 from ...module_utils._base.locations.location import KeyLocation
 from ...module_utils._base.masking import has_pasted_secret
 from .._items import declarations
-from . import ansible_internals, fact_names, role_lists, written_values
+from . import ansible_internals, fact_names, role_lists, role_secrets, written_values
 from .role_lists import RoleList
 from .variable_names import KEY_LIST_PREFIX, KEYS, list_key_lists
 from .variable_scope import VariableScope
@@ -179,13 +179,25 @@ def collect(templar: Any, variables: Mapping[str, Any], left_out: Collection[str
     return Lists({**variables, **_gather_used_variables(variables, names, roles), **written_lists}, names, roles)
 
 
-def join(templar: Any, lists: Lists) -> Mapping[str, Any]:
-    """Return the variables of some lists with the joined one as ``keyops_keys``, or raise OptionError."""
-    marked = fact_names.mark(templar, lists.variables)
+def join(templar: Any, lists: Lists, protects_secrets: bool = True) -> Mapping[str, Any]:
+    """Return the variables of some lists with the joined one as ``keyops_keys``, or raise OptionError.
+
+    Args:
+        protects_secrets: Whether to apply ``protect_secrets``. Only a caller that evaluates no secret may omit that.
+    """
+    lists = replace(lists, variables=fact_names.mark(templar, lists.variables))
     if lists.names == [KEYS]:
-        return marked
-    scope = VariableScope(templar, marked)
-    return {**marked, KEYS: concatenate(lists, scope.read_list, lambda value: scope.expand(value, KEYS))}
+        return lists.variables
+    if protects_secrets:
+        lists = protect_secrets(templar, lists)
+    scope = VariableScope(templar, lists.variables)
+    return {**lists.variables, KEYS: concatenate(lists, scope.read_list, lambda value: scope.expand(value, KEYS))}
+
+
+def protect_secrets(templar: Any, lists: Lists) -> Lists:
+    """Return the lists with a placeholder for each secret of a role that must not be evaluated (role_secrets.py)."""
+    variables, roles = role_secrets.protect(templar, lists.variables, lists.roles)
+    return replace(lists, variables=variables, roles=roles)
 
 
 def concatenate(lists: Lists, read_list: ReadList, read_option: ReadOption) -> list[Item]:

@@ -522,7 +522,8 @@ class LifecycleAction(ModuleRunner):
         if self._get_target_host() != self._variables.get("inventory_hostname"):
             raise OptionError("keyops_keys: a delegated task gathers no facts for names; gather them in the play")
         facts = self.gather_facts(fact_names.SUBSETS, self._variables)
-        names = fact_names.resolve(self._templar, key_lists.select(self._templar, self._variables).variables, facts)
+        lists = key_lists.protect_secrets(self._templar, key_lists.select(self._templar, self._variables))
+        names = fact_names.resolve(self._templar, lists.variables, facts)
         return {location: names[location] for location in locations if location in names}
 
     def _open_named_vault(self, open_vaults: contextlib.ExitStack, name: str, options: dict[str, Any] | None) -> Any:

@@ -6,7 +6,8 @@
 
 Role parameters, a play's variables, ``set_fact``, ``include_vars``, and the ``group_vars`` next to a playbook do not
 reach the collection's playbooks. A role's own call sees both versions, and compares them before anything changes. It
-may pass a part of its list. Secrets are not compared.
+may pass a part of its list. A difference in secrets, or one that comes from facts or from the playbook's directory,
+only causes a warning (nightly_differences.py).
 """
 
 from __future__ import annotations
@@ -16,9 +17,9 @@ from typing import Any
 
 from ...module_utils._base.errors import InventoryMistake, OptionError
 from .._items import declarations
-from . import ansible_internals, key_lists, role_files, role_lists, run_files, written_values
-from .variable_names import KEYS, list_key_lists
-from .variable_scope import VariableScope
+from . import ansible_internals, key_lists, nightly_differences, role_files, role_lists, run_files, written_values
+from .role_versions import Version
+from .variable_names import list_key_lists
 
 #: The role testing registers this, and sets these variables in place of an inventory.
 _TESTING_RESULT = "__keyops_testing_host"
@@ -45,12 +46,14 @@ def check(templar: Any, variables: Mapping[str, Any], warn: Callable[[str], None
     if not lists.roles:
         return
 
-    listed = _Version(templar, key_lists.join(templar, lists))
-    called = _Version(templar, key_lists.read_selected(templar, variables))
+    listed = Version(templar, lists)
+    called = Version(templar, key_lists.select(templar, variables))
     lines = _compare_items(called, listed, lists, role_files.list_callers(variables)[:1])
     for line in sorted(lines):
         _compare_settings(called, listed, line)
         _warn_if_only_next_to_playbook(line, lists.roles[line], variables, warn)
+        for warning in nightly_differences.list_warnings(templar, called, lists, line):
+            warn(warning)
     name = _name_passed_keys(variables["inventory_hostname"])
     run_files.write(name, [*(run_files.read(name) or ()), *called.items])
 
@@ -74,8 +77,8 @@ def list_keys_in_same_vault(templar: Any, variables: Mapping[str, Any]) -> list[
     lists = key_lists.collect(templar, _read_nightly_variables(variables))
     if not lists.roles:
         return []
-    listed = _Version(templar, key_lists.join(templar, lists))
-    called = _Version(templar, key_lists.read_selected(templar, variables))
+    listed = Version(templar, lists)
+    called = Version(templar, key_lists.select(templar, variables))
     if not any(declarations.ROLE in listed.items.get(location, {}) for location in called.items):
         return []
     return [listed.read_key(location) for location in listed.items]
@@ -86,45 +89,7 @@ def _read_nightly_variables(variables: Mapping[str, Any]) -> dict[str, Any]:
     return ansible_internals.read_inventory_variables(variables, kept_facts=kept, reads_playbook_dir=False)
 
 
-class _Version:
-    """A host's keys and settings as one kind of run sees them."""
-
-    def __init__(self, templar: Any, variables: Mapping[str, Any]) -> None:
-        self.variables = variables
-        self._scope = VariableScope(templar, variables)
-        self.items = key_lists.index(self._scope)
-
-    def read_key(self, location: str) -> str:
-        """Return the key of an item for a message."""
-        return str(self._scope.expand(self.items[location]["key"], KEYS)).partition("?")[0]
-
-    def read_item(self, location: str) -> dict[str, object]:
-        """Return an item's public options with their defaults, or raise OptionError."""
-        item = {name: value for name, value in self.items[location].items() if name != declarations.ROLE}
-        item.setdefault("key_owner", self.variables.get("keyops_key_owner", self.variables["inventory_hostname"]))
-        if declarations.may_have_request(item):
-            item.setdefault("issuer", self.variables.get("keyops_issuer"))
-        options = self._evaluate_public_options(item, "")
-        return {**options, "issuer": options.get("issuer") or None}
-
-    def read_setting(self, name: str) -> object:
-        """Return the public part of a variable, or raise OptionError."""
-        return self._evaluate_public(self.variables.get(name), name) or None
-
-    def _evaluate_public(self, value: object, name: str) -> object:
-        value = self._scope.expand(value, name) if isinstance(value, str) else value
-        if isinstance(value, Mapping):
-            return self._evaluate_public_options(value, f"{name}.")
-        if isinstance(value, list):
-            return [self._evaluate_public(member, name) for member in value]
-        return value
-
-    def _evaluate_public_options(self, options: Mapping[str, object], prefix: str) -> dict[str, object]:
-        public = [name for name in options if not written_values.SECRET_OPTION.fullmatch(str(name))]
-        return {name: self._evaluate_public(options[name], f"{prefix}{name}") for name in public}
-
-
-def _compare_items(called: _Version, listed: _Version, lists: key_lists.Lists, callers: list[str]) -> set[str]:
+def _compare_items(called: Version, listed: Version, lists: key_lists.Lists, callers: list[str]) -> set[str]:
     """Raise InventoryMistake for the first item that differs. Return the lines whose items the caller passes."""
     lines_by_role = {role.name: line for line, role in lists.roles.items()}
     own_line = next((line for line, role in lists.roles.items() if role.path in callers), None)
@@ -142,7 +107,7 @@ def _compare_items(called: _Version, listed: _Version, lists: key_lists.Lists, c
     return lines
 
 
-def _compare_item(called: _Version, listed: _Version, location: str, opening: str) -> None:
+def _compare_item(called: Version, listed: Version, location: str, opening: str) -> None:
     own = called.read_item(location)
     try:
         other = listed.read_item(location)
@@ -155,7 +120,7 @@ def _compare_item(called: _Version, listed: _Version, location: str, opening: st
     raise InventoryMistake(f"{opening} in {' and '.join(different)}{values}. {_REMEDY}")
 
 
-def _compare_settings(called: _Version, listed: _Version, line: str) -> None:
+def _compare_settings(called: Version, listed: Version, line: str) -> None:
     for name in role_lists.HOST_SETTINGS:
         if not written_values.find_difference(name, called.variables, listed.variables):
             continue  # an evaluation would run its lookups

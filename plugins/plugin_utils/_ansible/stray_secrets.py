@@ -18,6 +18,10 @@ from ...module_utils._base.remedy_rows import offer
 
 _PLAYBOOKS = Path(__file__).parents[3] / "playbooks"
 _MAX_NAMED_FILES = 3
+_REMEDY = (
+    "Give the lookup an absolute path in your project. If a file already exists there, keep it: it has the secret that "
+    "your own plays use. Otherwise copy the file from the collection"
+)
 
 
 def list_warnings() -> list[str]:
@@ -31,7 +35,7 @@ def list_warnings() -> list[str]:
         return []
     named = ", ".join(sorted(strays)[:_MAX_NAMED_FILES])
     more = f" and {len(strays) - _MAX_NAMED_FILES} more" if len(strays) > _MAX_NAMED_FILES else ""
-    remedy = offer("Move them into your project, and give the lookup an absolute path", "correct")
+    remedy = offer(_REMEDY, "correct")
     return [
         escape_controls(
             f"{named}{more}: the lookup password writes relative paths into the installed collection ({_PLAYBOOKS}), "

@@ -307,8 +307,8 @@ def test_a_line_is_a_known_variable_that_gives_a_host_keys_and_issuers():
     assert (samples["without_keys"], samples["issuers"]) == (["db1"], ["web1", "web2", "db1"])
 
 
-def test_the_own_call_may_pass_a_part_of_its_list_with_other_secrets(project):
-    assert Run(project).call_role(keyops_keys=[{**TLS, "passphrase": "{{ undef() }}"}]) == []
+def test_the_own_call_may_pass_a_part_of_its_list(project):
+    assert Run(project).call_role(keyops_keys=[TLS]) == []
 
 
 @pytest.mark.parametrize(

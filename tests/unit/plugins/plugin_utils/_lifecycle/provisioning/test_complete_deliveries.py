@@ -206,6 +206,7 @@ def test_a_password_in_the_collection_is_named(tmp_path: Path, monkeypatch: pyte
     (tmp_path / "secrets" / "alice").write_text(PASSWORD)
     (warning,) = stray_secrets.list_warnings()
     assert warning.startswith("secrets/alice: ")
+    assert "If a file already exists there, keep it" in warning
     assert PASSWORD not in warning
 
 
