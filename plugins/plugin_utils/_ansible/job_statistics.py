@@ -106,17 +106,18 @@ class Statistics:
         if not call.is_counted and ("archived" in result or "disks" in result):
             call.is_counted = True
             self._count_provisioned(result, None, check_mode)
+
+        rotation = _get_mapping(result, "_rotation")
         self._record_slow_services(host, result)
+        self._record_slow_services(host, rotation)
 
-        rotation = result.get("_rotation")
-        rotated = read_rotated_keys(rotation, check_mode) if isinstance(rotation, Mapping) else None
-        failed = {key for key, row in (rotated or {}).items() if row["outcome"] == "failed"}
+        rotated = read_rotated_keys(rotation, check_mode) or {}
+        failed = {key for key, row in rotated.items() if row["outcome"] == "failed"}
         if _has_failed(result):
-            failed.update(_list_failed_keys(PROVISION, result), _list_service_errors(result))
-            if isinstance(result.get("uncertified"), Mapping):
-                failed.update(map(str, result["uncertified"]))
+            failed.update(_list_failed_keys(PROVISION, result), map(str, _get_mapping(result, "uncertified")))
+            failed.update(_list_service_errors(result), _list_service_errors(rotation))
 
-        finished = call.failed_keys & (rotated or {}).keys()
+        finished = call.failed_keys.intersection(rotated)
         call.failed_keys = (call.failed_keys - finished) | failed
         self._update_failed_keys(host, call.all_failed_keys, superseded=finished)
         if rotated:
@@ -252,6 +253,12 @@ def _has_failed(result: Mapping[str, Any]) -> bool:
     return bool(result.get("failed") or result.get("fails_later") or result.get("error_class") == KeyLost.__name__)
 
 
+def _get_mapping(result: Mapping[str, Any], member: str) -> Mapping[str, Any]:
+    """Return a dictionary in a result, or an empty one if the member is missing or malformed."""
+    value = result.get(member)
+    return value if isinstance(value, Mapping) else {}
+
+
 def _list_rows(result: Mapping[str, Any], member: str = "results") -> list[Mapping[str, Any]]:
     """Return the well-formed items of a list in a result."""
     rows = result.get(member)
@@ -262,9 +269,8 @@ def _list_rows(result: Mapping[str, Any], member: str = "results") -> list[Mappi
 
 def _list_service_errors(result: Mapping[str, Any]) -> list[str]:
     """Return the keys whose services have failed."""
-    services = result.get("services")
-    errors = services.get("errors") if isinstance(services, Mapping) else None
-    return [str(key) for key in errors] if isinstance(errors, Mapping) else []
+    services = _get_mapping(result, "services")
+    return [str(key) for key in _get_mapping(services, "errors")]
 
 
 def _list_failed_keys(action: str, result: Mapping[str, Any]) -> list[str]:

@@ -26,7 +26,7 @@ _START = "keyops.lifecycle._require_hosts"
 #: It stands in for a skipped start. Under the strategy ``free``, several hosts may report that for one playbook.
 _LATE_START = "keyops.lifecycle._refuse_mistakes"
 _FINISH = "keyops.lifecycle._finish_run"
-_BATCH_STEPS = ("keyops.lifecycle._rotate", "keyops.lifecycle._apply")
+_ROTATE = "keyops.lifecycle._rotate"
 
 
 @dataclass
@@ -71,7 +71,7 @@ class HostProgress:
     def start_task(self, host: str, action: str) -> None:
         """Record that Ansible has started a task for a host."""
         self.awaited[host] = time.monotonic()
-        if action in _BATCH_STEPS:
+        if action == _ROTATE:
             self.in_batch.add(host)
 
     def end_task(self, host: str, action: str, result: Mapping[str, Any]) -> None:

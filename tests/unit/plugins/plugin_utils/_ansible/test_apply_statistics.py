@@ -66,6 +66,11 @@ def test_the_archived_keys_count_once_for_each_call() -> None:
     assert statistics.keys["archived"] == 2
 
 
+def test_the_slow_services_of_both_parts_are_named() -> None:
+    statistics, _calls = follow({"services": {"_slow": ["nginx"]}, "_rotation": {"services": {"_slow": ["postfix"]}}})
+    assert statistics.slow_services == {"web": ["nginx", "postfix"]}
+
+
 def test_an_unreachable_host_is_neither_reached_nor_failed() -> None:
     _statistics, calls = follow({"unreachable": True})
     assert calls["reached_hosts"] == calls["failed_hosts"] == []
