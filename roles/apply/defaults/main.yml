@@ -14,4 +14,5 @@ keyops_on_refusal: fail
 keyops_rotate_only: []
 keyops_rotate_key_ids: []
 keyops_rotate_ahead: 30d
+keyops_apply_recover: false
 keyops_strict: false

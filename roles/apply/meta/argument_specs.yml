@@ -156,6 +156,19 @@ argument_specs:
             with its first certificate is not listed.
           - With the role rotate, handlers of your own play can listen to C(keyops key rotated) instead.
         type: path
+      keyops_apply_recover:
+        description:
+          - First complete the host's approved recovery requests for the items of this call, with their passphrase, owner and mode.
+            Set it for one run, with C(-e). It needs the duty C(restorer).
+          - A key whose request lacks its quorum fails, and is not replaced.
+        type: bool
+        default: false
+      keyops_letters_dir:
+        description: With O(keyops_apply_recover), the directory on the controller for letters and replies. The default is C(letters) next to a SQLite vault.
+        type: str
+      keyops_agent_files:
+        description: With O(keyops_apply_recover), the directory on the controller with the approvals of agents who cannot reach the vault.
+        type: str
       keyops_strict:
         description:
           - Whether mistakes in the inventory are errors before any change, instead of warnings at the end. Mistakes are unknown

@@ -36,6 +36,7 @@
           settling_time: "{{ keyops_settling_time | default(omit) }}"
           handlers: "{{ not __keyops_own_play | default(false) }}"  # the collection's playbooks have none
         defers_shared_keys: "{{ __keyops_defers_shared_keys | default(false) }}"
+      recovers: "{{ keyops_apply_recover | bool }}"
     policy: "{{ keyops_policy | default(omit) }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
   register: keyops_provisioned

@@ -42,6 +42,18 @@ def add_rotation(
     return keys
 
 
+def add_recovered(
+    described: Mapping[str, ProvisionedKey], key_ids: Mapping[str, str], declared: Sequence[Declaration], issuer: object
+) -> dict[str, ProvisionedKey]:
+    """Return the keys, with those in ``key_ids`` marked as changed by their recovery. Check mode adds them."""
+    keys = dict(described)
+    for item in declared:
+        if item.key in key_ids:
+            before = keys.get(item.key) or _describe_unchanged(item, key_ids[item.key], issuer)
+            keys[item.key] = {**before, "key_changed": True, "changed": True}
+    return keys
+
+
 def list_unfinished(values: ProvisionedValues, keys: Sequence[str]) -> list[str]:
     """Return those of the keys that provisioning has left without the key or without the certificate."""
     unfinished = {*values.get("failed_keys", ()), *values.get("staged", ())}

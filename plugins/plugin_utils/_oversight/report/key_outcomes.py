@@ -119,11 +119,13 @@ def read_outcomes(
     variables: Variables, steps: Sequence[str], explain: bool, failure: Failure | None
 ) -> list[KeyOutcome]:
     """Return what these steps did on one host. With ``explain``, include ``failure`` and those of helper tasks."""
+    outcomes: list[KeyOutcome] = []
     if "apply" in steps:
+        recovered = variables.get("keyops_provisioned", {}).get("_recovered", {})
+        outcomes += [KeyOutcome(Subject(key, key_id), "recovered") for key, key_id in recovered.items()]
         variables = variables.copy()
         variables["keyops_rotation"] = variables.get("keyops_provisioned", {}).get("_rotation", {})
         steps = ["provision", "rotate"]
-    outcomes: list[KeyOutcome] = []
     for step in steps:
         outcomes += _STEPS[step](variables)
     if explain:

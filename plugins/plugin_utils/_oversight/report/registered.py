@@ -77,6 +77,8 @@ class ApplyResult(ProvisionResult, total=False):
     changed: bool
     #: It is missing until the rotation has begun.
     _rotation: RotationResult
+    #: By location, the IDs of the keys that the call has recovered.
+    _recovered: dict[str, str]
 
 
 class PeopleResult(FailureValues, total=False):

@@ -4,7 +4,7 @@
 
 """The role apply: the routines provision and rotate as parts of one run (ADR 0050).
 
-1. Check the call, and create the missing tokens.
+1. Check the call, and create the missing tokens. On request, recover the approved keys (own_recovery.py).
 2. Plan the keys as a rotation does, and divide them between the two routines (_lifecycle/rotation/apply_plans.py).
 3. Provision, but notify no service.
 4. Rotate, once all hosts have been provisioned, and even after a failure in step 3. If the plan has found nothing to
@@ -45,6 +45,7 @@ class Inputs(TypedDict):
     options: dict[str, Any]
     provision: provision.Inputs
     rotate: rotate.Inputs
+    recovers: bool
 
 
 class Apply(Routine[Inputs]):
@@ -65,6 +66,10 @@ class Apply(Routine[Inputs]):
         self._provision = provision.Provision(run, {**inputs["provision"], "options": provision_options})
         self._rotate = rotate.Rotate(run, {**inputs["rotate"], "options": rotate_options})
         self._is_rotating = False
+        #: The IDs of the keys that this call has recovered, by the option ``key`` of their items.
+        self._restored: dict[str, str] = {}
+        #: The keys that still wait for their recovery, and that neither routine may touch.
+        self._withheld: list[str] = []
         #: The result of a rotation that could not continue.
         self._stopped_rotation: RotationResult | None = None
 
@@ -73,7 +78,9 @@ class Apply(Routine[Inputs]):
         role_calls.check_for_apply(self.run, self._declared, options["disks"], options["issuer"])  # 1
         self._warn_of_regenerate()
         self._provision.create_tokens()
-        plan = self._rotate.plan()  # 2
+        if self.inputs["recovers"]:
+            self._recover()
+        plan = self._rotate.plan(self._withheld)  # 2
         has_changed = self._provide(plan)  # 3
         if plan["has_work"] and not self.run.play.check_mode:
             self._update_trust()  # the rotation's reload must find these files
@@ -86,12 +93,15 @@ class Apply(Routine[Inputs]):
 
     def build_result(self) -> ApplyResult:
         result: ApplyResult = {**self._provision.build_result(), "changed": self.run.has_changed}
+        if self._restored:
+            result["_recovered"] = self._restored
         if not self._is_rotating:
             return result
         rotation = self._stopped_rotation or self._rotate.build_result()
         result["_rotation"] = rotation
         issuer = self.inputs["options"]["issuer"]
         result["by_key"] = apply_results.add_rotation(result["by_key"], rotation, self._declared, issuer)
+        result["by_key"] = apply_results.add_recovered(result["by_key"], self._restored, self._declared, issuer)
         result["services"]["is_down"] |= self._rotate.services.is_down
         failed = [part for part in (result, rotation) if part.get("fails_later") or part.get("failed")]
         return {**result, **failures.defer([Failure.read(part) for part in failed])}
@@ -106,6 +116,21 @@ class Apply(Routine[Inputs]):
                         "when it is due. Remove that option. To replace the key now, set keyops_rotate_key_ids"
                     )
                 )
+
+    def _recover(self) -> None:
+        # Not at the top: few runs recover a key, and its code is slow to load.
+        from . import own_recovery
+
+        options = self.inputs["options"]
+        recovery = own_recovery.complete(self.run, self._declared, options["issuer"], options["recovery_groups"])
+        self._restored = recovery.restored
+        self._withheld = sorted(recovery.withheld)
+        for failure in recovery.failures:
+            self._provision.note_failure(failure)
+
+    def _list_recovered(self) -> list[str]:
+        """Return the keys that are back, and that their services must load. Check mode has none."""
+        return [key for key in self._restored if key not in self._withheld]
 
     def _provide(self, plan: ApplyPlan) -> bool:
         """Provision what the plan allows, and return whether that has changed anything."""
@@ -136,7 +161,7 @@ class Apply(Routine[Inputs]):
                     ca_lineages.announce_overdue_renewal(ca_lineages.name_ca(host, row["certificate"]))
 
     def _run_rotation(self, plan: ApplyPlan, reuses_plan: bool) -> None:
-        are_services_outdated = bool(self._provision.values.get("services_outdated"))
+        are_services_outdated = bool(self._provision.values.get("services_outdated") or self._list_recovered())
         if not reuses_plan:
             self.run.wait()
             self._is_rotating = True
@@ -151,7 +176,7 @@ class Apply(Routine[Inputs]):
         is_predicted = self.run.play.check_mode
         keys = plan["first"] if is_predicted else apply_results.list_unfinished(values, plan["first"])
         disks = [row["key"] for row in values.get("disks", ()) if row["error"] or (is_predicted and row["changed"])]
-        return [*keys, *disks]
+        return [*keys, *disks, *self._withheld]
 
     def _update_trust(self, predicted_keys: list[str] | None = None) -> services.TrustUpdate:
         if not self._has_trust_files:
@@ -162,8 +187,8 @@ class Apply(Routine[Inputs]):
         values = self._provision.values
         rotation = self._stopped_rotation or self._rotate.build_result()
         trust = self._update_trust(rotation_results.list_replaced(rotation.get("outcomes", {})))
-        if values.get("services_outdated") or trust.served:
-            changed_keys = [*values.get("changed_keys", ()), *trust.changed_keys]
+        if values.get("services_outdated") or trust.served or self._list_recovered():
+            changed_keys = [*values.get("changed_keys", ()), *trust.changed_keys, *self._list_recovered()]
             notified = self._rotate.services.notified.difference(trust.changed_keys)
             self._provision.services.notify(None, changed_keys, records_loaded=True, excluded=notified)
 

@@ -87,9 +87,9 @@ class Rotate(Routine[Inputs]):
         self.begin()
         self.finish()
 
-    def plan(self) -> ApplyPlan:
+    def plan(self, skipped: list[str]) -> ApplyPlan:
         """Return the plan for the role apply. If that is idle, this call has taken the place of ``begin``."""
-        self._options = {**self._options, "_apply": {"plans": True}}
+        self._options = {**self._options, "_apply": {"plans": True, "skipped": skipped}}
         with self._renewing_crls_if_down():
             self._call({})
         self._options["_apply"] = {}
