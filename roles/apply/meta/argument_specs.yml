@@ -164,10 +164,10 @@ argument_specs:
         type: bool
         default: false
       keyops_letters_dir:
-        description: With O(keyops_apply_recover), the directory on the controller for letters and replies. The default is C(letters) next to a SQLite vault.
+        description: Directory on the controller for letters and replies. The default is C(letters) next to a SQLite vault.
         type: str
       keyops_agent_files:
-        description: With O(keyops_apply_recover), the directory on the controller with the approvals of agents who cannot reach the vault.
+        description: Directory on the controller for agents without access to the vault, as in C(agent_files) of the modules.
         type: str
       keyops_strict:
         description:

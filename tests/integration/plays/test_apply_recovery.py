@@ -164,3 +164,20 @@ def test_the_play_replaces_a_key_that_compromise_has_banned(team, name):
 
     assert read_certificate(certificate).public_key() != read_certificate(stolen).public_key()
     team.project.run("compromise", *incident).require_success()
+
+
+def test_the_playbook_recovers_a_key_of_the_inventory_and_needs_the_restorers_login(team):
+    key = team.project.keys / "mail.key"
+    team.project.hosts["web1"]["keyops_keys"] = [{"key": str(key), "usage": "key_agreement", "algorithm": "ec-p256"}]
+    team.project.run("apply").require_success()
+    key.unlink()
+    requested = team.project.run("request", *HOST).require_success()
+    for agent in team.agents:
+        agent.approve(team.vault, re.search(r"Request ID: (\w+)", requested)[1], "web1")
+
+    only_archiver = {"keyops_vault": {"path": str(team.vault), "logins": {"archiver": {}}}}
+    refused = team.project.run("apply", *RECOVER, "-e", json.dumps(only_archiver)).require_failure()
+    assert "logins.restorer: is missing" in refused
+
+    assert re.search(r"mail\.key:? +recovered", team.project.run("apply", *RECOVER).require_success())
+    assert key.exists()

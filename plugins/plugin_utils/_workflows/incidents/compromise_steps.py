@@ -11,6 +11,7 @@ from dataclasses import replace
 
 from ....module_utils._base.algorithms import is_post_quantum
 from ....module_utils._base.formats.names import join_first
+from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._base.remedy_rows import offer
 from ..._items.list_advice import REPLACE_IN_PLAY
 from ..._oversight.host_survey.survey import IdentifiedKey, NotSearched, UnreadableKey
@@ -177,8 +178,10 @@ def _list_for_removal(keys: Sequence[IdentifiedKey]) -> Iterator[Obligation]:
     whole_files = [key for key in keys if key.is_in_file and not key.may_share_file]
     if whole_files:
         remove = _offer_for_copies(f"Remove {_join(whole_files)}", "remove_file", whole_files)
-        remedy = f"{remove} if it is not in use. {REPLACE_IN_PLAY}. Add any other key that is in use to keyops_keys."
-        remedy += " Then run this again."
+        remedy = f"{remove}, and run this again."
+        if not all(KeyLocation.parse(key.path).is_predecessor(key.key_id) for key in whole_files):
+            in_use = f"{REPLACE_IN_PLAY}. Add any other key that is in use to keyops_keys"
+            remedy = f"{remove} if it is not in use. {in_use}. Then run this again."
         yield from _build_for_copies(Kind.REMOVE_COPY, whole_files, remedy)
 
     for key in keys:

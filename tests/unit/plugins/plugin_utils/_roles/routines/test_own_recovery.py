@@ -7,8 +7,14 @@
 import pytest
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.failures import Failure
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.declaration import own_requests
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._roles.routines.own_recovery import Attempt, summarize
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._roles.routines.own_recovery import (
+    Attempt,
+    Recovery,
+    complete,
+    summarize,
+)
 
 KEY = "/keys/a.key"
 ITEMS = own_requests.Items(
@@ -100,3 +106,10 @@ def test_a_failure_to_close_a_request_is_reported():
     recovery = combine(Attempt([requested(is_present=True)], failure=failure))
 
     assert recovery.failures == [failure] and not recovery.withheld
+
+
+def test_a_call_with_only_signing_and_absent_keys_needs_neither_host_nor_vault():
+    tls = {"key": KEY, "purpose": "tls_server", "names": ["www.example.com"]}
+    absent = {"key": "/keys/b.key", "usage": "key_agreement", "state": "absent"}
+
+    assert complete(None, declarations.read([tls, absent]), {}, []) == Recovery()
