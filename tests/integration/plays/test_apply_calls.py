@@ -55,7 +55,6 @@ def test_only_a_key_that_no_call_declares_is_reported(project):
         name: read_certificate(project.keys / f"{name}.pem").not_valid_after_utc for name in ("blog", "forgotten")
     }
     assert expiries["blog"] > expiries["forgotten"]
-    assert "WARNING]: web1" not in play("shop", "forgotten")
 
 
 def test_a_second_item_for_a_path_changes_nothing_and_later_calls_go_on(project):

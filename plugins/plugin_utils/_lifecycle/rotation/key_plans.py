@@ -37,7 +37,7 @@ from ....module_utils._base.errors import (
 )
 from ....module_utils._base.formats import clocks
 from ....module_utils._base.locations.location import KeyLocation
-from ....module_utils._base.playbook_names import PROVISION, ROTATE
+from ....module_utils._base.playbook_names import PROVISION, ROTATE, is_apply
 from ....module_utils._base.remedy_rows import offer
 from ..._certificates import absent_cas, due_reasons, placeholders
 from ..._certificates.due_reasons import Check, Reason
@@ -280,7 +280,7 @@ def _plan_missing_key(options: KeyOptions, host: HostFacts) -> KeyPlan:
     # These remedies name the key, because they are not shown for an archived key, which is reported as lost.
     if host.successor is None and host.has_public_files:
         restore = offer(f"Restore {options.key}", "restore_file", path=options.key)
-        generate = offer(f"generate a new one with {PROVISION.playbook}", "run", playbook="provision")
+        generate = _offer_generation(options.key, "generate a new one")
         if options.is_ca:
             text = f"start a new CA with 'lost: replace' in keyops_keys and {PROVISION.playbook}"
             generate = offer(text, "set_option", key=options.key, option="lost", value="replace")
@@ -292,9 +292,17 @@ def _plan_missing_key(options: KeyOptions, host: HostFacts) -> KeyPlan:
     if host.successor is None:
         return KeyPlan("missing")
     restore = offer(f"restore {options.key}", "restore_file", path=options.key)
-    generate = offer(f"generate one with {PROVISION.playbook}", "run", playbook="provision")
+    generate = _offer_generation(options.key, "generate one")
     problem = KeyExists(f"{options.key}: a successor exists, but there is no key to replace; {restore}, or {generate}")
     return KeyPlan(_get_successor_state(host.successor), problem=problem)
+
+
+def _offer_generation(key: str, action: str) -> str:
+    """Return the remedy that generates a key in place of a vanished one. apply needs the item's consent for that."""
+    if is_apply():
+        text = f"{action} with 'lost: replace' in the item of {key}, for one run"
+        return offer(text, "set_option", key=key, option="lost", value="replace")
+    return offer(f"{action} with {PROVISION.playbook}", "run", playbook="provision")
 
 
 def _explain_kept_ca_key(key_id: str) -> str:
