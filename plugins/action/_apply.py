@@ -6,17 +6,13 @@
 
 from __future__ import annotations
 
-import atexit
-
-from ansible.utils.display import Display
-
 from ..modules._apply import ARGUMENT_SPEC
 from ..plugin_utils._ansible import guards, late_warnings
 from ..plugin_utils._roles.routines.apply import Apply
 from ..plugin_utils._roles.routines.step_action import StepAction
 
 # Ansible's main process loads an action before it forks the task's workers, which run no exit handler.
-atexit.register(late_warnings.display, Display().warning)
+late_warnings.display_at_exit()
 
 
 class ActionModule(StepAction):

@@ -11,6 +11,7 @@ need a change. So the workers note these warnings, and Ansible's main process di
 
 from __future__ import annotations
 
+import atexit
 import json
 from collections.abc import Callable, Iterable
 
@@ -57,6 +58,14 @@ def note_declared(host: str, declared: Iterable[Declaration], devices: Iterable[
             # The query of a URI may have a PIN.
             items.append({"key": item.key.partition("?")[0], "match": item.written.get("match")})
     run_notes.add(_name_declared(host), json.dumps(items, default=str))
+
+
+def display_at_exit() -> None:
+    """Have this process display the remaining warnings when it exits."""
+    # Not at the top: the agents' CLI lacks Ansible.
+    from ansible.utils.display import Display
+
+    atexit.register(display, Display().warning)
 
 
 def display(warn: Callable[[str], None]) -> None:
