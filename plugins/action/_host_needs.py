@@ -10,7 +10,7 @@ from ..module_utils._base.errors import OptionError
 from ..module_utils._protocol._host_needs import Options
 from ..module_utils._protocol.common import TaskResult
 from ..modules._host_needs import ARGUMENT_SPEC
-from ..plugin_utils._ansible import guards, key_lists
+from ..plugin_utils._ansible import guards, unreadable_lists
 from ..plugin_utils._ansible.controller_task import ControllerTask
 from ..plugin_utils._ansible.lifecycle_action import LifecycleAction
 from ..plugin_utils._lifecycle.provisioning import host_preparation
@@ -25,7 +25,7 @@ class ActionModule(LifecycleAction):
 
     def _run_entry_file(self, _task: ControllerTask[Options]) -> TaskResult:
         try:
-            scope = key_lists.open_scope(self._templar, self._variables)
+            scope = unreadable_lists.open_scope(self._templar, self._variables)
         except OptionError:  # provision reports it, and checks the library again before it generates a key
             return {"changed": False, "needs_secret_sharing": False}
         return {"changed": False, "needs_secret_sharing": host_preparation.needs_secret_sharing(scope)}

@@ -14,7 +14,7 @@ from ..module_utils._base import playbook_names
 from ..module_utils._base.errors import OptionError
 from ..module_utils._protocol.common import TaskResult
 from ..modules.rotated_keys import ARGUMENT_SPEC
-from ..plugin_utils._ansible import fact_names, guards, key_lists, run_notes
+from ..plugin_utils._ansible import fact_names, guards, key_lists, run_notes, unreadable_lists
 from ..plugin_utils._ansible.ansible_internals import evaluate, iterate_host_variables, read_registered
 from ..plugin_utils._ansible.controller_task import ControllerTask
 from ..plugin_utils._ansible.disk_variable import DiskVariable
@@ -189,7 +189,7 @@ class ActionModule(LifecycleAction):
     def _list_keys(self, host: str) -> Iterator[str]:
         """Yield the reference of each key, and the device of each disk, that a host declares."""
         [(_name, variables, _own)] = iterate_host_variables([host], self._variables)
-        keys = key_lists.evaluate_all(self._templar, variables)
+        keys = unreadable_lists.evaluate_all(self._templar, variables)
         yield from (item.key for item in declarations.read_leniently(keys) if item.has_key)
         try:
             disks = DiskVariable(self._templar, variables).read_without_credentials()

@@ -34,6 +34,11 @@ options:
       - A module with the option C(disks) evaluates such a credential only when it has to change a keyslot.
     type: bool
     default: false
+  _skips_unreadable:
+    description: Internal. Leave out each role's list that cannot be read. The caller must report it.
+    type: bool
+    default: false
+    version_added: 1.7.0
 """
 
 EXAMPLES = r"""
@@ -54,7 +59,7 @@ from typing import Any
 from ansible.plugins.lookup import LookupBase
 
 from ..module_utils._base.errors import OptionError
-from ..plugin_utils._ansible import key_lists
+from ..plugin_utils._ansible import key_lists, unreadable_lists
 from ..plugin_utils._ansible.ansible_internals import evaluate_lazily, get_templar, read_host_variables
 from ..plugin_utils._ansible.disk_variable import DiskVariable
 from ..plugin_utils._ansible.plugin_errors import LookupFailed
@@ -77,8 +82,9 @@ class LookupModule(LookupBase):
         return results
 
     def _read_keys(self, variables: dict[str, Any], options: dict[str, Any]) -> object:
+        read_selected = unreadable_lists.read_selected if options.get("_skips_unreadable") else key_lists.read_selected
         try:
-            joined = key_lists.read_selected(get_templar(self), variables)
+            joined = read_selected(get_templar(self), variables)
         except OptionError as error:
             if "default" not in options:
                 raise LookupFailed(str(error)) from None

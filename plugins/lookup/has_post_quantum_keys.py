@@ -37,7 +37,7 @@ from ansible.plugins.lookup import LookupBase
 
 from ..module_utils._base.algorithms import is_post_quantum
 from ..module_utils._base.errors import OptionError
-from ..plugin_utils._ansible import key_lists
+from ..plugin_utils._ansible import unreadable_lists
 from ..plugin_utils._ansible.ansible_internals import get_templar
 
 
@@ -47,7 +47,7 @@ class LookupModule(LookupBase):
     def run(self, terms: list[str], variables: dict[str, Any] | None = None, **kwargs: Any) -> list[bool]:
         """Return a list with the answer for the current host."""
         try:
-            scope = key_lists.open_scope(get_templar(self), variables or {})
+            scope = unreadable_lists.open_scope(get_templar(self), variables or {})
             items = scope.read_items("keyops_keys", ["algorithm"])
         except OptionError:  # the list may depend on later tasks; whatever uses the keys fails with the cause
             return [False]

@@ -21,7 +21,7 @@ from ...module_utils._base.formats import canonical
 from ...module_utils._base.locations.location import KeyLocation
 from .._items import typed
 from .._items.declarations import Declaration
-from . import controller_paths, key_lists, named_hosts, run_logins, run_notes
+from . import controller_paths, named_hosts, run_logins, run_notes, unreadable_lists
 from .ansible_internals import iterate_host_variables
 from .declared_cas import DeclaredCas, build_address, expand_settings
 from .variable_scope import VariableScope
@@ -213,7 +213,7 @@ class CaInventory:
         if host != variables["inventory_hostname"]:
             _name, variables, _own = next(iterate_host_variables([host], variables))
         refuse_facts(variables, (_KEYS, _PEOPLE_KEYS, "keyops_issuer"))
-        return key_lists.open_scope(self._templar, variables)
+        return unreadable_lists.open_scope_with_all_cas(self._templar, variables)
 
 
 def refuse_facts(variables: Mapping[str, Any], names: tuple[str, ...]) -> None:

@@ -19,7 +19,7 @@ from ...module_utils._base.locations.location import KeyLocation
 from ...module_utils._base.playbook_names import choose
 from ...module_utils._base.remedy_rows import offer
 from .._items import declarations
-from . import key_lists, named_hosts, role_drift, run_logins, run_notes
+from . import key_lists, named_hosts, role_drift, run_logins, run_notes, unreadable_lists
 from .ansible_internals import iterate_host_variables, read_host_variables
 from .variable_scope import VariableScope
 
@@ -248,7 +248,7 @@ class DeclaredCas:
         variables = self._variables
         if host != self._own_host:
             _name, variables, _own = next(iterate_host_variables([host], variables))
-        return key_lists.open_scope(self._templar, variables)
+        return unreadable_lists.open_scope(self._templar, variables)
 
 
 def _declares_ca(item: Mapping[str, object], key: str) -> bool:

@@ -20,7 +20,7 @@ from ansible.module_utils.parsing.convert_bool import boolean
 from ...module_utils._base.errors import OptionError
 from ...module_utils._base.formats import canonical
 from ...module_utils._base.locations.location import KeyLocation
-from . import fact_names, key_lists, run_logins, run_notes
+from . import fact_names, key_lists, run_logins, run_notes, unreadable_lists
 from .ansible_internals import iterate_host_variables
 from .declared_cas import CaAddress, build_address, expand_settings
 from .variable_scope import VariableScope
@@ -92,7 +92,7 @@ class DeclaredIssuers:
     def _read(self, variables: Mapping[str, Any]) -> Iterator[_NamedCa]:
         """Yield the CAs that one host names. Its own tasks report what cannot be evaluated."""
         try:
-            scope = key_lists.open_scope(self._templar, variables)
+            scope = unreadable_lists.open_scope(self._templar, variables)
         except OptionError:
             scope = VariableScope(self._templar, fact_names.mark(self._templar, variables))
         issuers = [variables.get("keyops_issuer")]

@@ -56,6 +56,7 @@ class Statistics:
         log: ``valid``, the number of ``problems``, and the ``head`` of a valid event log; or None if the run did not
             verify the log.
         rotation: By host and key reference, what a rotation has done.
+        partial_hosts: The hosts whose ``rotation`` lacks the keys of a role's list that cannot be read.
         failed_hosts: The hosts that have failed or were unreachable.
         failed_keys: By host, the references of the keys that have failed or are lost.
         slow_services: By host, the services that have missed a deadline, or were still busy with an earlier action.
@@ -67,6 +68,7 @@ class Statistics:
     hosts: dict[str, int] = field(default_factory=lambda: dict.fromkeys(("failed", "unreachable"), 0))
     log: dict[str, Any] | None = None
     rotation: dict[str, dict[str, RotatedKey]] = field(default_factory=dict)
+    partial_hosts: list[str] = field(default_factory=list)
     failed_hosts: list[str] = field(default_factory=list)
     failed_keys: dict[str, list[str]] = field(default_factory=dict)
     slow_services: dict[str, list[str]] = field(default_factory=dict)
@@ -163,6 +165,8 @@ class Statistics:
         keys = read_rotated_keys(result, check_mode)
         if keys is None:
             return
+        if result.get("_unreadable_lists") and host not in self.partial_hosts:
+            self.partial_hosts.append(host)
         self.rotation.setdefault(host, {}).update(keys)
         failed = [key for key, row in keys.items() if row["outcome"] == "failed"]
         self._update_failed_keys(host, failed, superseded=keys)

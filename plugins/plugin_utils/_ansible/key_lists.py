@@ -11,13 +11,13 @@ the joined list, and names that lack facts are marked (fact_names.py). An item f
 - If ``keyops_keys`` is built from variables with such names, it chooses among them, and only roles' lines are added.
 - A key in two lists is refused. So is a variable that two lists need with different values, and a list that a host has
   reported as a fact.
+- So is a role's list that cannot be read. A caller that can do without that list uses unreadable_lists.py.
 - A host without a ``keyops_keys__NAME`` costs one search of its variables' names.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
@@ -25,6 +25,7 @@ from typing import Any
 from ...module_utils._base.errors import FileError, OptionError
 from ...module_utils._base.locations.location import KeyLocation
 from ...module_utils._base.masking import has_pasted_secret
+from ...module_utils._base.remedy_rows import offer
 from .._items import declarations
 from . import ansible_internals, fact_names, role_lists, role_secrets, written_values
 from .role_lists import RoleList
@@ -164,19 +165,43 @@ def collect(templar: Any, variables: Mapping[str, Any], left_out: Collection[str
     added = [name for name in list_added(variables) if name not in left_out]
     roles = {}
     for name in added:
-        with _name_list_in_errors(name):
-            if name in variables.get("ansible_facts", ()):
-                raise OptionError(
-                    "it is among the host's facts, and a host must not choose its own keys. Find out why, clear the "
-                    "facts, and set it in the inventory"
-                )
-            if isinstance(variables[name], Mapping):
-                roles[name] = role_lists.read(templar, variables[name], variables)
+        if name in variables.get("ansible_facts", ()):
+            raise OptionError(
+                f"{name}: it is among the host's facts, and a host must not choose its own keys. Find out why, clear "
+                "the facts, and set it in the inventory"
+            )
+        if isinstance(variables[name], Mapping):
+            roles[name] = read_line(templar, name, variables)
     names = [KEYS, *added]
     if not roles:
         return Lists(variables, names, {})
     written_lists = {name: role.written for name, role in roles.items()}
     return Lists({**variables, **_gather_used_variables(variables, names, roles), **written_lists}, names, roles)
+
+
+def read_line(templar: Any, line: str, variables: Mapping[str, Any]) -> RoleList:
+    """Return the unevaluated list of the role in a line, or raise an OptionError that names the line."""
+    try:
+        return role_lists.read(templar, variables[line], variables)
+    except FileError as error:
+        role = role_lists.read_name(templar, variables[line], variables)
+        raise RoleUnreadable(f"{line}: the role {role}: {error}") from None
+    except OptionError as error:
+        raise OptionError(f"{line}: {error}") from None
+
+
+def explain_unevaluated(line: str, role: RoleList, error: OptionError) -> OptionError:
+    """Return the error for a role's list that cannot be evaluated."""
+    cause = str(error).removeprefix(f"{line}: ").removeprefix(f"{KEYS}: ")
+    remedy = offer(
+        "Correct that in the role's defaults/main.yml or in the inventory. Or remove that line, let the role call "
+        "keyops.lifecycle.apply, and schedule your own play",
+        "correct",
+    )
+    return OptionError(
+        f"{line}: the list of the role {role.name} cannot be read: {cause}. The playbooks see no facts, and no "
+        f"variables of a play or of the role's dependencies. {remedy}"
+    )
 
 
 def join(templar: Any, lists: Lists, protects_secrets: bool = True) -> Mapping[str, Any]:
@@ -212,11 +237,10 @@ def concatenate(lists: Lists, read_list: ReadList, read_option: ReadOption) -> l
     names_by_location: dict[str, str] = {}
     for name in lists.names:
         role = lists.roles.get(name)
-        for item in _require_list(name, read_list(name)):
-            location = _locate(item, read_option)
+        for item, location in _locate_items(name, role, read_list, read_option):
             first_name = names_by_location.setdefault(location, name) if location else name
             if first_name == name:
-                joined.append(_adapt_item(item, role) if role else item)
+                joined.append(adapt_item(item, role) if role else item)
             elif role or not (first_name == KEYS and may_repeat_others):
                 raise OptionError(
                     f"{_describe_key(read_option(item['key']))} is in both {first_name} and {name}. Declare each key "
@@ -225,14 +249,23 @@ def concatenate(lists: Lists, read_list: ReadList, read_option: ReadOption) -> l
     return joined
 
 
-@contextmanager
-def _name_list_in_errors(name: str) -> Iterator[None]:
+def adapt_item(item: Item, role: RoleList) -> Item:
+    """Return a role's item with the role's name and defaults."""
+    if not isinstance(item, Mapping):
+        return item
+    return {**_add_defaults(item, role.item_defaults), declarations.ROLE: role.name}
+
+
+def _locate_items(
+    name: str, role: RoleList | None, read_list: ReadList, read_option: ReadOption
+) -> list[tuple[Item, str | None]]:
+    """Return each item of a list with the identity of its key's location, or raise OptionError."""
     try:
-        yield
-    except FileError as error:
-        raise RoleUnreadable(f"{name}: {error}") from None
+        return [(item, _locate(item, read_option)) for item in _require_list(name, read_list(name))]
     except OptionError as error:
-        raise OptionError(f"{name}: {error}") from None
+        if role is None:
+            raise
+        raise explain_unevaluated(name, role, error) from None
 
 
 def _gather_used_variables(
@@ -278,13 +311,6 @@ def _locate(item: Item, read_option: ReadOption) -> str | None:
 def _describe_key(key: object) -> str:
     without_pin = str(key) if KeyLocation.parse(str(key)).file else str(key).partition("?")[0]
     return "a key" if has_pasted_secret(without_pin) else without_pin
-
-
-def _adapt_item(item: Item, role: RoleList) -> Item:
-    """Return a role's item with the role's name and defaults."""
-    if not isinstance(item, Mapping):
-        return item
-    return {**_add_defaults(item, role.item_defaults), declarations.ROLE: role.name}
 
 
 def _add_defaults(item: Mapping[str, object], defaults: Mapping[str, object]) -> Mapping[str, object]:

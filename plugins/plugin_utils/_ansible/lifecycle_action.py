@@ -30,7 +30,7 @@ import json
 import os
 import socket
 from collections.abc import Callable, Collection, Mapping, Sequence
-from functools import partial
+from functools import cache, partial
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, ClassVar, Protocol
 
@@ -80,6 +80,7 @@ from . import (
     run_logins,
     shared_hsms,
     silent_hsms,
+    unreadable_lists,
     validation,
     variable_names,
     vault_remedies,
@@ -391,6 +392,7 @@ class LifecycleAction(ModuleRunner):
             read_disk_credential=lambda device: DiskVariable(self._templar, self._variables).read_credential(device),
             find_chain_files=partial(self._find_chain_files, host),
             list_declared_keys=self._list_declared_keys,
+            explain_unreadable_lists=cache(self._explain_unreadable_lists),
             transport=self._transport,
             show=self._show,
             warn=self._warn,
@@ -416,6 +418,11 @@ class LifecycleAction(ModuleRunner):
         from . import role_keys
 
         return role_keys.list_items(self._templar, self._variables, options)
+
+    def _explain_unreadable_lists(self) -> str | None:
+        if variable_names.KEYS_OF_ROLE not in self._variables:  # the user's own task names its keys
+            return None
+        return unreadable_lists.explain(self._templar, self._variables)
 
     def _call_host(self, params: dict[str, Any], step: str | None, relay: object) -> AnyHostReply:
         """Run the module on the host, and return its reply after checking its digest for changes in transit.
@@ -522,7 +529,8 @@ class LifecycleAction(ModuleRunner):
         if self._get_target_host() != self._variables.get("inventory_hostname"):
             raise OptionError("keyops_keys: a delegated task gathers no facts for names; gather them in the play")
         facts = self.gather_facts(fact_names.SUBSETS, self._variables)
-        lists = key_lists.protect_secrets(self._templar, key_lists.select(self._templar, self._variables))
+        readable = unreadable_lists.separate_for_task(self._templar, self._variables).variables
+        lists = key_lists.protect_secrets(self._templar, key_lists.select(self._templar, readable))
         names = fact_names.resolve(self._templar, lists.variables, facts)
         return {location: names[location] for location in locations if location in names}
 

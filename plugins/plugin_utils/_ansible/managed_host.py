@@ -50,6 +50,7 @@ class ManagedHost:
     is_issuer: Callable[[str], bool] = field(repr=False)
     show: Callable[[str], None] = field(repr=False)
     warn: Callable[[str], None] = field(repr=False)
+    explain_unreadable_lists: Callable[[], str | None] = field(default=lambda: None, repr=False)
 
     @property
     def required_vault(self) -> Vault:

@@ -17,7 +17,16 @@ from typing import Any
 
 from ...module_utils._base.errors import InventoryMistake, OptionError
 from .._items import declarations
-from . import ansible_internals, key_lists, nightly_differences, role_files, role_lists, run_files, written_values
+from . import (
+    ansible_internals,
+    key_lists,
+    nightly_differences,
+    role_files,
+    role_lists,
+    run_files,
+    unreadable_lists,
+    written_values,
+)
 from .role_versions import Version
 from .variable_names import list_key_lists
 
@@ -42,7 +51,10 @@ def check(templar: Any, variables: Mapping[str, Any], warn: Callable[[str], None
     nightly = _read_nightly_variables(variables)
     for name in sorted(set(key_lists.list_added(variables)).difference(nightly)):
         warn(f"{name} is not in the inventory, so the playbooks do not see these keys. Move it there")
-    lists = key_lists.collect(templar, nightly)
+    readable = unreadable_lists.separate_from_caller(templar, nightly, role_files.list_callers(variables))
+    for error in readable.errors.values():
+        warn(f"{variables['inventory_hostname']}: the collection's playbooks will fail for {error}")
+    lists = key_lists.collect(templar, readable.variables)
     if not lists.roles:
         return
 
@@ -74,7 +86,8 @@ def list_keys_in_same_vault(templar: Any, variables: Mapping[str, Any]) -> list[
     """
     if not (list_key_lists(variables) and key_lists.is_set_by_caller(variables)):
         return []
-    lists = key_lists.collect(templar, _read_nightly_variables(variables))
+    readable = unreadable_lists.separate_from_caller(templar, _read_nightly_variables(variables), ())
+    lists = key_lists.collect(templar, readable.variables)
     if not lists.roles:
         return []
     listed = Version(templar, lists)

@@ -65,7 +65,8 @@ def find(name: str, directories: tuple[str, ...]) -> str:
             return os.path.realpath(path)
     raise OptionError(
         f"the role {name} is in no collection, and not in {', '.join(searched)}. Correct its name, or give its path. "
-        "If ansible.cfg has its directory in roles_path, run Ansible in the directory of that file"
+        "If ansible.cfg has its directory in roles_path, run Ansible in the directory of that file. If you have "
+        "deleted the role, remove its line"
     )
 
 

@@ -10,10 +10,10 @@ from collections.abc import Collection, Mapping
 from typing import Any
 
 from .._items import declarations
+from .variable_names import KEYS_OF_ROLE
 from .variable_scope import VariableScope
 
-#: Only the roles define it.
-VARIABLE = "__keyops_keys"
+VARIABLE = KEYS_OF_ROLE
 
 
 def list_items(

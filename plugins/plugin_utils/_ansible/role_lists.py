@@ -80,8 +80,13 @@ def read_role(templar: Any, line: Mapping[str, object], variables: Mapping[str, 
         FileError: A file of the role cannot be read.
     """
     name = read_name(templar, line, variables)
+    return name, role_files.read(find_directory(name, variables), ansible_internals.get_loader(variables))
+
+
+def find_directory(name: str, variables: Mapping[str, Any]) -> str:
+    """Return the directory of a role that is given by name or path, or raise OptionError."""
     directories = (*role_files.list_playbook_directories(), *role_files.list_project_directories(variables))
-    return name, role_files.read(role_files.find(name, directories), ansible_internals.get_loader(variables))
+    return role_files.find(name, directories)
 
 
 def read_name(templar: Any, line: Mapping[str, object], variables: Mapping[str, Any]) -> str:

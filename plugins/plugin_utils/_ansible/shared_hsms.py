@@ -24,7 +24,7 @@ from ...module_utils._base.remedy_rows import offer
 from ...module_utils._pki.keys.key_patterns import KeyPattern
 from .._state.ledger.undeclared_keys import Coverage
 from .._state.log import known_heads
-from . import key_lists, unchecked_items
+from . import key_lists, unchecked_items, unreadable_lists
 from .ansible_internals import iterate_host_variables
 from .hsm_keys import SharedKey, read_item
 from .variable_scope import VariableScope
@@ -65,7 +65,7 @@ class DeclaredSharing:
 
     def list_locations(self, host: str) -> list[Coverage] | None:
         """Return the locations of all of a host's items, shared or not; None if they are unknown."""
-        items = self._read_items(host)
+        items = self._read_keys(host, _read_members, needs_all=True)
         if items is None:
             return None
         return [KeyPattern.of_item(item) or str(item["key"]) for item in items if "key" in item]
@@ -75,11 +75,16 @@ class DeclaredSharing:
         return self._read_keys(host, unchecked_items.list_locations) or []
 
     def _read_items(self, host: str) -> list[dict[str, object]] | None:
-        members = ("key", "shared_hsm", "state", "match")
-        return self._read_keys(host, lambda scope: scope.read_items("keyops_keys", members))
+        return self._read_keys(host, _read_members)
 
-    def _read_keys(self, host: str, read: Callable[[VariableScope], list[_T]]) -> list[_T] | None:
-        """Return what ``read`` finds in a host's keys; None if they are unknown."""
+    def _read_keys(
+        self, host: str, read: Callable[[VariableScope], list[_T]], needs_all: bool = False
+    ) -> list[_T] | None:
+        """Return what ``read`` finds in a host's keys; None if they are unknown.
+
+        Args:
+            needs_all: They are also unknown if only a role's list cannot be read.
+        """
         variables = self._variables
         if host != variables.get("inventory_hostname"):
             if host not in variables.get("groups", {}).get("all", ()):
@@ -87,10 +92,15 @@ class DeclaredSharing:
             _name, variables, _own = next(iterate_host_variables([host], variables))
         if not key_lists.is_defined(variables):
             return []
+        open_scope = key_lists.open_scope if needs_all else unreadable_lists.open_scope
         try:
-            return read(key_lists.open_scope(self._templar, variables))
+            return read(open_scope(self._templar, variables))
         except OptionError:  # the host's own tasks report it, and without a declaration its keys stay guarded
             return None
+
+
+def _read_members(scope: VariableScope) -> list[dict[str, object]]:
+    return scope.read_items("keyops_keys", ("key", "shared_hsm", "state", "match"))
 
 
 def _names_token(value: object, depth: int) -> bool:

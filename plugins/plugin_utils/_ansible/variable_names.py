@@ -18,6 +18,8 @@ from collections.abc import Collection, Iterable, Mapping
 from pathlib import Path
 
 PREFIX = "keyops_"
+#: Only the roles define it. It has the keys on which they work.
+KEYS_OF_ROLE = "__keyops_keys"
 #: A host's keys are in this variable, and in all whose names have the following prefix (key_lists.py).
 KEYS = "keyops_keys"
 KEY_LIST_PREFIX = f"{KEYS}__"

@@ -193,7 +193,8 @@ def perform_audit(task: _Task) -> protocol.Result:
     acceptances = accepted_findings.read_acceptances(params["accepted"], settings.audit_time.now.date())
     gathered = _read_mapping(params["gathered"], "gathered")
     hosts = gathered_facts.read_hosts(gathered, declared)
-    locations = {host: _list_locations(items) for host, items in declared.items()}
+    partly_known = {host.name for host in hosts if host.unreadable_lists}
+    locations = {host: _list_locations(items) for host, items in declared.items() if host not in partly_known}
 
     observed_vault = None
     has_new_checks = False

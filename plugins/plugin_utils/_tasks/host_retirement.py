@@ -571,6 +571,10 @@ def _read_search(params: protocol.Options, host: str, state: standing.HostState)
         repeat = offer("set keyops_host_is_gone=true", "repeat", keyops_host_is_gone="true")
         raise OptionError(f"{params['host']} is compromised, so its replies are not trusted: {wipe}, and {repeat}")
     search = reading.read_searched_host(host, params["found"])
+    if search.unreadable_lists:
+        raise OptionError(
+            f"{params['host']} is not retired, because not all its keys are known: {search.unreadable_lists}"
+        )
     if search.has_reached_limit:
         raise HostError(f"{params['host']}: its search reached a limit. {host_keys.explain_limit()}")
     problem = retiring_keys.select(search, (), ()).problem

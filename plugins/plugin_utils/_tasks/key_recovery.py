@@ -32,6 +32,7 @@ from ...module_utils._protocol.key_storage import UNKNOWN_FILE, KeyFileFacts
 from ...module_utils._stores.age import item_options as age_options
 from .._ansible import controller_paths
 from .._ansible.controller_task import ControllerTask
+from .._ansible.failures import Failure
 from .._ansible.host_reply import HostFailed, HostReply, add_warnings
 from .._certificates import observed_certificates
 from .._custody.approvals import (
@@ -93,10 +94,10 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     2. Relay them to the host, which decrypts and writes the keys. A violation of the policy causes only a warning.
     3. Write the event, and then have the host close the request.
     4. Record the keys' locations and certificates, and withdraw the letters of a complete request.
-    5. Fail if the host has refused a key.
+    5. Fail if the host has refused a key, or if a key's item may be in a list that cannot be read.
     """
     task, request_id = expand_request_id(task, task.params["request_id"])
-    items = _build_items(task, request_id)
+    items, refusal = _withhold_unlisted(task, _build_items(task, request_id))
     key_ids = [item["key_id"] for item in items]
     task, file_problems = import_approvals(task, request_id)  # 1
 
@@ -125,7 +126,31 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         other_owners.suggest_on_failure(task.vault, request_id, keys.contents.revisions),
     ):
         _require_all_recovered(task, reply.results, result)  # 5
+    if refusal:
+        raise HostFailed({**result, **Failure.of_error(refusal).build_result()})
     return {**result, "next_steps": [] if task.check_mode else _list_next_steps(keys)}
+
+
+def _withhold_unlisted(
+    task: ControllerTask[protocol.Options], items: list[protocol.KeyItem]
+) -> tuple[list[protocol.KeyItem], OptionError | None]:
+    """Return the keys to recover, and the error for those whose items may be in a list that cannot be read.
+
+    Raises:
+        OptionError: That is true of all keys.
+    """
+    listed = task.params.get("_listed_keys")
+    unreadable = task.explain_unreadable_lists()
+    if listed is None or unreadable is None:
+        return items, None
+    withheld = unlisted_keys.select([item["key"] for item in items], listed)
+    if not withheld:
+        return items, None
+    refusal = OptionError(unlisted_keys.explain_withheld(withheld, unreadable))
+    remaining = [item for item in items if item["key"] not in withheld]
+    if not remaining:
+        raise refusal
+    return remaining, refusal
 
 
 def _read_requested_keys(
@@ -198,6 +223,8 @@ def _list_next_steps(keys: _RequestedKeys) -> list[str]:
 
 def _list_declared_locations(task: ControllerTask[protocol.Options]) -> tuple[list[str], list[str]]:
     """Return where the inventory declares the host's keys, and warnings: an invalid item blocks no recovery."""
+    if task.explain_unreadable_lists():  # a key's earlier location may still be declared
+        return [], []
     try:
         return [item.key for item in task.list_declared_keys(())], []
     except KeyopsError as error:

@@ -161,6 +161,8 @@ def _advise_on_unlisted(
     task: ControllerTask[protocol.Options], rows: Sequence[protocol.Row], pruned: Collection[str]
 ) -> list[str]:
     """Return the lines on how to request and recover the lost keys that have no item. The last has the command."""
+    if task.explain_unreadable_lists():  # such a list may have their items
+        return []
     lost = unlisted_keys.select_lost(row for row in rows if row["key"] not in pruned)
     revisions_by_key = records.read_valid(task.vault, lost.values())
     recorded = {location: key_id for location, key_id in lost.items() if revisions_by_key[key_id]}
@@ -256,6 +258,8 @@ def _explain_request_problem(
     if lost and not causes:
         return None
 
+    if not causes and (unreadable := task.explain_unreadable_lists()):
+        return f"Nothing was requested, because no key in the other lists of {task.host} is lost: {unreadable}"
     cause = "; ".join(causes) or unknown_host or f"No key in keyops_keys of {task.host} is lost"
     remedy = offer("give its location in keyops_request_places", "correct")
     return (
@@ -313,7 +317,12 @@ def _build_rows(
         key_id = state["key_id"]
         revisions = revisions_by_key.get(key_id, ()) if key_id else ()
         description: protocol.KeyDescription = {**state, **_describe_archived_key(revisions, key_id)}
-        rows.append({**description, "text": _describe_location(description, task.host, expected)})
+        rows.append(
+            {
+                **description,
+                "text": _describe_location(description, task.host, expected, task.explain_unreadable_lists()),
+            }
+        )
     return rows
 
 
@@ -459,7 +468,12 @@ def _read_history(vault: Vault, host: str, locations: set[str], declared: Sequen
     return history
 
 
-def _describe_location(row: protocol.KeyDescription, host: str, expected: location_notes.KeyIdsByLocation) -> str:
+def _describe_location(
+    row: protocol.KeyDescription,
+    host: str,
+    expected: location_notes.KeyIdsByLocation,
+    unreadable_lists: str | None = None,
+) -> str:
     """Describe for the operator a key location's state, its archived key, and what blocks a recovery to it."""
     if row["state"] == "unknown":
         suggestion = suggest(row["key"], expected)
@@ -494,11 +508,20 @@ def _describe_location(row: protocol.KeyDescription, host: str, expected: locati
     }
     text = f"{row['key']} {texts_by_state[row['state']]}"
     if row["state"] == "lost" and not row["named"]:
-        text += ". It has no item in keyops_keys, so it is requested only if you name it in keyops_request_places"
-        text += f". {DECLARE_ROLE}"
+        text += f". {_explain_unnamed(unreadable_lists)}"
     if row["earlier"]:
         text += f". This host also archived other keys from this location: {', '.join(row['earlier'])}"
     return text
+
+
+def _explain_unnamed(unreadable_lists: str | None) -> str:
+    """Return why a lost key that the task does not name is not requested."""
+    if unreadable_lists:
+        return "It is not requested, because its item may be in a role's list that cannot be read"
+    return (
+        "It has no item in keyops_keys, so it is requested only if you name it in keyops_request_places. "
+        f"{DECLARE_ROLE}"
+    )
 
 
 def _describe_archived_key(revisions: Iterable[records.RevisionOrProblem], key_id: str | None) -> protocol.ArchiveFacts:

@@ -24,7 +24,7 @@ from ...module_utils._protocol.disk_keys import DiskItem
 from .._ansible import spool
 from .._ansible.controller_task import ControllerTask
 from .._custody.disks import volume_reports
-from .._oversight.host_survey import search_scope
+from .._oversight.host_survey import reading, search_scope
 from .._state.ledger import people, slot_notes, undeclared_keys
 from .._state.vault.contract import Vault
 
@@ -53,6 +53,10 @@ def run(task: _Task, disks: Sequence[DiskItem] = ()) -> TaskResult:
     else:
         result = dict(task.call(protocol.INSPECT, None, spool=None, search=search).raw)
         result.pop("volumes", None)
+    result.pop(reading.UNREADABLE_LISTS, None)  # only the controller may set it
+    if search and (unreadable := task.explain_unreadable_lists()):
+        result[reading.UNREADABLE_LISTS] = unreadable
+        task.warn(f"{task.host}: {unreadable}")
     limits = dict(_iterate_row_limits(task.params))
 
     omissions = []

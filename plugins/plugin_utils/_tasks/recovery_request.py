@@ -253,6 +253,9 @@ def _warn_of_unlisted_keys(
         return []
     disk_key_ids = {key.key_id for key in disk_keys}
     destinations = [item["key"] for item in items if item["key"] and item["key_id"] not in disk_key_ids]
+    if unreadable := task.explain_unreadable_lists():
+        unlisted = unlisted_keys.select(destinations, listed)
+        return [unlisted_keys.explain_withheld(unlisted, unreadable)] if unlisted else []
     unmatched = unlisted_keys.drop_matches(destinations, task.params.get("_listed_patterns") or ())
     return unlisted_keys.list_warnings(task.host, str(user), unmatched, listed, unlisted_keys.BEFORE_RECOVERY)
 

@@ -143,7 +143,10 @@ def _start(task: _Task, peers: Peers, declared: Sequence[Declaration]) -> Rotati
     declared_disks.validate(params["disks"])
     service_reloads.check_settling_time(params["settling_time"])
     locations = items.locations + [item["device"] for item in params["disks"]]
-    rotation_peers.require_known_paths(params["only"], locations, peers)
+    if (
+        params["only"] and not task.explain_unreadable_lists()
+    ):  # such a list may have the path, and the role fails for it
+        rotation_peers.require_known_paths(params["only"], locations, peers)
     compromised = frozenset(check_id(key_id, "compromised") for key_id in params["compromised"])
     renew_before = None
     if params["renew_before"]:

@@ -8,7 +8,7 @@
   when: >-
     (query('ansible.builtin.varnames', '^keyops_vault$') | length > 0
      and (keyops_rotate_key_ids not in [[], none] or keyops_rotate_only not in [[], none] or lookup('keyops.lifecycle._can_check_host')))
-    or __keyops_keys != [] or __keyops_disks != [] or keyops_tokens != []
+    or __keyops_keys != [] or __keyops_disks != [] or keyops_tokens != [] or query('keyops.lifecycle._unreadable_lists') != []
 
 # Even a skipped task costs a worker. An idle host therefore takes only the last of these two, if it can.
 - name: Ask the CAs on hosts

@@ -23,7 +23,7 @@
       # The task for disks also replaces the result of an earlier use of the role, which the summary would repeat.
       when: >-
         __keyops_delivers | bool or __keyops_archived is failed or __keyops_archived.error_class is defined
-        or __keyops_disks != [] or __keyops_archived_disks is defined
+        or __keyops_disks != [] or __keyops_archived_disks is defined or query('keyops.lifecycle._unreadable_lists') != []
 
 - name: Warn of mistakes in the inventory
   keyops.lifecycle.inventory_check:

@@ -41,7 +41,10 @@
     ansible_become: false
     ansible_become_password: ""
 
-- name: Fail if a key is lost
+- name: Fail if a key is lost, or a role's list cannot be read
   keyops.lifecycle._fail:
-    failures: "{{ [__keyops_archived] }}"
-  when: __keyops_archived.error_class | default('') == 'KeyLost'
+    failures: "{{ __keyops_failures }}"
+  vars:
+    __keyops_failures: >-
+      {{ ([__keyops_archived] if __keyops_archived.error_class | default('') == 'KeyLost' else []) + query('keyops.lifecycle._unreadable_lists') }}
+  when: __keyops_failures | length > 0

@@ -7,7 +7,8 @@
   keyops.lifecycle.private_key_permissions:
     keys: "{{ keyops_audit.audit.repairs[inventory_hostname] }}"
   register: __keyops_audit_fixed
-  when: inventory_hostname in keyops_audit.audit.repairs
+  # A list that cannot be read may declare another mode or owner.
+  when: inventory_hostname in keyops_audit.audit.repairs and query('keyops.lifecycle._unreadable_lists') == []
 
 - name: Show what was fixed
   ansible.builtin.debug:

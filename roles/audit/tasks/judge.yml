@@ -14,7 +14,8 @@
       {{ dict(ansible_play_hosts_all | zip(ansible_play_hosts_all | map('extract', hostvars) | map(attribute='__keyops_audit_probed', default={}))) }}
     declared: >-
       {{ dict(ansible_play_hosts_all | zip(ansible_play_hosts_all | map('extract', hostvars) | map(attribute='keyops_keys', default=[])) | list
-              + ansible_play_hosts_all | zip(query('keyops.lifecycle.declared_keys', *ansible_play_hosts_all, default=none)) | selectattr(1) | list) }}
+              + ansible_play_hosts_all | zip(query('keyops.lifecycle.declared_keys', *ansible_play_hosts_all, default=none, _skips_unreadable=true))
+                | selectattr(1) | list) }}
     requesters: >-
       {{ dict(ansible_play_hosts_all | zip(ansible_play_hosts_all | map('extract', hostvars) | map(attribute='keyops_requester_certificate', default=''))) }}
     renewal: "{{ __keyops_audit_renewal }}"

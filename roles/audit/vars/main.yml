@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
 # The keys of all lists, also where their names use facts that the play lacks. Tasks read only this variable.
-__keyops_keys: "{{ lookup('keyops.lifecycle.declared_keys', default=none) or keyops_keys }}"
+__keyops_keys: "{{ lookup('keyops.lifecycle.declared_keys', default=none, _skips_unreadable=true) or keyops_keys }}"
 # The groups of the whole inventory, because the vault also has the keys of hosts that are not audited.
 __keyops_audit_groups: >-
   {{ (__keyops_audit_sampled.samples.recovery_groups | map('extract', hostvars) | map(attribute='keyops_recovery_groups', default=[]) | list

@@ -5,7 +5,8 @@
 # Even a skipped task costs time and a line of output per host, so the tasks that only some hosts need are included.
 - name: Take the first step
   ansible.builtin.import_tasks: provision_step.yml
-  when: __keyops_keys != [] or __keyops_disks != [] or keyops_tokens != []  # the modules refuse a value that is not a list
+  # The modules refuse a value that is not a list.
+  when: __keyops_keys != [] or __keyops_disks != [] or keyops_tokens != [] or query('keyops.lifecycle._unreadable_lists') != []
 
 - name: Continue where errands or problems remain
   ansible.builtin.include_tasks: provision_rest.yml

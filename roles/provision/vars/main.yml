@@ -3,6 +3,6 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
 # The keys of all lists, also where their names use facts that the play lacks. Tasks read only this variable.
-__keyops_keys: "{{ lookup('keyops.lifecycle.declared_keys', default=none) or keyops_keys }}"
+__keyops_keys: "{{ lookup('keyops.lifecycle.declared_keys', default=none, _skips_unreadable=true) or keyops_keys }}"
 # keyops_disks without evaluating its credentials. Tasks read only this variable.
 __keyops_disks: "{{ lookup('keyops.lifecycle.declared_keys', disks=true) }}"

@@ -51,6 +51,11 @@
       - msg: "{{ __keyops_known.restore_problem }}"
   when: __keyops_known.restore_problem is not none
 
+- name: Fail if a role's list cannot be read
+  keyops.lifecycle._fail:
+    failures: "{{ query('keyops.lifecycle._unreadable_lists') }}"
+  when: query('keyops.lifecycle._unreadable_lists') != []
+
 - name: Warn of mistakes in the inventory
   keyops.lifecycle.inventory_check:
   run_once: true

@@ -20,6 +20,7 @@
           The recovery request has no destination for the key(s) {{ __keyops_without_destination | join(', ') }}, and keyops_keys of
           {{ inventory_hostname }} lists no location that they were archived from. Give their locations in keyops_recover_keys, or one
           directory for all in keyops_recover_into.
+          {{- query('keyops.lifecycle._unreadable_lists') | map(attribute='msg') | map('regex_replace', '^', ' ') | join }}
   vars:
     __keyops_without_destination: >-
       {{ __keyops_requested.results | map(attribute='key_id') | difference(__keyops_destinations | map(attribute='key_id')) }}
@@ -37,7 +38,8 @@
   vars:
     __keyops_unlisted: >-
       {{ __keyops_destinations | rejectattr('passphrase', 'defined') | map(attribute='key') | difference(__keyops_keys | map(attribute='key')) }}
-  when: keyops_recover_keys | default('') == '' and __keyops_unlisted | length > 0
+  # With a list that cannot be read, key_recovery refuses every destination without an item.
+  when: keyops_recover_keys | default('') == '' and __keyops_unlisted | length > 0 and query('keyops.lifecycle._unreadable_lists') == []
 
 - name: Recover the keys
   block:

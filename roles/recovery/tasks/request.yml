@@ -47,3 +47,11 @@
   loop_control:
     loop_var: __keyops_wanted_request
     label: "{{ __keyops_wanted_request.key_owner | default('the disk key') }}"
+
+# A key of such a list may be lost too. main.yml first restores the other keys.
+- name: Fail if a role's list cannot be read
+  keyops.lifecycle._fail:
+    failures: "{{ query('keyops.lifecycle._unreadable_lists') }}"
+  when:
+    - __keyops_selected.results is defined and keyops_request_places is undefined and __keyops_skips_requested is undefined
+    - query('keyops.lifecycle._unreadable_lists') != []

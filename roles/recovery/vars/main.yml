@@ -5,7 +5,7 @@
 __keyops_request_id: "{{ keyops_request_id if keyops_request_id is defined else __keyops_pending.open_requests[0].request_id }}"
 __keyops_has_request: "{{ keyops_request_id is defined or __keyops_pending.open_requests | length > 0 }}"
 # The keys of all lists, also where their names use facts that the play lacks. Tasks read only this variable.
-__keyops_keys: "{{ lookup('keyops.lifecycle.declared_keys', default=none) or keyops_keys }}"
+__keyops_keys: "{{ lookup('keyops.lifecycle.declared_keys', default=none, _skips_unreadable=true) or keyops_keys }}"
 __keyops_listed_keys: "{{ __keyops_keys | selectattr('key', 'defined') | map(attribute='key') | list }}"
 __keyops_patterns: "{{ __keyops_keys | selectattr('key', 'defined') | selectattr('match', 'defined') | list }}"
 __keyops_listed_patterns: "{{ __keyops_patterns | map(attribute='key') | zip(__keyops_patterns | map(attribute='match')) | map('join', '/') | list }}"

@@ -10,7 +10,7 @@
     (query('ansible.builtin.varnames', '^keyops_vault$') | length > 0
      and (__keyops_stolen is defined or keyops_rotate_key_ids not in [[], none] or keyops_rotate_only not in [[], none]
           or lookup('keyops.lifecycle._can_check_host')))
-    or __keyops_keys != [] or __keyops_disks != []
+    or __keyops_keys != [] or __keyops_disks != [] or query('keyops.lifecycle._unreadable_lists') != []
 
 # Even a skipped task costs a worker. An idle host therefore takes only the last of these two, if it can.
 # It still waits for its CA's CRL, which shows whether that CA has changed.

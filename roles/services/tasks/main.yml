@@ -11,6 +11,11 @@
 - name: Bring the services up to date
   ansible.builtin.import_tasks: update.yml
 
+- name: Fail if a role's list cannot be read
+  keyops.lifecycle._fail:
+    failures: "{{ query('keyops.lifecycle._unreadable_lists') }}"
+  when: query('keyops.lifecycle._unreadable_lists') != []
+
 - name: Warn of mistakes in the inventory
   keyops.lifecycle.inventory_check:
   run_once: true

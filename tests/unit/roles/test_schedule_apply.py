@@ -13,6 +13,8 @@ from pathlib import Path
 import pytest
 from rotation.job_place import ScheduledJob
 
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.job_statistics import ROTATE, Statistics
+
 EXPIRES = 1_800_000_000
 ALL_KEYS = {"web /shop", "web /blog", "db /sql"}
 
@@ -67,6 +69,16 @@ def _job(tmp_path: Path) -> ScheduledJob:
 def test_only_a_complete_run_drops_a_key(job: ScheduledJob, status: int, statistics: dict, kept: set[str]) -> None:
     run(job, status, rotation={"web": report("/shop")}, **statistics)
     assert list_watched(job) == kept
+
+
+def test_a_rotation_that_skips_a_roles_list_drops_no_key(job: ScheduledJob) -> None:
+    statistics = Statistics()
+    result = {"outcomes": {}, "expires": {"/shop": "2027-01-15T08:00:00Z"}, "_unreadable_lists": {"msg": "missing"}}
+    statistics.take_keys("web", ROTATE, result, check_mode=False)
+
+    run(job, 2, rotation=statistics.rotation, partial_hosts=statistics.partial_hosts)
+
+    assert list_watched(job) == ALL_KEYS
 
 
 def test_a_run_without_a_call_fails_until_the_file_is_deleted(job: ScheduledJob) -> None:

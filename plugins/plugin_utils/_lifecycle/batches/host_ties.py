@@ -15,7 +15,7 @@ from typing import Any
 
 from ....module_utils._base.algorithms import SIGNING
 from ....module_utils._base.errors import OptionError
-from ..._ansible import host_samples, hsm_keys, key_lists
+from ..._ansible import host_samples, hsm_keys, unreadable_lists
 from ..._ansible.ansible_internals import evaluate
 from ..._ansible.variable_names import KEYS
 from ..._ansible.variable_scope import VariableScope
@@ -42,7 +42,7 @@ class TieReader:
     def read(self, host: str, variables: Mapping[str, Any]) -> set[Hashable]:
         """Return a host's ties, from its unevaluated variables."""
         try:
-            scope = key_lists.open_scope(self._templar, variables)
+            scope = unreadable_lists.open_scope(self._templar, variables)
             items = [Declaration(options) for options in scope.read_items(KEYS, _OPTIONS)]
             unevaluated_items: Any = scope.read_list(KEYS)
         except OptionError:  # the host's own task reports it

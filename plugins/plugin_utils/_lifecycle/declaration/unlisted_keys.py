@@ -51,6 +51,22 @@ def drop_matches(destinations: Iterable[str], pattern_texts: Iterable[str]) -> l
     return [location for location in destinations if not any(pattern.covers(location) for pattern in patterns)]
 
 
+def select(destinations: Iterable[str], listed: Sequence[str]) -> list[str]:
+    """Return the destinations that are files without an item. ``listed`` has the locations of the host's items."""
+    items = {normalize_location(location): {"key": location} for location in listed}
+    files = [location for location in destinations if KeyLocation.parse(location).file]
+    return [location for location in files if not derived_items.find_item(normalize_location(location), items)]
+
+
+def explain_withheld(destinations: Sequence[str], unreadable_lists: str) -> str:
+    """Return why keys are not recovered to files whose items may be in a list that cannot be read."""
+    paths = escape_controls(join_first(list(dict.fromkeys(destinations)), _MAX_NAMED_FILES))
+    return (
+        f"No key is recovered to {paths}, because its passphrase and owner are unknown: {unreadable_lists}. To recover "
+        "it sooner, give its location and options in keyops_recover_keys"
+    )
+
+
 def list_warnings(host: str, user: str, destinations: Iterable[str], listed: Sequence[str], remedy: str) -> list[str]:
     """Return a warning if a destination is a file without an item.
 
@@ -58,9 +74,7 @@ def list_warnings(host: str, user: str, destinations: Iterable[str], listed: Seq
         user: The account that writes the files, as the host has reported it.
         listed: The locations of the host's items.
     """
-    items = {normalize_location(location): {"key": location} for location in listed}
-    files = [location for location in destinations if KeyLocation.parse(location).file]
-    unlisted = [location for location in files if not derived_items.find_item(normalize_location(location), items)]
+    unlisted = select(destinations, listed)
     if not unlisted:
         return []
 

@@ -43,7 +43,7 @@ def list_warnings(
         found_ids: The IDs of the keys at those locations. Such a key has moved, and is not lost.
         expected: The archived keys that the vault expects on the host, if the caller has read them.
     """
-    if host.vault is None or isinstance(host.vault, EmptyVault):
+    if host.vault is None or isinstance(host.vault, EmptyVault) or host.explain_unreadable_lists():
         return []
     try:
         keys = undeclared_keys.read(host.vault, host.name, declared, expected)

@@ -224,6 +224,8 @@ def _find_undeclared(state: RotationState) -> dict[str, str]:
     params = state.params
     if state.host.vault is None or not state.progress.is_first or params["only"] or params["compromised"]:
         return {}
+    if state.host.explain_unreadable_lists():
+        return {}
     try:
         undeclared = managed_keys.find_undeclared(state.host.vault, state.host.name, state.items.locations)
     except VaultForbidden:  # provisioning warns that the credential lacks this right

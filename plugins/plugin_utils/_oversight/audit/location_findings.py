@@ -73,6 +73,14 @@ def evaluate(hosts: Sequence[HostSurvey], vault: ObservedVault | None, inventory
         yield from _report_differences(hosts, existing_key_ids, vault, inventory)  # 2
 
 
+def _report_not_audited(host: HostSurvey, reason: str) -> Finding:
+    if reason != host.unreadable_lists:
+        return Finding(finding_kinds.HOST_NOT_AUDITED, host.name, detail=reason)
+    detail = f"the keys of a role were not audited: {reason}"
+    remedy = "Correct the role's list or its line, and run the audit again."
+    return Finding(finding_kinds.HOST_NOT_AUDITED, host.name, detail=detail, subject="lists", remedy=remedy)
+
+
 def _evaluate_host(
     host: HostSurvey, existing_key_ids: Collection[str | None], vault: ObservedVault | None
 ) -> Iterator[Finding]:
@@ -88,7 +96,7 @@ def _evaluate_host(
         elif isinstance(location, AbsentKey):
             continue  # add_differences has compared it with the vault
         elif location.extent is Extent.HOST:
-            yield Finding(finding_kinds.HOST_NOT_AUDITED, host.name, detail=location.reason)
+            yield _report_not_audited(host, location.reason)
         elif location.extent is Extent.BEYOND_LIMIT:
             yield _report_limit(host)
         elif location.extent is Extent.NAMED_KEY:

@@ -29,6 +29,7 @@ from typing import Any, NamedTuple
 
 from ....module_utils._base.algorithms import SIGNING
 from ....module_utils._base.errors import AlgorithmUnavailable
+from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.locations.location import KeyLocation, build_predecessor_name
 from ....module_utils._pki.keys import key_patterns, token_facts
 from ....module_utils._protocol import private_key_info as protocol
@@ -50,6 +51,9 @@ from .survey import (
     ObservedValidity,
     UnreadableKey,
 )
+
+#: The member of a result with the cause if a role's list is missing from the keys that the host has inspected.
+UNREADABLE_LISTS = "_unreadable_lists"
 
 #: A SHA-256 digest in hexadecimal, such as a key ID.
 _SHA256_HEX = re.compile(r"[0-9a-f]{64}")
@@ -101,7 +105,13 @@ def read_host(name: str, result: Any, declared: Sequence[Declaration] = ()) -> H
         return HostSurvey.without_answer(name, problem)
     if not isinstance(result.get("results"), (list, tuple)):
         return HostSurvey.without_answer(name, _NO_FACTS)
-    return _read_answer(name, result, declared)
+    survey = _read_answer(name, result, declared)
+    unreadable = result.get(UNREADABLE_LISTS)
+    if not unreadable:
+        return survey
+    reason = escape_controls(str(unreadable))
+    not_searched = (NotSearched(Extent.HOST, reason), *survey.not_searched)
+    return replace(survey, not_searched=not_searched, unreadable_lists=reason)
 
 
 def read_searched_host(name: str, result: Any) -> HostSurvey:

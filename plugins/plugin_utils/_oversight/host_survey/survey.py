@@ -280,6 +280,7 @@ class HostSurvey:
         taken: The paths of people's files and pages that the vault lists as waiting, and that it no longer has.
         noted_files: By path, whether the file of an undeclared key in the vault's notes exists, if it could check that.
         real_paths: For each single file that it was told to search, the ``path`` of the keys in it.
+        unreadable_lists: Why a role's list is missing from its items, with the remedy. That is also its ``problem``.
     """
 
     name: str
@@ -295,6 +296,7 @@ class HostSurvey:
     taken: frozenset[str] = frozenset()
     noted_files: dict[str, bool] = field(default_factory=dict)
     real_paths: dict[str, str] = field(default_factory=dict)
+    unreadable_lists: str | None = None
 
     @classmethod
     def without_answer(cls, name: str, reason: str) -> HostSurvey:

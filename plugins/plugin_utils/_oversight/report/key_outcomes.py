@@ -132,6 +132,7 @@ def read_outcomes(
         outcomes += _read_other_failures(variables, steps)
         if not any(outcome.failure for outcome in outcomes):
             outcomes += _read_rotation_failure(variables, steps)
+        outcomes += _read_unreadable_lists(variables, steps, outcomes)
         outcomes += _read_host_failure(failure, outcomes)
     outcomes += _read_trust_files(variables, steps)
     outcomes += _read_unchecked_services(variables, steps)
@@ -275,6 +276,16 @@ def _read_rotation_failure(variables: Variables, steps: Sequence[str]) -> Iterat
     rotation = variables.get("keyops_rotation", {})
     if "rotate" in steps and rotation.get("error_class"):
         yield _describe_failure(Failure.read(rotation))
+
+
+def _read_unreadable_lists(variables: Variables, steps: Sequence[str], known: Sequence[KeyOutcome]) -> list[KeyOutcome]:
+    """Return the failure for the roles' lists that a rotation has skipped, unless a known error includes it."""
+    dumped = variables.get("keyops_rotation", {}).get("_unreadable_lists")
+    if "rotate" not in steps or not dumped:
+        return []
+    failure = Failure.read(dumped)
+    is_known = any(outcome.failure and failure.message in outcome.failure.message for outcome in known)
+    return [] if is_known else [_describe_failure(failure)]
 
 
 def _read_host_failure(failure: Failure | None, known: Sequence[KeyOutcome]) -> list[KeyOutcome]:

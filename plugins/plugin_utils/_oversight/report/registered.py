@@ -69,6 +69,8 @@ class ProvisionResult(ProvisionedValues, ServeResult, total=False):
 
 class RotationResult(RotatedValues, ServeResult, total=False):
     changed: bool
+    #: Why a role's list is missing from the keys.
+    _unreadable_lists: FailureValues
 
 
 class ApplyResult(ProvisionResult, total=False):

@@ -16,7 +16,7 @@ A key's problem stops none of these steps for the other keys.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any, TypedDict
 
 from ....module_utils._base.errors import FileMissing, HostError, KeyLost, PolicyRefused
@@ -49,6 +49,10 @@ class Inputs(TypedDict, total=False):
     settling_time: object
 
 
+def _may_erase(token: object) -> bool:
+    return isinstance(token, Mapping) and bool(token.get("destroy_objects"))
+
+
 class Provision(Routine[Inputs]):
     """Give a host the keys and certificates that it declares.
 
@@ -70,11 +74,13 @@ class Provision(Routine[Inputs]):
         #: The failures that the summary cannot attribute to one key.
         self._failures: list[Failure] = []
         self._lost: list[Failure] = []
+        self._unreadable = role_calls.find_unreadable_lists(run)
         self._certification = Certification(run, self._options["issuer"], self._describe_records, creates_cas=True)
         settings = services.Settings(self._options["issuer"], self._options["notifies"], inputs.get("settling_time"))
         self.services = services.Services(run, self._declared, settings)
 
     def proceed(self) -> None:
+        self.note_failure(self._unreadable)
         role_calls.check(self.run, self._declared)  # 1
         self.require_archives()
         self.create_tokens()
@@ -124,6 +130,11 @@ class Provision(Routine[Inputs]):
     def create_tokens(self) -> None:
         """Initialize the declared tokens that are missing."""
         if self.inputs["tokens"] == []:
+            return
+        if self._unreadable and any(map(_may_erase, self.inputs["tokens"])):
+            self.run.warn(
+                f"{self.run.play.host}: keyops_tokens is skipped, because destroy_objects may erase unknown keys"
+            )
             return
         declared = declared_keys.read(self._options["keys"])
         items = declared_keys.select(declared, "private_key_info", None, False, self.run.warn)

@@ -10,10 +10,20 @@ import os
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict
 
+from ....module_utils._base.errors import OptionError
 from ....module_utils._base.formats import canonical
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._protocol.key_certificate import get_declared_key
-from ..._ansible import applied_items, ca_inventory, declared_cas, late_warnings, role_drift, role_files, run_files
+from ..._ansible import (
+    applied_items,
+    ca_inventory,
+    declared_cas,
+    late_warnings,
+    role_drift,
+    role_files,
+    run_files,
+    unreadable_lists,
+)
 from ..._ansible.failures import Failure
 from ..._certificates import issued, role_names
 from ..._items import unknown_names
@@ -54,6 +64,12 @@ def check_for_apply(run: Run, declared: Sequence[Declaration], disks: object, de
         late_warnings.note_declared(play.host, declared, devices)
 
     run.remember(check_once)
+
+
+def find_unreadable_lists(run: Run) -> Failure | None:
+    """Return the failure with which a role ends if a role's list is missing from its keys."""
+    message = unreadable_lists.explain(run.play.templar, run.play.variables)
+    return Failure.of_error(OptionError(message)) if message else None
 
 
 def verify_names(

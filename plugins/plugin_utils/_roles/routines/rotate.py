@@ -68,6 +68,8 @@ class Rotate(Routine[Inputs]):
         #: The errands that renew CRLs; None until they are sent.
         self._crl_tickets: list[crls.Renewal] | None = None
         self._crl_failures: list[Failure] = []
+        # In an incident, the search of the host reports it.
+        self._unreadable = None if self._options["compromised"] else role_calls.find_unreadable_lists(run)
         self._has_people = "keyops_people" in run.play.variables
         has_tasks = "notify_tasks" in self._options
         settings = services.Settings(self._options.get("issuer"), has_tasks, self._options.get("settling_time"))
@@ -125,13 +127,16 @@ class Rotate(Routine[Inputs]):
             raise
 
     def build_result(self) -> RotationResult:
-        found = [self._failure, *self._crl_failures, *crls.list_failures(self._crl_tickets or ())]
-        return {
+        found = [self._failure, *self._crl_failures, *crls.list_failures(self._crl_tickets or ()), self._unreadable]
+        result: RotationResult = {
             **self._values,
             "changed": self.run.has_changed,  # keyops_rotation covers all tasks of the role
             "services": self.services.describe(),
             **failures.defer(found),
         }
+        if self._unreadable:
+            result["_unreadable_lists"] = self._unreadable.dump()
+        return result
 
     def _run_pass(self, previous: Previous) -> None:
         """Call rotated_keys and do what it requests, until it needs nothing more for this pass."""

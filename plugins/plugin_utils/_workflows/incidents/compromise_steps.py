@@ -66,7 +66,12 @@ def list_for_hosts(
         yield from _build_for_hosts(Kind.SEARCH_HOST, limited, remedy)
 
     incomplete = [name for name, copies in fleet.items() if copies.problem and name not in left_out]
-    unreached = [name for name in incomplete if not fleet[name].has_reached_limit]
+    partly_known = [name for name in incomplete if fleet[name].has_unreadable_lists]
+    for name in partly_known:
+        remedy = f"Not all keys of {name} are known: {fleet[name].problem}. Run this again after the correction."
+        yield Obligation(Kind.SEARCH_HOST, name, remedy=remedy)
+
+    unreached = [name for name in incomplete if not fleet[name].has_reached_limit and name not in partly_known]
     if unreached:
         text = f"Make {join_first(unreached, _MAX_NAMED_HOSTS)} reachable, and run this again with that host included."
         for name in unreached:
@@ -78,7 +83,7 @@ def list_for_hosts(
         remedy = offer(f"Fix what prevented the rotation of {_join(in_use)}, and run this again.", "repeat")
         yield from _build_for_copies(Kind.REPLACE_STOLEN_KEY, in_use, remedy)
 
-    others = stolen_copies.list_others(fleet)
+    others = [key for key in stolen_copies.list_others(fleet) if key.host not in partly_known]
     yield from _list_for_removal([key for key in others if key.key_id not in only_copies])
 
     needed = [key for key in others if key.key_id in only_copies]

@@ -65,6 +65,8 @@ def list_steps(
     """Return a step for each of these files that has no item, and that its host cannot read."""
     steps = Steps()
     for host, copies in fleet.items():
+        if copies.has_unreadable_lists:  # such a list may have the item, and the host has a step of its own
+            continue
         by_real_path = {searches[host].real_paths.get(file.path): file for file in files.get(host, ())}
         for key in _list_unreadable_without_item(copies):
             file = by_real_path.get(key.path)

@@ -30,6 +30,7 @@ class HostCopies:
         others: Other copies, including successors, predecessors and matches of patterns, which must be removed.
         problem: Why the host must be searched again, or None.
         has_reached_limit: Whether that problem is only a limit of the search.
+        has_unreadable_lists: Whether that problem is a role's list. Any of ``others`` may then be in use.
         unseen_in_use: The keys in ``keyops_keys`` that the host must be enabled to read. Any of them may be stolen,
             because the vault does not know every location of a signing key.
         needing_library: The keys that the host's library is too old for, or refuses in FIPS mode.
@@ -40,6 +41,7 @@ class HostCopies:
     others: list[IdentifiedKey] = field(default_factory=list)
     problem: str | None = None
     has_reached_limit: bool = False
+    has_unreadable_lists: bool = False
     unseen_in_use: list[UnreadableKey | NotSearched] = field(default_factory=list)
     needing_library: list[UnreadableKey] = field(default_factory=list)
     unchecked: list[UnreadableKey | NotSearched] = field(default_factory=list)
@@ -59,7 +61,7 @@ FleetCopies = Mapping[str, HostCopies]
 
 def find(found: HostSurvey, key_ids: Collection[str]) -> HostCopies:
     """Sort a host's locations by what the theft of these keys requires."""
-    copies = HostCopies(has_reached_limit=found.has_reached_limit)
+    copies = HostCopies(has_reached_limit=found.has_reached_limit, has_unreadable_lists=bool(found.unreadable_lists))
     for location in found.locations:
         if isinstance(location, IdentifiedKey):
             if location.key_id in key_ids:

@@ -16,7 +16,7 @@ from ....module_utils._base.algorithms import NONSIGNING
 from ....module_utils._base.errors import OptionError
 from ....module_utils._lifecycle.certification import own_files
 from ....module_utils._protocol.common import RecoveryGroupOptions
-from ..._ansible import duty_logins, key_lists, validation
+from ..._ansible import duty_logins, key_lists, unreadable_lists, validation
 from ..._ansible.variable_names import list_key_lists
 from ..._ansible.variable_scope import VariableScope
 from ..._custody.disks import declared_disks
@@ -130,8 +130,12 @@ class HostChecks:
         """Return the items of all lists of a host, or None if it has no list. Report why they cannot be joined."""
         if not list_key_lists(variables):
             return self._without_lookups.read(variables, "keyops_keys")
+        separated = unreadable_lists.separate(self._templar, variables, unreadable_lists.Depth.FILES)
+        for unreadable in separated.errors.values():
+            messages = findings.unchecked if isinstance(unreadable, key_lists.RoleUnreadable) else findings.mistakes
+            messages.append(str(unreadable))
         try:
-            lists = key_lists.collect(self._templar, variables)
+            lists = key_lists.collect(self._templar, separated.variables)
 
             def read_list(name: str) -> object:
                 items = self._without_lookups.read(lists.variables, name)
@@ -143,8 +147,6 @@ class HostChecks:
             # The items are evaluated already, but a role's defaults for them are not.
             items = key_lists.concatenate(lists, read_list, read_option)
             return [self._without_lookups.evaluate(item, lists.variables) for item in items]
-        except key_lists.RoleUnreadable as error:
-            findings.unchecked.append(str(error))
         except OptionError as error:
             findings.mistakes.append(str(error))
         return []

@@ -11,7 +11,7 @@ from functools import cache
 from typing import Any
 
 from ....module_utils._protocol.common import TaskResult
-from ..._ansible import batch_sizes, key_lists, required_hosts, variable_names, wrapper_variables
+from ..._ansible import batch_sizes, required_hosts, unreadable_lists, variable_names, wrapper_variables
 from ..._ansible.ansible_internals import (
     evaluate,
     iterate_host_variables,
@@ -109,7 +109,7 @@ class InventoryAction(LifecycleAction):
 
         def evaluate_variable(variable: str) -> object:
             if variable == KEYS:
-                return key_lists.evaluate_all(self._templar, variables)
+                return unreadable_lists.evaluate_all(self._templar, variables)
             return evaluate(self._templar, variables, variable)
 
         return Host(name, variables, evaluate_variable, given)

@@ -26,7 +26,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from ....module_utils._base.errors import FileError, OptionError
-from ..._ansible import ansible_internals, host_samples, key_lists, role_lists, variable_scope
+from ..._ansible import ansible_internals, host_samples, key_lists, role_lists, unreadable_lists, variable_scope
 from ..._ansible.variable_names import KEYS
 from ..._items import declarations
 from .findings import Findings, format_lines
@@ -201,7 +201,7 @@ class JobInputs:
         if not self.needs.only_to_archive or variables.get("keyops_disks"):
             return True
         try:
-            scope = key_lists.open_scope(self.templar, variables)
+            scope = unreadable_lists.open_scope(self.templar, variables)
             items = scope.read_items(KEYS, ("key", "usage", "purpose", "algorithm", "state", "archive"))
         except OptionError:  # the job fails this host for its list, before it evaluates anything else
             return False

@@ -214,6 +214,7 @@ def has_valid_names(statistics: dict) -> bool:
     host_lists = ("failed_hosts", "visited_hosts", "unvisited_hosts", "unfinished_hosts", "inventory_hosts")
     return (
         all(is_name_list(statistics.get(name, [])) for name in host_lists)
+        and is_name_list(statistics.get("partial_hosts", []))
         and is_mapping_of(statistics.get("awaited_seconds", {}), is_count)
         and is_count(statistics.get("missed_verdicts", 0))
         and is_apply_calls(statistics.get("apply"))

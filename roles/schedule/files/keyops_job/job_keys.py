@@ -221,6 +221,7 @@ def update_expiry_times(job: Job, statistics: dict, has_succeeded: bool, uses_ap
     superseded = list_gone_hosts(earlier, statistics, has_succeeded)
     if not uses_apply:
         superseded.update(statistics.get("rotation", {}))
+    superseded.difference_update(statistics.get("partial_hosts", ()))  # their skipped keys still expire
     expiry_times = {host: dict(keys) for host, keys in earlier.items() if host not in superseded}
     for host, key, row in iterate_rotation(statistics):
         candidates = [row["expires"]]

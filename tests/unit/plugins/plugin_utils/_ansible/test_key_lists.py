@@ -18,8 +18,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import (
     host_samples,
     key_lists,
     role_drift,
+    unreadable_lists,
     variable_names,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.shared_hsms import DeclaredSharing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import VariableScope
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import _validate_inventory
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._workflows.validation import hidden_lists
 
@@ -383,6 +386,152 @@ def test_a_line_in_keyops_keys_itself_is_explained(project):
     project.hosts["web1"] = {"keyops_keys": {"role": "shop"}}
 
     assert "keyops_keys__ROLE" in Run(project).validate()["mistakes"][0]
+
+
+WIKI = {"key": "/etc/wiki.key", "purpose": "tls_server", "names": ["wiki.example.com"]}
+UNDEFINED = "{{ common_value }}"
+UNREADABLE_ITEMS = {
+    "path from a fact": {**WIKI, "key": "/etc/{{ ansible_facts.os_family }}.key"},
+    "owner": {**WIKI, "owner": UNDEFINED},
+    "service": {**WIKI, "reload": [UNDEFINED]},
+    "passphrase": {**WIKI, "passphrase": UNDEFINED},
+    "issuer": {**WIKI, "issuer": {"authority": {"host": UNDEFINED}}},
+    "whole item": UNDEFINED,
+    "no dictionary": "text",
+}
+
+
+def add_wiki(project, *items):
+    project.add_role("wiki", list(items))
+    project.hosts["web1"]["keyops_keys__wiki"] = {"role": "wiki"}
+
+
+def read_readable(project, **of_play):
+    """Return the paths on which a role works, and why it fails at its end."""
+    run = Run(project)
+    variables = run.read_variables(**of_play)
+    scope = VariableScope(run.templar, unreadable_lists.read_selected(run.templar, variables))
+    return list_paths(scope.read_items("keyops_keys", ["key"])), unreadable_lists.explain(run.templar, variables)
+
+
+@pytest.mark.parametrize("item", UNREADABLE_ITEMS.values(), ids=UNREADABLE_ITEMS)
+def test_a_list_that_cannot_be_evaluated_fails_only_its_own_keys(project, item):
+    add_wiki(project, {**WWW, "key": "/etc/wiki-2.key"}, item)
+    project.hosts["web1"]["keyops_keys"] = [WWW]
+
+    paths, message = read_readable(project)
+
+    assert paths == [WWW["key"], TLS["key"], ORDERS["key"]]
+    assert message.startswith("keyops_keys__wiki: the list of the role wiki cannot be read: ")
+    assert "keyops.lifecycle.apply" in message
+
+
+@pytest.mark.parametrize("fault", ["missing", "invalid YAML", "no list", "own vault"])
+def test_a_role_that_cannot_be_read_fails_only_its_own_keys(project, fault):
+    project.hosts["web1"]["keyops_keys__wiki"] = {"role": "wiki"}
+    if fault == "invalid YAML":
+        project.write("roles/wiki/defaults/main.yml", {}).write_text("[")
+    elif fault == "no list":
+        project.write("roles/wiki/defaults/main.yml", {})
+    elif fault == "own vault":
+        project.write("roles/wiki/vars/main.yml", {"keyops_keys": [WIKI], "keyops_vault": {"path": "/other.db"}})
+
+    paths, message = read_readable(project)
+
+    assert paths == [TLS["key"], ORDERS["key"]]
+    assert message.startswith("keyops_keys__wiki: the role wiki")
+
+
+def test_a_list_fails_with_the_list_whose_variable_it_uses(project):
+    project.add_role("shop", [TLS, UNREADABLE_ITEMS["owner"] | {"key": "/etc/b.key"}], shop_name="shop.example.com")
+    add_wiki(project, {**WIKI, "names": TLS["names"]})
+
+    paths, message = read_readable(project)
+
+    assert paths == []
+    assert "the keys of keyops_keys__shop and keyops_keys__wiki are skipped" in message
+
+
+def test_names_from_facts_and_lookups_of_secrets_leave_a_list_readable(project):
+    lookup = f"{{{{ lookup('ansible.builtin.password', '{project.directory}/invented') }}}}"
+    add_wiki(project, {**WIKI, "names": ["{{ ansible_facts.fqdn }}"], "passphrase": lookup})
+
+    assert read_readable(project) == ([TLS["key"], ORDERS["key"], WIKI["key"]], None)
+    assert not (project.directory / "invented").exists()
+
+
+@pytest.mark.parametrize("role", ["archive", "recovery"])
+@pytest.mark.parametrize(("fault", "is_readable"), [("issuer", True), ("service", True), ("passphrase", False)])
+def test_archiving_and_recovery_need_no_issuer_and_no_service(project, role, fault, is_readable):
+    add_wiki(project, UNREADABLE_ITEMS[fault])
+
+    paths, _message = read_readable(project, ansible_role_name=f"keyops.lifecycle.{role}")
+
+    assert (WIKI["key"] in paths) == is_readable
+
+
+def test_a_pattern_is_skipped_because_it_may_cover_the_keys_of_an_unreadable_list(project):
+    add_wiki(project, UNREADABLE_ITEMS["owner"])
+    project.hosts["web1"]["keyops_keys"] = [{"key": "/etc", "match": "*.key", "usage": "key_agreement"}]
+
+    assert read_readable(project)[0] == [TLS["key"], ORDERS["key"]]
+
+
+def test_a_conflict_between_lists_still_fails_the_host(project):
+    add_wiki(project, ORDERS)
+
+    with pytest.raises(OptionError, match="is in both"):
+        read_readable(project)
+
+
+def test_a_reader_that_needs_all_keys_never_gets_a_part(project):
+    add_wiki(project, UNREADABLE_ITEMS["path from a fact"])
+    run = Run(project)
+    variables = run.read_variables()
+
+    assert key_lists.evaluate_all(run.templar, variables) is None
+    assert DeclaredSharing(run.templar, variables).list_locations("web1") is None
+    assert list_paths(unreadable_lists.evaluate_all(run.templar, variables)) == [TLS["key"], ORDERS["key"]]
+
+
+@pytest.mark.parametrize("options", [{"purpose": "ca"}, {"purpose": "{{ 'ca' }}"}, {"issuer": "self_signed"}])
+def test_the_search_for_cas_fails_for_a_list_that_may_name_one(project, options):
+    add_wiki(project, UNREADABLE_ITEMS["path from a fact"] | options)
+    run = Run(project)
+
+    with pytest.raises(OptionError, match="keyops_keys__wiki"):
+        unreadable_lists.open_scope_with_all_cas(run.templar, run.read_variables())
+
+
+def test_the_search_for_cas_skips_a_list_that_names_none(project):
+    add_wiki(project, UNREADABLE_ITEMS["path from a fact"])
+    run = Run(project)
+
+    assert (
+        len(unreadable_lists.open_scope_with_all_cas(run.templar, run.read_variables()).read_list("keyops_keys")) == 2
+    )
+
+
+def test_the_own_call_only_warns_of_another_roles_list(project):
+    project.hosts["web1"]["keyops_keys__wiki"] = {"role": "wiki"}
+
+    [warning] = Run(project).call_role()
+
+    assert "keyops_keys__wiki: the role wiki is in no collection" in warning
+    assert read_readable(project, keyops_keys=[WWW]) == ([WWW["key"]], None)
+
+
+def test_the_own_call_is_refused_if_its_role_sets_the_vault(project):
+    project.write("roles/shop/vars/main.yml", {"keyops_vault": {"path": "/other.db"}})
+
+    with pytest.raises(OptionError, match="keyops_keys__shop: the role shop sets keyops_vault"):
+        Run(project).call_role()
+
+
+def test_validate_checks_the_other_lists_too(project):
+    project.hosts["web1"].update(keyops_keys__wiki={"role": "wiki"}, keyops_keys=[{**WWW, "mdoe": "0600"}])
+
+    assert len(Run(project).validate()["mistakes"]) == 2
 
 
 def define(items, **group):
