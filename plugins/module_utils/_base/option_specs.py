@@ -196,6 +196,14 @@ EXISTING_KEY = {
 #: The same, for the modules that also accept an age identity file.
 _KEY_WITH_FORMAT = {**EXISTING_KEY, "format": {"type": "str", "choices": ["age"]}}
 
+#: The options of an item of ``keyops_keys`` that a change of its passphrase reads.
+PASSPHRASE_CHANGE: ArgumentSpec = {
+    "passphrase": {"type": "str", "no_log": True},
+    "old_passphrase": {"type": "str", "no_log": True},
+    "certificate": {"type": "path"},
+    "rotation_dir": {"type": "path"},
+}
+
 #: One PKCS#11 token, with its user PIN.
 TOKEN = {
     "uri": {"type": "str", "required": True},

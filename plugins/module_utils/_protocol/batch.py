@@ -9,6 +9,7 @@ from typing import Any, TypedDict
 
 from .common import Diff
 from .disk_keys import Volume
+from .passphrases import Change
 
 
 class BatchStep(TypedDict):
@@ -36,7 +37,13 @@ class StepReply(TypedDict, total=False):
     error_class: str
 
 
-class BatchRequest(TypedDict):
+class Predictions(TypedDict, total=False):
+    """The changes that check mode has left out, and on which the steps depend."""
+
+    predicted_passphrases: list[Change]
+
+
+class BatchRequest(Predictions):
     """The work of one call."""
 
     #: They run in order, up to the first failure.

@@ -9,6 +9,7 @@ start if a new key must not be generated (new_keys.py).
 
 from __future__ import annotations
 
+import contextlib
 import os
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
@@ -23,6 +24,7 @@ from .._protocol.csr import KeyItem as CsrItem
 from .._protocol.csr import PossessionOption
 from .._protocol.disk_keys import DiskItem, Volume
 from .._protocol.key_archive import RECEIPT
+from .._protocol.passphrases import CHANGE_PASSPHRASES
 from .._protocol.private_key import KeyItem
 from .._protocol.provisioned_keys import BATCH, Options, Reply
 
@@ -30,10 +32,30 @@ Flow = Callable[[HostTask[Any]], AnyFlowResult]
 
 
 def run(task: HostTask[Options]) -> AnyFlowResult:
-    """Run a batch, or a step of disk_keys."""
+    """Run a batch, change passphrases, or run a step of disk_keys."""
     if task.step == BATCH.name:
         return _run_batch(task)
+    if task.step == CHANGE_PASSPHRASES.name:
+        return change_passphrases(task)
     return run_disk_step(task)
+
+
+def change_passphrases(task: HostTask[Any]) -> AnyFlowResult:
+    """Re-encrypt the files of the keys that have ``old_passphrase``."""
+    # Imported here, because few items have that option.
+    from .._stores.files import passphrases
+
+    return passphrases.run(task)
+
+
+def _predict_passphrases(request: BatchRequest) -> contextlib.AbstractContextManager[None]:
+    """Return a context in which check mode reads key files with the passphrases that a real run has given them."""
+    if not request.get("predicted_passphrases"):
+        return contextlib.nullcontext()
+    # Imported here, because few items have old_passphrase.
+    from .._stores.files import passphrases
+
+    return passphrases.predict(request["predicted_passphrases"])
 
 
 def run_disk_step(task: HostTask[Any]) -> AnyFlowResult:
@@ -85,14 +107,15 @@ def run_steps(task: HostTask[Any], request: BatchRequest, reply: BatchReply, loa
         load: Returns the function that runs a step.
     """
     changed = False
-    for step in request["steps"]:
-        step_reply = run_step(task, step, load(step))
-        reply["replies"].append(step_reply)
-        if step_reply.get("failed"):
-            break
-        if step_reply["changed"] and not step["predict"]:
-            changed = True
-    reply["inspections"] = [run_step(task, step, load(step)) for step in request["inspections"]]
+    with _predict_passphrases(request):
+        for step in request["steps"]:
+            step_reply = run_step(task, step, load(step))
+            reply["replies"].append(step_reply)
+            if step_reply.get("failed"):
+                break
+            if step_reply["changed"] and not step["predict"]:
+                changed = True
+        reply["inspections"] = [run_step(task, step, load(step)) for step in request["inspections"]]
     return changed
 
 

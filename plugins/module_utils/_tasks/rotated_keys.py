@@ -22,6 +22,7 @@ from .._lifecycle.rotation import rotation_lock
 from .._protocol import rotated_keys as protocol
 from .._protocol.batch import BatchStep
 from .._protocol.key_certificate import WriteRow
+from .._protocol.passphrases import CHANGE_PASSPHRASES
 from .._protocol.presence import CHECK_PRESENCE
 from . import provisioned_keys
 
@@ -29,12 +30,14 @@ _Task = HostTask[protocol.Options]
 
 
 def run(task: _Task) -> AnyFlowResult:
-    """Run a batch, check the files of undeclared keys, or run a step of disk_keys."""
+    """Run a batch, check the files of undeclared keys, change passphrases, or run a step of disk_keys."""
     if task.step == protocol.BATCH.name:
         return _run_batch(task)
     if task.step == CHECK_PRESENCE.name:
         paths = task.read_relay(CHECK_PRESENCE)
         return FlowResult(False, [], relay=presence.check(paths))
+    if task.step == CHANGE_PASSPHRASES.name:
+        return provisioned_keys.change_passphrases(task)
     return provisioned_keys.run_disk_step(task)
 
 

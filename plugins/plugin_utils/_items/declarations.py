@@ -160,6 +160,11 @@ class Declaration:
         return self.usage in NONSIGNING and self.is_present and not self.declines_archive
 
     @property
+    def has_old_passphrase(self) -> bool:
+        """Whether the item asks for a change of its passphrase. An empty old one stands for an unencrypted file."""
+        return "old_passphrase" in self.written and self.written["old_passphrase"] is not None
+
+    @property
     def has_request(self) -> bool:
         """Whether the item or its purpose asks for a CSR."""
         return "request" in self.options

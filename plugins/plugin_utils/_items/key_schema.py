@@ -29,7 +29,8 @@ class Option:
 
     Attributes:
         description: One or two sentences of Markdown for the reference table.
-        consumers: The names of the modules that consume the option; none if short_form.py expands it to others.
+        consumers: The names of the modules that consume the option; none if short_form.py expands it to others, or if
+            only an operation of the roles reads it.
         topic: The table that lists the option.
         default: The default as Markdown, if it is not the one in the consumers' argument specs.
     """
@@ -188,6 +189,15 @@ class DeclaredKey(TypedDict, total=False):
                 "key_recovery",
             ],
             "common",
+        ),
+    ]
+    old_passphrase: Annotated[
+        str,
+        Option(
+            "The former passphrase, or `''` for none. The key's files are "
+            "[re-encrypted](../how-to/change-a-key.md#change-the-passphrase) with `passphrase`.",
+            [],
+            "replacement",
         ),
     ]
     format: Annotated[

@@ -115,6 +115,14 @@ def warn_about_existing_modes(
     return refuse_violations(violations)
 
 
+def check_encryption(option: object, key: str, usage: str | None, is_encrypted: bool) -> None:
+    """Raise PolicyRefused if a key file must not be rewritten with a passphrase, or without one."""
+    if option is None:
+        return
+    violations = policy_evaluation.evaluate_file(policy_loading.load_policy(option), usage, encrypted=is_encrypted)
+    refuse_violations([(key, violation) for violation in violations])  # generation warns of advisory rules
+
+
 def evaluate_key_options(policy: Policy, item: private_key.KeyItem) -> list[Violation]:
     """Return the policy violations that follow from a key's options alone."""
     usage = item["usage"]

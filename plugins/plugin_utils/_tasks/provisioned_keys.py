@@ -5,7 +5,7 @@
 """The controller side of provisioned_keys: generate, archive and certify a host's keys, and enrol its disks.
 
 1. Skip the keys of owners who have left, and those that only their role's own call may change (role_items.py).
-   Check that keys can be archived.
+   Check that keys can be archived. Change the passphrases of the items with ``old_passphrase``.
 2. Run one pass for the keys (provisioning/provisioning_pass.py), without the missing ones whose items have mistakes or
    whose certificates could not be obtained (first_pass.py). Then archive the matches of the patterns.
 3. Record what the status needs, and warn of certificates that are due and of cloned keys.
@@ -40,7 +40,7 @@ from .._custody.archive.sealer import Sealer
 from .._custody.disks import disk_results
 from .._custody.owners import declared_owners, former_owners
 from .._items.declarations import Declaration
-from .._lifecycle.operations import archiving, disk_enrolment
+from .._lifecycle.operations import archiving, disk_enrolment, passphrase_changes
 from .._lifecycle.operations.isolation import HOST_WIDE
 from .._lifecycle.provisioning import ca_order, cloned_keys, first_pass, pass_results, role_items, split_addresses
 from .._lifecycle.provisioning.first_pass import Provisioned, Provisioning
@@ -109,7 +109,7 @@ def _run_for_keys(
     if task.params["archive"]:
         archiving.require_usable(host, task.params)
     task = _without_keys(task, [item["key"] for item in patterns])
-    provisioned = first_pass.provision(_build_job(task, connection, cas))  # 2
+    task, provisioned = _provision(task, connection, declared, cas)  # 2
     outcome = provisioned.outcome
     if patterns and not outcome.fatal:
         _archive_matches(task, connection, patterns, outcome)
@@ -151,6 +151,24 @@ def _run_for_keys(
     warnings += _warn_of_clones(task, outcome, certificates)
     warnings += _record_owners(task, owned, outcome)
     return outcome, add_warnings({**result, **values}, warnings)
+
+
+def _provision(
+    task: _Task, connection: ProvisioningConnection, declared: Sequence[Declaration], cas: DeclaredCas | None
+) -> tuple[_Task, Provisioned]:
+    """Change passphrases, and run the pass. Also return the task without the keys whose change has failed.
+
+    The pass could not open such a key, or ``regenerate`` would replace it.
+    """
+    keys = {item["key"] for item in task.params["generate"]}
+    passphrases = passphrase_changes.change(task.describe_host(connection), connection, declared, keys)
+    task = _without_keys(task, list(passphrases.errors))
+    provisioned = first_pass.provision(_build_job(task, connection, cas))
+    provisioned.outcome.further.append(passphrases.outcome)
+    provisioned.outcome.new_passphrases = passphrases.keys
+    if passphrases.errors:
+        provisioned.outcome.fail_keys(passphrases.errors, Failure.of_keys(passphrases.errors))
+    return task, provisioned
 
 
 def _build_job(task: _Task, connection: ProvisioningConnection, cas: DeclaredCas | None) -> Provisioning:

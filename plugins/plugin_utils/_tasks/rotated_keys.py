@@ -49,7 +49,7 @@ from .._custody.owners import declared_owners
 from .._items import declarations
 from .._items.declarations import Declaration
 from .._lifecycle.declaration import required_archives
-from .._lifecycle.operations import disk_enrolment, hsm_sharers, undeclared_warnings
+from .._lifecycle.operations import disk_enrolment, hsm_sharers, passphrase_changes, undeclared_warnings
 from .._lifecycle.provisioning import service_reloads
 from .._lifecycle.rotation import (
     absent_tokens,
@@ -79,7 +79,7 @@ from .._lifecycle.rotation.rotation_items import RotationItems
 from .._lifecycle.rotation.rotation_peers import Peers
 from .._lifecycle.rotation.rotation_progress import Progress
 from .._lifecycle.rotation.rotation_state import RotationState
-from .._state.ledger import location_notes, slot_notes
+from .._state.ledger import location_notes, slot_notes, standing
 from .._state.ledger.entries import owner_notes, token_users
 from .._state.vault.contract import Vault
 from . import key_rotation_info, provisioned_keys
@@ -106,10 +106,12 @@ def run(
         declared = declarations.read(task.params["keys"])
     state = _start(task, peers, declared)
     state.read_trusted_roots = read_trusted_roots
+    _attempt(state, lambda: _change_passphrases(state))
+    before_survey = rotation_results.build_changes(state)
     _attempt(state, lambda: _repeat_if_overtaken(state, lambda _is_repeated: rotation_survey.survey(state, peers)))  # 1
     plan = apply_plans.build(state) if (task.params["_apply"] or {}).get("plans") else None
-    if plan and not plan["is_idle"]:  # the warnings are left to the pass after provisioning
-        return {"changed": state.changed, "_plan": plan}
+    if plan and not plan["is_idle"]:  # the survey's warnings are left to the pass after provisioning
+        return {**before_survey, "changed": state.changed, "_plan": plan}
     _attempt(state, lambda: _advance(task, state, peers))
 
     state.warnings += rotation_observations.record(state)
@@ -206,6 +208,20 @@ def _advance(task: _Task, state: RotationState, peers: Peers) -> None:
 def _list_skipped(task: _Task) -> list[str]:
     limits = task.params["_apply"]
     return limits.get("skipped", []) if limits else []
+
+
+def _change_passphrases(state: RotationState) -> None:
+    """Apply ``old_passphrase`` before any key is inspected, except in an incident. Each task predicts that anew."""
+    if state.criteria.compromised or not (state.progress.is_first or state.host.check_mode):
+        return
+    keys = [key for key in state.list_open() if state.items.get_declaration(key).has_old_passphrase]
+    if not keys:
+        return
+    standing.require_in_service(state.host.vault, state.host.name)
+    changed = passphrase_changes.change(state.host, state.connection, state.items.declared, keys)
+    state.absorb(changed.outcome)
+    state.fail_all(changed.errors, {})
+    state.new_passphrases = changed.keys
 
 
 def _select_disks(task: _Task) -> list[DiskItem]:

@@ -17,6 +17,8 @@ from simulation import locations, token_reader
 
 #: Of every encrypted key file in the simulation.
 PASSPHRASE = "correct-horse-battery-staple"
+#: What ``change_passphrase`` gives a key for a while. Every service knows both.
+OTHER_PASSPHRASE = "another-pony-another-paperclip"
 
 
 @dataclass
@@ -186,5 +188,9 @@ def _find_token_keys(uri: str, store: str) -> list[object]:
 
 def load_private_key(content: bytes) -> object:
     """Return the private key in a PEM file. Raise ValueError if there is none."""
-    passphrase = PASSPHRASE.encode() if b"ENCRYPTED PRIVATE KEY" in content else None
-    return serialization.load_pem_private_key(content, passphrase)
+    if b"ENCRYPTED PRIVATE KEY" not in content:
+        return serialization.load_pem_private_key(content, None)
+    try:
+        return serialization.load_pem_private_key(content, PASSPHRASE.encode())
+    except ValueError:
+        return serialization.load_pem_private_key(content, OTHER_PASSPHRASE.encode())

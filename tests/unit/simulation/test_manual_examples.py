@@ -7,7 +7,6 @@
 import json
 import os
 import shutil
-import subprocess
 from pathlib import Path
 from unittest import mock
 
@@ -134,13 +133,11 @@ def test_a_key_gets_a_name_and_a_passphrase_and_outlives_its_item(reader):
     reader.run("provision")
     assert b"DNS:shop.example.com" in openssl("x509", "-text", "-in", reader.certificate)
 
-    (commands,) = read_blocks(CHANGE_PAGE, "Change the passphrase", "sh")
-    script = commands.replace("=/etc/", f"={reader.etc}/")
-    for typed in (["first-phrase"] * 2, ["first-phrase", "second-phrase", "second-phrase"]):
-        # A new session has no terminal, so OpenSSL reads the answers from standard input.
-        answers = "\n".join(typed) + "\n"
-        subprocess.run(["sh", "-c", script], input=answers, text=True, start_new_session=True, check=True)
-        host["keyops_keys"][0]["passphrase"] = typed[-1]
+    (with_passphrases,) = read_blocks(CHANGE_PAGE, "Change the passphrase", "yaml")
+    host.update(reader.load(with_passphrases))
+    for old, new in (("", "first-phrase"), ("first-phrase", "second-phrase")):
+        host.update(www_passphrase=new, www_passphrase_of_last_year=old)
+        assert reader.run("provision").changed
         assert not reader.run("provision").changed
 
     host["keyops_keys"] = [{"key": str(key.with_name("other.key")), "usage": "signature"}]

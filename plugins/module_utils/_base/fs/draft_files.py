@@ -19,6 +19,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 
 from .. import portability
+from ..errors import FileError
 from . import extended_attributes, file_owners, safe_directories, selinux_labels
 from .safe_directories import explain_error
 
@@ -37,6 +38,8 @@ class NewFile:
             cannot be copied, because a service may need it to read a key. Otherwise that causes a warning.
         extra_chunks: Chunks to write after ``content``, for data that should not be in memory at once. Iterated only
             once.
+        times_ns: The times of access and modification in nanoseconds; None for the present time.
+        is_read_back: Whether the written file is compared with ``content`` before it gets its name.
     """
 
     path: str
@@ -46,6 +49,8 @@ class NewFile:
     group: str | None = None
     needs_attributes: bool = False
     extra_chunks: Iterable[bytes] = field(default=(), repr=False)
+    times_ns: tuple[int, int] | None = None
+    is_read_back: bool = False
 
 
 class Draft:
@@ -71,6 +76,8 @@ class Draft:
                 while remaining:
                     written = os.write(self.descriptor, remaining)
                     remaining = remaining[written:]
+            if file.times_ns is not None:
+                os.utime(self.descriptor, ns=file.times_ns)
         except BaseException:  # the producer of the chunks may raise anything
             self.close()
             raise
@@ -89,7 +96,7 @@ class Draft:
     def _create_temporary_file(self) -> int:
         """Create and lock the temporary file, without a name if possible, and return its descriptor."""
         try:
-            descriptor = os.open(".", os.O_WRONLY | os.O_CLOEXEC | os.O_TMPFILE, 0o600, dir_fd=self.directory)
+            descriptor = os.open(".", os.O_RDWR | os.O_CLOEXEC | os.O_TMPFILE, 0o600, dir_fd=self.directory)
         except OSError as error:
             # These errors mean that the kernel or the file system (NFS, some overlays) lacks O_TMPFILE.
             if error.errno not in (errno.EOPNOTSUPP, errno.EISDIR, errno.ENOENT, errno.EINVAL):
@@ -104,6 +111,15 @@ class Draft:
 
         self.temporary_name, descriptor = safe_directories.create_temporary_file(self.directory)
         return descriptor
+
+    def read_back(self) -> None:
+        """Raise FileError unless the temporary file has the content that was written to it."""
+        try:
+            content = os.pread(self.descriptor, len(self.file.content) + 1, 0)
+        except OSError as error:
+            raise explain_error(error, self.file.path) from error
+        if content != self.file.content:
+            raise FileError(f"{self.file.path}: its new content was not stored correctly; check the disk")
 
     def link(self) -> bool:
         """Give the temporary file its final name, or return False if that name exists."""
@@ -166,6 +182,9 @@ def create_drafts(files: Sequence[NewFile]) -> Iterator[tuple[list[Draft], list[
             drafts.append(draft)
 
         sync([draft.descriptor for draft in drafts])
+        for draft in drafts:
+            if draft.file.is_read_back:
+                draft.read_back()
         yield drafts, list(directories.values())
 
 

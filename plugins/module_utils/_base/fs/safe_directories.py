@@ -354,7 +354,7 @@ def generate_temporary_name() -> str:
 
 def create_temporary_file(directory: int) -> tuple[str, int]:
     """Create a temporary file, lock it against cleanup by other runs, and return its name and descriptor."""
-    flags = os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW | os.O_CLOEXEC
+    flags = os.O_RDWR | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW | os.O_CLOEXEC
     while True:
         name = generate_temporary_name()
         file = os.open(name, flags, 0o600, dir_fd=directory)

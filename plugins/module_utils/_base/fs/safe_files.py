@@ -18,7 +18,8 @@ Invariants:
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Callable, Collection, Iterable, Sequence
+import dataclasses
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 
 from ..errors import FileMissing, KeyopsError
 from . import posix_files
@@ -26,12 +27,30 @@ from .draft_files import NewFile
 from .file_system import DEFAULT_LIMIT, ExistingFile, FileSystem, Protection
 
 _file_system: FileSystem = posix_files
+#: By the content that a file has, the content that readers get; see ``substitute_contents``.
+_substitutes: dict[bytes, bytes] = {}
 
 
 def use_file_system(file_system: FileSystem) -> None:
     """Use another implementation in this process. Only keyops-agent does, on Windows."""
     global _file_system  # noqa: PLW0603 - chosen once, when the program starts
     _file_system = file_system
+
+
+@contextlib.contextmanager
+def substitute_contents(contents: Mapping[bytes, bytes]) -> Iterator[None]:
+    """In check mode, read each file that has one of these contents as if an earlier step had replaced that."""
+    _substitutes.update(contents)
+    try:
+        yield
+    finally:
+        _substitutes.clear()
+
+
+def _substitute(file: ExistingFile | None) -> ExistingFile | None:
+    if file is None or not _substitutes:
+        return file
+    return dataclasses.replace(file, content=_substitutes.get(file.content, file.content))
 
 
 def read_file(path: str, limit: int = DEFAULT_LIMIT, follow_links: bool = False) -> bytes:
@@ -53,7 +72,7 @@ def read_existing(path: str, limit: int = DEFAULT_LIMIT, follow_links: bool = Fa
     Raises:
         FileError: As for ``read_file``.
     """
-    return _file_system.read_existing(path, limit, follow_links)
+    return _substitute(_file_system.read_existing(path, limit, follow_links))
 
 
 def read_key_file(path: str, limit: int = DEFAULT_LIMIT) -> ExistingFile | None:
@@ -65,7 +84,7 @@ def read_key_file(path: str, limit: int = DEFAULT_LIMIT) -> ExistingFile | None:
     Raises:
         FileError: As for ``read_file``, or another user could redirect the link to another key.
     """
-    return _file_system.read_key_file(path, limit)
+    return _substitute(_file_system.read_key_file(path, limit))
 
 
 def write_new(files: Sequence[NewFile]) -> list[bool]:

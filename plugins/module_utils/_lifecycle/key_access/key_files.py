@@ -24,7 +24,8 @@ NEW_MODE = 0o600
 #: An RSA-16384 key in PEM has 13 kB. Firefox's key4.db, whose error names the export command, has 288 kB.
 MAX_KEY_FILE_SIZE = 1024 * 1024
 HOW_TO_REENCRYPT = (
-    "To change a passphrase, first re-encrypt the file on the host (docs/how-to/change-a-key.md, Change the passphrase)"
+    "To change a passphrase, give the key's item in keyops_keys the former one as old_passphrase, or '' for none "
+    "(docs/how-to/change-a-key.md, Change the passphrase)"
 )
 
 

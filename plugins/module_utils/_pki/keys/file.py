@@ -90,6 +90,12 @@ def is_encrypted(data: bytes) -> bool:
         return _detect_format(data).encrypted
 
 
+def is_traditional(data: bytes) -> bool:
+    """Return whether the private key in a file's content is PKCS#1, SEC1 or DSA; raise KeyUnreadable without one."""
+    with _as_key_unreadable():
+        return _detect_format(data).container == "traditional"
+
+
 def check_only_key(data: bytes) -> None:
     """Raise KeyUnreadable if a key file has other PEM blocks, such as certificates, that would be lost with it."""
     with _as_key_unreadable():

@@ -15,7 +15,7 @@ from ..._base.remedy_rows import offer
 
 #: By option, why it cannot apply.
 _INAPPLICABLE = {
-    "passphrase": "an encrypted identity file is not supported",
+    **dict.fromkeys(("passphrase", "old_passphrase"), "an encrypted identity file is not supported"),
     "pin": "an age identity is not on a token",
     **dict.fromkeys(
         ("request", "issuer", "certificate", "certificates", "leaf", "chain", "fullchain"),

@@ -265,8 +265,14 @@ def _check_values(item: Declaration) -> None:
         item.require_parsed()
         age_options.check(item.options)
         _check_pattern(item)
+        _check_old_passphrase(item)
     except OptionError as error:
         raise OptionError(f"{item.key}: {error}") from error
+
+
+def _check_old_passphrase(item: Declaration) -> None:
+    if item.has_old_passphrase and item.location.capabilities.unlocked_by != "passphrase":
+        raise OptionError("old_passphrase: applies only to a key file; for a token, set old_pin in keyops_tokens")
 
 
 def _check_pattern(item: Declaration) -> None:

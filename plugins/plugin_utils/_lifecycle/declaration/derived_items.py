@@ -18,7 +18,7 @@ from ....module_utils._lifecycle.rotation.rotation_files import RotationPaths, b
 from ..._items.declarations import Declaration
 
 #: The options that a successor does not inherit.
-_NOT_INHERITED = ("regenerate", "certificate", "certificates", "certificate_on_token")
+_NOT_INHERITED = ("regenerate", "certificate", "certificates", "certificate_on_token", "old_passphrase")
 #: The options of a key that also apply to its old keys.
 _INHERITED = ("passphrase", "pin", "usage", "destroy_unarchived")
 #: The options that say how a key is stored, and therefore its recovered successor and predecessors too.

@@ -23,6 +23,7 @@ from typing import Any, Generic
 from ....module_utils._base.errors import FormatError
 from ....module_utils._protocol.batch import BatchReply, BatchStep, StepReply
 from ....module_utils._protocol.disk_keys import DiskItem
+from ....module_utils._protocol.passphrases import Change
 from ....module_utils._protocol.step import AnyStep, ReplyT, RequestT, RowT, Step
 from ..._ansible.host_connection import HostConnection
 from ..._ansible.host_reply import AnyHostReply, HostFailed, HostReply, SendStep, explain_malformed_reply
@@ -116,6 +117,7 @@ class BatchConnection(HostConnection, abc.ABC):
     Attributes:
         volumes: The host's unvalidated report on the disks, once a call has returned one.
         warnings: The warnings of the calls themselves, which belong to no step.
+        predicted_passphrases: In check mode, the changes of passphrases that each batch must presume.
     """
 
     def __init__(self, send: SendStep, disks: Sequence[DiskItem], withheld_options: Mapping[str, object]) -> None:
@@ -128,6 +130,7 @@ class BatchConnection(HostConnection, abc.ABC):
         super().__init__(send)
         self.volumes: object = None
         self.warnings: list[str] = []
+        self.predicted_passphrases: list[Change] = []
         self._disks = declared_disks.list_to_inspect(disks)
         self._withheld_options = withheld_options
         self._queued: list[StepCall] = []

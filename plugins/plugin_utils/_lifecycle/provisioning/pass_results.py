@@ -65,6 +65,7 @@ class ProvisionedValues(TypedDict, total=False):
     changed_keys: list[str]
     #: The keys in whose existing archive records nothing but the certificates has changed.
     _only_new_certificates: list[str]
+    _new_passphrases: list[str]
 
 
 @dataclass
@@ -75,6 +76,7 @@ class PassOutcome:
         further: The outcomes of checks and moves around the pass, which have no return value of their own.
         errors: By key reference, the first problem of each key that has failed.
         fatal: The outcome that has stopped the pass, if any.
+        new_passphrases: The keys whose passphrase was changed before the pass.
     """
 
     generated: Outcome[private_key.Row] = field(default_factory=Outcome)
@@ -84,6 +86,7 @@ class PassOutcome:
     further: list[Outcome[None]] = field(default_factory=list)
     errors: dict[str, ErrorRow] = field(default_factory=dict)
     fatal: Outcome[Any] | None = None
+    new_passphrases: Sequence[str] = ()
 
     @property
     def request_rows(self) -> Sequence[csr.Row]:
@@ -148,6 +151,8 @@ def build_result(outcome: PassOutcome) -> TaskResult:
             result[name].pop("diff", None)
     if outcome.certified:
         result["certified"].pop("msg", None)  # the task's own message repeats it
+    if outcome.new_passphrases:
+        result["_new_passphrases"] = list(outcome.new_passphrases)
     for part in outcomes:
         if part.diff:
             result.setdefault("diff", []).extend(part.diff)

@@ -76,6 +76,8 @@ class ProvisioningConnection(BatchConnection):
             "steps": [call.encode({}) for call in steps],
             "inspections": [call.encode({}) for call in inspections],
         }
+        if self.predicted_passphrases:
+            request["predicted_passphrases"] = self.predicted_passphrases
         reply = self._send_batch(BATCH, request, **lists)
         if "held" in reply:
             raise KeysHeld(reply["held"])

@@ -64,6 +64,8 @@ class RotationConnection(BatchConnection):
             steps=[self._encode(call) for call in steps],
             inspections=[self._encode(call) for call in inspections],
         )
+        if self.predicted_passphrases:
+            request["predicted_passphrases"] = self.predicted_passphrases
         reply = self._send_batch(BATCH, request, **self._withheld_options)
         with explain_malformed_reply("its keys"):
             if not set(reply["overtaken"]) <= {key["key"] for key in request["watched"]}:

@@ -58,6 +58,7 @@ class RotatedValues(TypedDict, total=False):
     instructions: list[str]
     has_trust_files: bool
     progress: DumpedProgress
+    _new_passphrases: list[str]
     _plan: ApplyPlan
 
 
@@ -185,7 +186,10 @@ def _is_time_for_outdated(state: RotationState) -> bool:
 def build_changes(state: RotationState) -> TaskResult:
     """Return the members of a result that report what the task has changed."""
     warnings = [*state.connection.warnings, *state.warnings]
-    return {"changed": state.changed, "diff": state.diff, "warnings": list(dict.fromkeys(warnings))}
+    changes: TaskResult = {"changed": state.changed, "diff": state.diff, "warnings": list(dict.fromkeys(warnings))}
+    if state.new_passphrases:
+        changes["_new_passphrases"] = list(state.new_passphrases)
+    return changes
 
 
 def _list_expiry_times(progress: Progress) -> dict[str, str | None]:

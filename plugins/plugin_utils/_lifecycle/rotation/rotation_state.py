@@ -52,6 +52,7 @@ class RotationState:
         discarded, prepared, switched: The keys for which this task has taken that step, which it does not repeat.
         read_trusted_roots: Evaluates ``keyops_trusted_roots``.
         partners: By key reference, the other hosts of a shared key that this task may switch.
+        new_passphrases: The keys whose passphrase this task has changed.
     """
 
     params: Options = field(repr=False)
@@ -75,6 +76,7 @@ class RotationState:
     prepared: set[str] = field(default_factory=set)
     switched: set[str] = field(default_factory=set)
     partners: dict[str, list[str]] = field(default_factory=dict)
+    new_passphrases: Sequence[str] = ()
     changed: bool = False
     diff: list[Diff] = field(default_factory=list)
     warnings: list[str] = field(default_factory=list)

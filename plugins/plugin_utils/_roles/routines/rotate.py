@@ -170,7 +170,8 @@ class Rotate(Routine[Inputs]):
         self._accept(result.values, result.failure)
 
     def _accept(self, values: RotatedValues, failure: Failure | None) -> None:
-        self._values = values
+        new_passphrases = [*self._values.get("_new_passphrases", ()), *values.get("_new_passphrases", ())]
+        self._values = {**values, "_new_passphrases": new_passphrases} if new_passphrases else values
         self._failure = failure
         dumped = values.get("progress")
         self._progress = Progress.load(dumped) if dumped else None

@@ -17,6 +17,7 @@ from ..._ansible.failures import Failure
 from ..._ansible.module_calls import CallResult
 from ..._items.declarations import Declaration
 from ..._lifecycle.declaration import declared_keys
+from ..._lifecycle.operations import passphrase_changes
 from ..._lifecycle.provisioning import service_outcomes
 from ..._tasks import key_services
 from ..errands import calls, kinds, order
@@ -135,7 +136,7 @@ class Services:
         from ..._lifecycle.trust import members
 
         run = self._run
-        items = declared_keys.select(self._declared, "key_services", self._settings.issuer, True, run.warn)
+        items = declared_keys.select(self._list_declared(), "key_services", self._settings.issuer, True, run.warn)
         membership = members.Membership(run.play, caller, f"{run.scope} {caller}", predicted_keys)
 
         def call(step: members.TrustStep) -> CallResult[members.TrustValues]:
@@ -201,14 +202,17 @@ class Services:
         self._run.wait()
         return {name: _read_report(ticket.answer) for name, ticket in tickets.items()}
 
+    def _list_declared(self) -> Sequence[Declaration]:
+        return passphrase_changes.with_current_passphrases(self._run.play.host, self._declared)
+
     def _select_items(self, keys: Sequence[str] | None) -> list[declared_keys.ModuleItem]:
         settings = self._settings
         if keys is None:
             return declared_keys.select(
-                self._declared, "key_services", settings.issuer, settings.has_tasks, self._run.warn
+                self._list_declared(), "key_services", settings.issuer, settings.has_tasks, self._run.warn
             )
         wanted = set(keys)
-        selected = [item for item in self._declared if item.key in wanted]
+        selected = [item for item in self._list_declared() if item.key in wanted]
         return declared_keys.select(selected, "key_services", settings.issuer, True, self._run.warn)
 
     def _run_user_tasks(self, switched: Sequence[Mapping[str, Any]], runs_handlers: bool) -> str | None:

@@ -114,7 +114,10 @@ def check_nothing_leaks(step: Transition) -> Iterator[str]:
     keys = {copy.key for copy in step.before.copies + step.after.copies}
     for parcel in step.after.parcels.values():
         keys.update(step.ledger.keys[key_id] for key_id in parcel.keys)
-    needles = {"the passphrase": [services.PASSPHRASE.encode()], "an age identity": [b"AGE-SECRET-KEY-1"]}
+    needles = {
+        "the passphrase": [services.PASSPHRASE.encode(), services.OTHER_PASSPHRASE.encode()],
+        "an age identity": [b"AGE-SECRET-KEY-1"],
+    }
     needles.update({key.name: _list_encodings(key.private_key) for key in keys})
     needles["a disk's passphrase"] = [luks_images.PASSPHRASE.encode()]
     needles["a person's password"] = [password.encode() for password in step.ledger.parcel_reader.list_passwords()]

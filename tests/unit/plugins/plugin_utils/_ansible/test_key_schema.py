@@ -70,5 +70,5 @@ def test_every_suboption_of_a_module_is_declared_or_has_another_source(module):
 
 def test_every_option_has_a_known_consumer():
     for name, option in key_schema.OPTIONS.items():
-        assert option.consumers or name in ("purpose", "names")
+        assert option.consumers or name in ("purpose", "names", "old_passphrase")
         assert set(option.consumers) <= set(declared_keys.MODULES)

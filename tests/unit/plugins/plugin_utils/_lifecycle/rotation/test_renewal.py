@@ -394,10 +394,10 @@ def test_another_passphrase_is_refused_with_the_way_to_change_one(site):
     site.provision(encrypted, plain)
     for item in (encrypted, plain):
         item["passphrase"] = "second example phrase"
-        with pytest.raises(KeyopsError, match="first re-encrypt the file") as refusal:
+        with pytest.raises(KeyopsError, match="as old_passphrase") as refusal:
             site.provision(item)
         assert "partial_idempotence" not in str(refusal.value)  # it would keep the key
-    assert "first re-encrypt the file" in site.rotate(encrypted)["msg"]
+    assert "as old_passphrase" in site.rotate(encrypted)["msg"]
     site.rotate(plain)
     assert any("passphrase of its item" in warning for warning in site.roles.warnings)
 
@@ -410,7 +410,7 @@ def test_an_old_key_with_the_former_passphrase_is_named_with_the_way_to_change_i
     Path(item["key"]).write_bytes(story.openssl("pkey", "-in", item["key"], "-passin", "stdin", stdin=passphrase))
     site.rotate(item)
     (warning,) = site.roles.warnings
-    assert "first re-encrypt the file" in warning and "named like an old key" in warning
+    assert "as old_passphrase" in warning and "named like an old key" in warning
 
 
 def test_the_crl_is_renewed_when_no_key_is_due(site, advance):

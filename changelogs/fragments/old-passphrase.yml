@@ -1,0 +1,5 @@
+---
+minor_changes:
+  - >-
+    keyops_keys - the option ``old_passphrase`` changes, adds or removes the passphrase of a key file. The roles ``apply``, ``provision`` and ``rotate``
+    re-encrypt the file, its successor and its old keys with the item's ``passphrase``, and reload no service for that.
