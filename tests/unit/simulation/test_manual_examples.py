@@ -136,7 +136,7 @@ def test_a_key_gets_a_name_and_a_passphrase_and_outlives_its_item(reader):
     (with_passphrases,) = read_blocks(CHANGE_PAGE, "Change the passphrase", "yaml")
     host.update(reader.load(with_passphrases))
     for old, new in (("", "first-phrase"), ("first-phrase", "second-phrase")):
-        host.update(www_passphrase=new, www_passphrase_of_last_year=old)
+        host["keyops_keys"][0].update(passphrase=new, old_passphrase=old)
         assert reader.run("provision").changed
         assert not reader.run("provision").changed
 

@@ -45,7 +45,7 @@ def test_a_change_is_predicted_and_made_once_without_a_reload(simulation, host, 
     assert predicted.screen.count(f"the passphrase would be changed for {item['key']}") == 1
     outcome = simulation.run(Run(playbook))
     assert outcome.succeeded and outcome.changed and is_changed(item)
-    assert "passphrase changed" in outcome.screen and "No key was changed" not in outcome.screen
+    assert "re-encrypted" in outcome.screen and "No key was changed" not in outcome.screen
     assert not simulation.run(Run(playbook)).changed
     assert host.list_services()["www"] == service
 

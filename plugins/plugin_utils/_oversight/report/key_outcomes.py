@@ -325,6 +325,7 @@ def _read_provision_steps(result: ProvisionResult) -> Iterator[KeyOutcome]:
     certificate_rows: list[key_certificate.Row] = result.get("certified", {}).get("results") or []
     certified = {row["key"] for row in certificate_rows if row["changed"]}
     only_certified = {key for key in result.get("_only_new_certificates", ()) if key in certified}
+    yield from _read_new_passphrases(result)
     yield from _read_generated(result.get("generated", {}))
     yield from _read_archived(result.get("archived", {}), only_certified)
     yield from _read_changes(result.get("requested", {}), "given a CSR")
@@ -338,6 +339,11 @@ def _read_provision_steps(result: ProvisionResult) -> Iterator[KeyOutcome]:
             yield KeyOutcome(subject, f"NOT certified ({pending})", True, is_pending=True)
         elif row["problem"]:
             yield KeyOutcome(subject, "certified" if row["changed"] else "NOT certified", not row["changed"])
+
+
+def _read_new_passphrases(result: ProvisionResult | RotationResult) -> Iterator[KeyOutcome]:
+    for key in result.get("_new_passphrases", ()):
+        yield KeyOutcome(Subject(key), "re-encrypted")
 
 
 def _describe_pending(held: key_certificate.HeldRow | None) -> str | None:
@@ -369,6 +375,7 @@ def _read_disks(rows: Iterable[disk_keys.Row]) -> Iterator[KeyOutcome]:
 
 def _read_rotate(result: RotationResult) -> Iterator[KeyOutcome]:
     """Yield the outcomes of rotating keys and renewing certificates."""
+    yield from _read_new_passphrases(result)
     outcomes = result.get("outcomes")
     if outcomes is None:
         yield from _read_failure(result)
