@@ -10,7 +10,9 @@ import pytest
 from simulation.checks.passphrases import has_passphrase
 from simulation.player import playbooks
 from simulation.player.runs import Run
+from simulation.runner import Manner
 from simulation.services import OTHER_PASSPHRASE, PASSPHRASE
+from simulation.steps.keys import restore_lost_keys
 
 pytestmark = pytest.mark.system
 
@@ -89,6 +91,14 @@ def test_the_other_playbooks_accept_the_option(simulation, host):
     for playbook in ("archive", "audit", "status", "validate"):
         outcome = simulation.run(Run(playbook))
         assert outcome.succeeded, outcome.message
+
+
+def test_a_lost_key_is_recovered_with_the_new_passphrase(simulation, host):
+    item = host.items["mail"]
+    request_change(item)
+    host.delete_key(item["key"])
+    restore_lost_keys(simulation, host, Manner())
+    assert is_changed(item)
 
 
 @pytest.mark.parametrize(

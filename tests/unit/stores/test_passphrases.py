@@ -13,6 +13,7 @@ from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import pkcs12
 from faults.durable_steps import run_until_step
+from key_files import file_acl
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.host_task import HostTask
@@ -109,6 +110,13 @@ def test_a_kill_at_any_point_leaves_files_that_one_passphrase_opens(tmp_path):
         if not ending.was_killed:
             break
     assert progress == {0, 1, 2, 3, 4}
+
+
+def test_an_acl_stays(tmp_path):
+    path = write_key(tmp_path / "a.key")
+    file_acl.let_group_read(path, os.getgid())
+    assert run(tmp_path, describe(path)).changed
+    assert file_acl.group_can_read(path, os.getgid())
 
 
 def test_a_passphrase_is_added_and_removed(tmp_path):
