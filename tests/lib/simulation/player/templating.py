@@ -102,10 +102,9 @@ class Variables(Mapping):
         return parts[0]
 
     def _query(self, plugin: str, *terms: str, **options: object) -> object:
-        if plugin == "keyops.lifecycle.declared_keys":
-            lookup = importlib.import_module(f"{PLUGINS}.lookup.declared_keys").LookupModule(
-                templar=_LookupTemplar(self)
-            )
+        if plugin in ("keyops.lifecycle.declared_keys", "keyops.lifecycle._unreadable_lists"):
+            name = plugin.removeprefix("keyops.lifecycle.")
+            lookup = importlib.import_module(f"{PLUGINS}.lookup.{name}").LookupModule(templar=_LookupTemplar(self))
             return lookup.run(list(terms), self.unevaluated, **options)
         return self._look_up(plugin, *terms, **options)
 
