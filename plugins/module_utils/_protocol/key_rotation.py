@@ -119,6 +119,8 @@ class InspectionRow(CurrentCertificate):
     has_other_protection: bool
     #: Whether its certificate or CSR exists. For a missing key, that shows that there was one.
     has_public_files: bool
+    #: Whether a new key waits in ``rotation_dir`` for its first certificate.
+    is_staged: bool
     #: A switch to the successor has started, and the services have not been notified.
     begun: bool
     old_key_id: str | None

@@ -97,7 +97,18 @@ def test_every_failed_host_is_counted_and_no_log_hides_its_cause(tmp_path: Path)
 @pytest.mark.full
 @pytest.mark.parametrize(
     "playbook",
-    ["archive", "deliver", "prepare", "provision", "recover", "recover_data", "request", "restore_host", "rotate"],
+    [
+        "apply",
+        "archive",
+        "deliver",
+        "prepare",
+        "provision",
+        "recover",
+        "recover_data",
+        "request",
+        "restore_host",
+        "rotate",
+    ],
 )
 def test_an_error_gives_one_failure_with_its_class_and_then_the_summary(tmp_path: Path, playbook: str) -> None:
     variables = {

@@ -56,6 +56,7 @@ def test_the_tasks_of_one_more_host_are_limited(fleet: CountedFleet) -> None:
     assert 0 < count_tasks(fleet, Run("archive")) <= 2
     assert 0 < count_tasks(fleet, Run("rotate", limit="host0,host1")) <= 2
     assert 0 < count_tasks(fleet, Run("rotate")) <= 3  # the first host, ca, asks for no CRL
+    assert 0 < count_tasks(fleet, Run("apply", limit="host0,host1")) <= 2
     key_ids = [key_id(fleet.directory / host / "mail.key") for host in fleet.names]
     assert 0 < count_tasks(fleet, Run("rotate", {"keyops_rotate_key_ids": key_ids})) <= 7
 

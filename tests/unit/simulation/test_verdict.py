@@ -68,7 +68,8 @@ def test_a_host_that_its_own_task_has_ended_is_named_and_fails_no_run(fleet):
     assert [row["host"] for row in outcome.artifacts["keyops_result"]["failed_keys"]] == ["host0"]
 
 
-def test_a_problem_fails_its_host_although_the_play_has_ended(fleet):
+@pytest.mark.parametrize("playbook", ["rotate", "apply"])
+def test_a_problem_fails_its_host_although_the_play_has_ended(fleet, playbook):
     (due,) = add_due_keys(fleet, "host0")
     end_play_on(fleet, "host0")
     for host in ("host0", "host1"):
@@ -76,19 +77,20 @@ def test_a_problem_fails_its_host_although_the_play_has_ended(fleet):
         damaged.parent.mkdir(mode=0o700, exist_ok=True)
         damaged.write_text("damaged")
 
-    outcome = fleet.measure(Run("rotate")).outcome
+    outcome = fleet.measure(Run(playbook)).outcome
 
     failures = list_failures(outcome)
     assert sorted(failures) == ["host0", "host1"]
     assert all("damaged.key" in message and due["key"] not in message for message in failures.values())
 
 
-def test_a_host_that_was_waiting_for_its_turn_fails_the_run(fleet):
+@pytest.mark.parametrize("playbook", ["provision", "apply"])
+def test_a_host_that_was_waiting_for_its_turn_fails_the_run(fleet, playbook):
     fleet.root["issuer"] = {"tasks": {"certify": str(fleet.directory / "certify.yml")}}
     (fleet.directory / "certify.yml").write_text(json.dumps(END_PLAY))
     fleet.add_key("host0", "www", "authentication", "ca")
 
-    outcome = fleet.measure(Run("provision")).outcome
+    outcome = fleet.measure(Run(playbook)).outcome
 
     failures = list_failures(outcome)
     assert list(failures) == ["host0"]
@@ -108,7 +110,7 @@ def test_the_work_of_an_earlier_playbook_is_no_evidence_of_a_visit(fleet):
     assert "was not visited" in list_failures(outcome)["host4"]
 
 
-@pytest.mark.parametrize("playbook", ["provision", "archive", "audit"])
+@pytest.mark.parametrize("playbook", ["apply", "provision", "archive", "audit"])
 def test_the_verdict_counts_an_unreachable_host(fleet, playbook):
     for host in ("host0", "host1"):
         fleet.add_key(host, "mail", "key_agreement")

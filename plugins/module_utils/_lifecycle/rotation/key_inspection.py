@@ -80,6 +80,7 @@ def build_row(store: RotatingStore, rotation: Rotation, state_dir: str, warnings
         "foreign": current is not None and current.is_foreign,
         "has_other_protection": current is not None and current.has_other_protection,
         "has_public_files": rotation_certificates.has_public_files(item),
+        "is_staged": rotation_certificates.is_staged(item),
         "begun": rotation.pending_switch is not None,
         "old_key_id": switch.old_key_id if switch else None,
         "next_key_id": next_key_id,

@@ -302,6 +302,13 @@ def has_public_files(item: KeyItem) -> bool:
     return any(path and os.path.exists(path) for path in (item["certificate"], item["request"]))
 
 
+def is_staged(item: KeyItem) -> bool:
+    """Return whether provisioning has left a combined file in ``rotation_dir``, to wait for its first certificate."""
+    if not item["rotation_dir"] or item["certificate"] != item["key"]:
+        return False
+    return os.path.exists(rotation_files.build_staged_path(item["key"], item["rotation_dir"]))
+
+
 def _read_current(item: KeyItem) -> CertificateFile | None:
     """Read the certificate file that a key's options (``item``) name; return None if it is not set or is missing."""
     if not item["certificate"]:

@@ -44,10 +44,10 @@ class ApplyPlan(TypedDict):
     is_idle: bool
 
 
-def choose_treatment(plan: KeyPlan, exists: bool, replaces_lost: bool) -> Treatment:
-    """Return what provisioning does with a key that has this plan."""
+def choose_treatment(plan: KeyPlan, exists: bool, may_replace: bool) -> Treatment:
+    """Return what provisioning does with a key that has this plan. ``may_replace`` applies to one that has vanished."""
     if not exists:
-        return Treatment.FIRST if replaces_lost or not plan.problem else Treatment.NOTHING
+        return Treatment.FIRST if may_replace or not plan.problem else Treatment.NOTHING
     if plan.step is NextStep.CERTIFY:
         is_uncertified = all(reason.check is Check.UNCERTIFIED for reason in plan.reasons)
         return Treatment.FIRST if is_uncertified else Treatment.PERMISSIONS
@@ -92,7 +92,8 @@ def _treat(state: RotationState, key: str) -> Treatment:
     if planned.inspected.is_delivered:
         return Treatment.EVERYTHING
     replaces_lost = state.items.get_declaration(key).options.get("lost") == "replace"
-    return choose_treatment(planned.plan, planned.row["key_id"] is not None, replaces_lost)
+    # The CSR of a staged key is that of the new key, and no trace of a former one.
+    return choose_treatment(planned.plan, planned.row["key_id"] is not None, replaces_lost or planned.row["is_staged"])
 
 
 def _is_idle(state: RotationState) -> bool:

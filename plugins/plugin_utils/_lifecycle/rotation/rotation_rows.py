@@ -29,6 +29,7 @@ _INSPECTION_FIELDS = {
     "foreign": bool,
     "has_other_protection": bool,
     "has_public_files": bool,
+    "is_staged": bool,
     "is_restored": bool,
     "has_fixed_name": bool,
     "is_lost_at_switch": bool,
