@@ -496,6 +496,9 @@ def _describe_location(
     if row["problem"] == _NOT_INSPECTED:
         return f"{row['key']} was not inspected, because {_NOT_INSPECTED}; add one to check it. The vault has {key}"
 
+    if row["state"] == "unreadable" and not row["named"]:  # a healthy key of a role may only lack its passphrase here
+        return f"{row['key']} has no item in keyops_keys, and cannot be read ({row['problem']}). The vault has {key}"
+
     move = "move it away to recover the archived key"
     if row["state"] in ("other", "unreadable"):
         offer(move, "move_file", path=row["key"])

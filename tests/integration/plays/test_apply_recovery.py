@@ -179,5 +179,5 @@ def test_the_playbook_recovers_a_key_of_the_inventory_and_needs_the_restorers_lo
     refused = team.project.run("apply", *RECOVER, "-e", json.dumps(only_archiver)).require_failure()
     assert "logins.restorer: is missing" in refused
 
-    assert re.search(r"mail\.key:? +recovered", team.project.run("apply", *RECOVER).require_success())
+    assert re.search(r"mail\.key \w+: recovered", team.project.run("apply", *RECOVER).require_success())
     assert key.exists()

@@ -90,3 +90,13 @@ def test_lost_keys_without_items_get_a_request_command_that_works(simulation, pl
         outcome = play(simulation, "request", variables, keyops_keys=[])
         assert outcome.succeeded, outcome.message
         assert "finish its recovery there" in outcome.screen
+
+
+def test_request_does_not_advise_moving_an_unreadable_key_without_an_item(simulation):
+    path = lose(simulation, "backup").items["backup"]["key"]
+    Path(path).write_text("only its role can read this")
+
+    outcome = play(simulation, "request", HOST | {"keyops_reason": "a test"}, keyops_keys=[])
+
+    assert "has no item in keyops_keys, and cannot be read" in outcome.screen
+    assert "move it away" not in outcome.screen
