@@ -42,6 +42,10 @@ HISTORIES = {
     """,
 }
 LONG_HISTORIES = {
+    "a role without a line applies several edits": """
+        fleet role=signing
+        edit_and_apply host=host1 item=www set=algorithm add_name=yes add=mail from_role=yes
+    """,
     "a person loses a device": """
         fleet
         add_station

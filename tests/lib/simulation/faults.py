@@ -137,6 +137,7 @@ class Fault:
             outcome.remedies += other.remedies
             outcome.output += other.output
             outcome.screen += other.screen
+            outcome.warnings += other.warnings
         return outcome
 
 

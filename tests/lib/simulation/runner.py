@@ -15,7 +15,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from unittest import mock
 
-from simulation import checks, faults, knowledge, locations, speedups
+from simulation import checks, faults, knowledge, locations, order_book, speedups
 from simulation.checks import repetition
 from simulation.checks.messages import StatusCheck
 from simulation.checks.transition import Transition
@@ -118,7 +118,7 @@ class Simulation:
         self._record_last_days(run)
         if "keyops_accept_rollback" in run.variables and not run.check_mode:
             self.ledger.forgotten_holds.clear()
-        with mock.patch.dict(os.environ, self.world.build_environment()):
+        with mock.patch.dict(os.environ, self.world.build_environment()), order_book.record() as orders:
             if fault:
                 outcome = fault.play(self._play, self.world, run)
             else:
@@ -135,7 +135,7 @@ class Simulation:
         if fault:
             self.counts[f"fault: {fault.kind} {'strikes' if fault.has_struck else 'comes too late'}"] += 1
 
-        step = Transition(self.world, self.ledger, run, fault, outcome, before, self.state)
+        step = Transition(self.world, self.ledger, run, fault, outcome, before, self.state, tuple(orders))
         for check in checks.ALL:
             if check in checks.NEED_TRUE_TIME and CONTROLLER in self.world.clock.errors:
                 continue

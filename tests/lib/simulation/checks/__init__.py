@@ -13,6 +13,7 @@ from __future__ import annotations
 from simulation.checks import (
     agents,
     application,
+    apply,
     certificate_status,
     clocks,
     deliveries,
@@ -140,6 +141,9 @@ ALL = (
     application.check_good_matches_are_archived,
     application.check_signing_matches_are_not_archived,
     application.check_matches_are_unchanged,
+    apply.check_host_matches_its_items,
+    apply.check_vanished_keys_are_not_replaced,
+    apply.check_certificates_are_ordered_once,
     remedies.check_each_failure_has_a_remedy,
 )
 #: A controller with a wrong clock cannot know what is due, and so cannot keep these. clocks.py has what it must keep.

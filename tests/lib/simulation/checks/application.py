@@ -24,7 +24,7 @@ def check_good_matches_are_archived(step: Transition) -> Iterator[str]:
     A failed run may name a good match instead, as when the policy refuses it. Extra variables may select other hosts.
     """
     is_selected = step.run.limit in (None, APPLICATION_HOST) and not step.run.variables
-    if step.run.playbook not in ("archive", "provision") or step.run.check_mode or not is_selected:
+    if not step.run.includes("archive", "provision") or step.run.check_mode or not is_selected:
         return
     matches = _list_matches(step)
     good = {copy.path: copy.key for copy in step.before.copies if copy.path in matches and not copy.key.signs}

@@ -38,7 +38,7 @@ def check_status_of_certificates(step: Transition) -> Iterator[str]:
 
     crl = step.after.crl
     has_issuer = not step.world.is_ca_behind_tasks and any(_uses_the_ca(host) for host in step.list_hosts())
-    if step.run.playbook == "rotate" and crl is not None and has_issuer:
+    if step.run.includes("rotate") and crl is not None and has_issuer:
         for ca in status["certificates"]["cas"]:
             if ca["name"] == crl.issuer.rfc4514_string():
                 require(ca["crl_expires"] == crl.next_update_utc.strftime(_TIME_FORMAT), _PROMISE, f"the CRL of {ca}")
@@ -141,7 +141,7 @@ def _list_observed_items(step: Transition, host: Host) -> list[dict]:
         delivered.update(entry["key"] for entry in export["keys"] if entry["key"] not in step.after.files)
 
     items = list(host.items.values())
-    if step.run.playbook == "provision":
+    if step.run.includes("provision"):
         return [item for item in items if item["key"] not in delivered]
     if step.run.playbook == "deliver":
         return [item for item in items if item["key"] in delivered]
@@ -166,7 +166,7 @@ def _check_host(step: Transition, host: Host, rows: dict[str, dict]) -> Iterator
         require(row and row["key_id"] == pki.compute_key_id(chain[0].public_key()), _PROMISE, detail)
         require(row["expires"] == end.strftime(_TIME_FORMAT), _PROMISE, detail)
         require(not row["unverified"] or _awaits_rotate(step, item), _PROMISE, detail)
-        if step.run.playbook == "rotate" and f"{item['key']}.next" not in step.after.files:
+        if step.run.includes("rotate") and f"{item['key']}.next" not in step.after.files:
             require(row["state"] not in ("rolled_back", "revoked"), "3: unresolved", detail)
         is_usable = end > step.world.clock.now() and chain[0].serial_number not in step.ledger.told.revocations
         require(is_usable or row["state"] not in ("valid", "due"), _PROMISE, detail)
@@ -175,7 +175,7 @@ def _check_host(step: Transition, host: Host, rows: dict[str, dict]) -> Iterator
 
 def _awaits_rotate(step: Transition, item: dict) -> bool:
     """Return whether a key without services still has its predecessor beside it, so that only rotate can verify it."""
-    if step.run.playbook == "rotate" or item.keys() & {"reload", "restart", "verify"}:
+    if step.run.includes("rotate") or item.keys() & {"reload", "restart", "verify"}:
         return False
     return any(copy.is_predecessor and locations.belongs_to(copy.path, item) for copy in step.after.copies)
 

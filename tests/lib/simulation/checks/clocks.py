@@ -21,7 +21,7 @@ def check_valid_certificates_stay_valid(step: Transition) -> Iterator[str]:
 
     A banned key is replaced whatever the clocks say.
     """
-    if step.run.playbook != "rotate" or not step.world.clock.errors or step.is_mistyped:
+    if not step.run.includes("rotate") or not step.world.clock.errors or step.is_mistyped:
         return
     now = step.world.clock.now()
     for host in step.list_hosts():
@@ -51,7 +51,7 @@ def _is_valid(certificate: x509.Certificate, now: datetime.datetime) -> bool:
 def check_retention_has_passed(step: Transition) -> Iterator[str]:
     """Require that a rotation keeps an old decryption key for ``keyops_rotate_keep``, unless it is banned."""
     keep = step.world.variables.get("keyops_rotate_keep")
-    if step.run.playbook != "rotate" or not keep:
+    if not step.run.includes("rotate") or not keep:
         return
     period = datetime.timedelta(days=int(keep.removesuffix("d")))
     remaining = {(copy.key, copy.store) for copy in step.after.copies}

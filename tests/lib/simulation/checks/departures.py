@@ -63,7 +63,7 @@ def was_revoked_by_run(step: Transition, serial: int) -> bool:
 
 def check_former_employees_get_nothing(step: Transition) -> Iterator[str]:
     """Require that no run gives a former employee's item a new key or a new certificate."""
-    if step.is_mistyped or step.run.playbook not in ("provision", "rotate", "compromise"):
+    if step.is_mistyped or not step.run.includes("provision", "rotate", "compromise"):
         return
     for host in step.world.hosts:
         for name, item in host.list_present_items().items():
@@ -78,7 +78,7 @@ def check_former_employees_get_nothing(step: Transition) -> Iterator[str]:
 
 def check_keys_keep_their_owner(step: Transition) -> Iterator[str]:
     """Require that no run adds a former employee's key to another owner's history."""
-    if step.is_mistyped or step.run.playbook not in ("provision", "archive", "rotate", "compromise"):
+    if step.is_mistyped or not step.run.includes("provision", "archive", "rotate", "compromise"):
         return
     for key_id, revisions in step.before.vault.records.items():
         owners = {revision["key_owner"] for revision in revisions}

@@ -78,7 +78,7 @@ def _is_banned(step: Transition, copy: Copy) -> bool:
 
 def _is_requested(step: Transition, copy: Copy) -> bool:
     erases_token = any("destroy_objects" in entry for entry in copy.host.variables.get("keyops_tokens", ()))
-    if erases_token and locations.is_on_token(copy.path) and step.run.playbook == "provision":
+    if erases_token and locations.is_on_token(copy.path) and step.run.includes("provision"):
         return True
     return any(_asks_for_removal(step, copy, item) for item in _list_items(step, copy))
 

@@ -115,7 +115,7 @@ def check_stolen_keys_stay_unused(step: Transition) -> Iterator[str]:
         return
     for key, _certificate in step.list_new_certificates():
         require(key.key_id not in stolen, "4: certified again", f"{key.name} was stolen, and has a new certificate")
-    if step.run.playbook in ("provision", "rotate", "compromise"):
+    if step.run.includes("provision", "rotate", "compromise"):
         for path in _list_key_paths(step):
             key = step.after.find_key(path)
             is_restored = key is not None and key.key_id in stolen and step.before.find_key(path) is not key

@@ -100,7 +100,7 @@ def check_trust_files(step: Transition) -> Iterator[str]:
 def check_offline_root_is_not_missed(step: Transition) -> Iterator[str]:
     """Require that ``rotate`` and ``audit`` do not fail for the absent host of an offline root, until an expiry."""
     mesh = step.world.mesh
-    if not mesh or mesh.root_host.is_reachable or step.run.playbook not in ("rotate", "audit") or step.fault:
+    if not mesh or mesh.root_host.is_reachable or not step.run.includes("rotate", "audit") or step.fault:
         return
     for failure in step.outcome.failures:
         is_missed = failure.get("unreachable") and failure["host"] == mesh.root_host.name

@@ -41,6 +41,6 @@ def _check_item(step: Transition, item: dict) -> Iterator[str]:
     if item["key"] in paths and item["key"] not in unchanged:
         require(not unchanged, "2: old passphrase", f"{item['key']} has the new passphrase before {unchanged}")
         yield "2: the key in use gets its passphrase last"
-    if step.is_success_of("apply", "provision", "rotate") and not step.is_skipped(item):
+    if step.is_success_of("provision", "rotate") and not step.is_skipped(item):
         require(not unchanged, "2: old passphrase", f"the run succeeds, but has not changed {unchanged}")
         yield "2: success means the new passphrase"

@@ -90,7 +90,7 @@ def check_new_certificates(step: Transition) -> Iterator[str]:
 
         is_ca_restricted = policy.find_enforced("certificate_signing", "protection")
         is_ca_restricted = is_ca_restricted and not step.world.is_ca_behind_tasks
-        if is_ca_restricted and step.run.playbook == "provision" and not pki.is_self_issued(certificate):
+        if is_ca_restricted and step.run.includes("provision") and not pki.is_self_issued(certificate):
             is_first = not step.ledger.list_serials(step.before, item["certificate"])
             is_allowed = step.world.ca_token is not None or not is_first
             require(is_allowed, _PROMISE, f"a CA in a file has issued the first certificate of {item['key']}")

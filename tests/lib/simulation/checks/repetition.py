@@ -82,7 +82,7 @@ def is_repeatable(step: Transition) -> bool:
     ``decide`` then asks a new question, and ``restore_host`` tries to restore the keys. The same goes for a rotation
     that has renewed the certificate of a shared token key: if that key is still due, the next one refuses it.
     """
-    if step.run.playbook == "rotate" and _SHARED_TOKEN_KEY.search(step.outcome.screen):
+    if step.run.includes("rotate") and _SHARED_TOKEN_KEY.search(step.outcome.screen):
         return False
     if SWITCHED_ONCE in step.outcome.screen:  # it asks for the next run
         return False

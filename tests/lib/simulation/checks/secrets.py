@@ -44,7 +44,7 @@ def check_no_signing_key_is_archived(step: Transition) -> Iterator[str]:
                 require(not has_evidence, "2: signing key", f"{record['place']} of {record['host']} was archived")
                 yield "2: a newly sealed key does not sign"
 
-    if step.run.playbook in ("provision", "archive") and not step.run.check_mode:
+    if step.run.includes("provision", "archive") and not step.run.check_mode:
         for _key in list_mislabelled_keys(step):
             yield "2: a signing key is offered to the vault"
 

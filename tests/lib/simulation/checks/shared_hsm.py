@@ -55,7 +55,7 @@ def _is_switched_for(step: Transition, host: Host, name: str) -> bool:
 
     SoftHSM cannot relabel the old key, so the switch destroys it before the services are notified (shared-hsm.md).
     """
-    if step.run.playbook != "rotate" or name != TOKEN_TLS_KEY:
+    if not step.run.includes("rotate") or name != TOKEN_TLS_KEY:
         return False
     path = host.items[name]["certificate"]
     certified = {_read_key_id(step.after, path), _read_key_id(step.after, f"{path}.next")}
@@ -97,12 +97,12 @@ def check_declared_label_keeps_its_history(step: Transition) -> Iterator[str]:
 def _is_leaving(step: Transition, host: Host, name: str) -> bool:
     if step.run.playbook == "retire_host":
         return host.name in step.run.list_named_hosts()
-    return step.run.playbook == "provision" and host.items.get(name, {}).get("state") == "absent"
+    return step.run.includes("provision") and host.items.get(name, {}).get("state") == "absent"
 
 
 def check_switch_waits_for_all(step: Transition) -> Iterator[str]:
     """Require that a rotation does not begin to switch a key without one of its sharers, and names whom it awaits."""
-    if step.run.playbook != "rotate" or step.run.check_mode or step.is_mistyped:
+    if not step.run.includes("rotate") or step.run.check_mode or step.is_mistyped:
         return
     for host, name, key_id in _list_known_sharers(step):
         before = [key.key_id for key in tokens.list_keys_in_use(step.before, host, name)]

@@ -146,16 +146,16 @@ def check_success_means_in_order(step: Transition) -> Iterator[str]:
             continue
         if item.get("state") == "absent":
             may_stay = host.token.is_shared or "stays on the token" in step.outcome.screen
-            if step.run.playbook == "provision" and not may_stay:
+            if step.run.includes("provision") and not may_stay:
                 require(not in_use, "token: not removed", subject)
                 yield "token: an absent key is removed"
             continue
 
         require(len(in_use) == 1, "token: label", f"{len(in_use)} keys have the label of {subject}")
-        if step.run.playbook == "provision" and "certificate" in item:
+        if step.run.includes("provision") and "certificate" in item:
             certificate = x509.load_pem_x509_certificate(step.after.files[item["certificate"]])
             require(pki.compute_key_id(certificate.public_key()) == in_use[0].key_id, "token: certificate", subject)
-        elif step.run.playbook == "rotate" and in_use != list_keys_in_use(step.before, host, name):
+        if step.run.includes("rotate") and in_use != list_keys_in_use(step.before, host, name):
             _require_clean_switch(step, host, name)
             yield f"token: a key for {item['usage']} is rotated"
         yield f"token: a label has one key after {step.run.playbook}"
@@ -174,7 +174,7 @@ def _require_clean_switch(step: Transition, host: Host, name: str) -> None:
 
 def check_lost_key_is_not_replaced(step: Transition) -> Iterator[str]:
     """Require that no key takes the place of a lost and archived one, of which the host has a receipt, unasked."""
-    if step.run.playbook not in ("provision", "rotate") or step.run.check_mode or step.is_mistyped:
+    if not step.run.includes("provision", "rotate") or step.run.check_mode or step.is_mistyped:
         return
     for host in step.list_hosts():
         item = host.list_present_items().get(TOKEN_DECRYPTION_KEY)
@@ -192,7 +192,7 @@ def check_lost_key_is_not_replaced(step: Transition) -> Iterator[str]:
 
 def check_lost_signing_keys(step: Transition) -> Iterator[str]:
     """Require that a CA's key of a former token is replaced only on request, and any other one with a warning."""
-    if step.run.playbook != "provision" or step.run.check_mode or step.is_mistyped:
+    if not step.run.includes("provision") or step.run.check_mode or step.is_mistyped:
         return
     for host, name, item in list_token_items(step.list_hosts()):
         lost = step.ledger.lost_token_keys.get((host.token, name))
@@ -223,7 +223,7 @@ def check_certificates_on_tokens(step: Transition) -> Iterator[str]:
         if step.is_skipped(item):
             continue
         is_renewed = step.before.files.get(item["certificate"]) != step.after.files.get(item["certificate"])
-        is_wanted = item.get("certificate_on_token") and (is_renewed or step.run.playbook == "provision")
+        is_wanted = item.get("certificate_on_token") and (is_renewed or step.run.includes("provision"))
         if not is_wanted and not (is_renewed and _list_certificates(step.before, host, name)):
             continue
         installed = []

@@ -38,7 +38,11 @@ def require(condition: object, promise: str, detail: str) -> None:
 
 @dataclass(frozen=True)
 class Transition:
-    """One run of a playbook, with the state of the world before and after it."""
+    """One run of a playbook, with the state of the world before and after it.
+
+    Attributes:
+        orders: The certificates that were signed during the run, whether or not they have reached a host.
+    """
 
     world: World
     ledger: Ledger
@@ -47,6 +51,7 @@ class Transition:
     outcome: Outcome
     before: State
     after: State
+    orders: tuple[x509.Certificate, ...] = ()
 
     @property
     def is_mistyped(self) -> bool:
@@ -54,9 +59,9 @@ class Transition:
         return self.fault is not None and self.fault.kind == "typo"
 
     def is_success_of(self, *playbooks: str) -> bool:
-        """Return whether this is a real, correctly typed and successful run of one of these playbooks."""
+        """Return whether this is a real, correctly typed and successful run that includes one of these playbooks."""
         is_real = not self.run.check_mode and not self.is_mistyped
-        return is_real and self.outcome.succeeded and self.run.playbook in playbooks
+        return is_real and self.outcome.succeeded and self.run.includes(*playbooks)
 
     def is_skipped(self, item: dict) -> bool:
         """Return whether the run has told the operator that it skips an item: its owner has left, or it is a role's."""

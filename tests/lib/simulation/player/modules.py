@@ -154,6 +154,9 @@ def _own_process() -> Iterator[None]:
 class _Templar:
     """The part of Ansible's Templar that the collection uses."""
 
+    def __init__(self, loader: DataLoader | None = None) -> None:
+        """Ignore the loader, because no simulated lookup reads a file."""
+
     def copy_with_new_env(self, available_variables: dict) -> SimpleNamespace:
         template = Variables(available_variables).template
         return SimpleNamespace(template=template, is_template=lambda text: isinstance(text, Template))

@@ -18,7 +18,7 @@ from unittest import mock
 import jinja2
 from ansible import constants
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_logins
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import late_warnings, run_logins
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.plugin_errors import FilterFailed, LookupFailed
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._oversight.report import roll_call
 from simulation.player import modules, project
@@ -32,6 +32,7 @@ _KEYWORDS = {
     *("name", "vars", "when", "loop", "loop_control", "register", "failed_when", "changed_when", "check_mode"),
     *("run_once", "delegate_to", "ignore_errors", "ignore_unreachable", "become", "diff", "tags", "rescue", "always"),
     *("delegate_facts", "any_errors_fatal", "environment"),
+    "notify",  # no simulated play has a handler of its own
 }
 _INCLUDES = {f"ansible.builtin.{name}" for name in ("include_tasks", "import_tasks", "include_role", "import_role")}
 
@@ -52,6 +53,7 @@ def play(site: Site, run: Run) -> Outcome:
         mock.patch.object(constants, "DEFAULT_LOCAL_TMP", run_directory),
     ):
         goes_on = player.run_playbook(own_playbook or _PLAYBOOKS / f"{run.playbook}.yml", {})
+        late_warnings.display(player.warn)
     return replace(player.build_outcome(), allows_later_plays=goes_on)
 
 
@@ -178,6 +180,11 @@ class _Player:
         if host in self.site.hosts:
             variables.update(self.site.hosts[host], inventory_dir=str(self.site.inventory.parent))
         return variables
+
+    def warn(self, warning: str) -> None:
+        """Show a warning that belongs to no task."""
+        self._outcome.screen += json.dumps(warning)
+        self._outcome.warnings.append(warning)
 
     def build_outcome(self) -> Outcome:
         failures = [{"host": host, **result} for host, result in self._failures.items()]
@@ -385,6 +392,7 @@ class _Player:
         if isinstance(message, list) and "\n".join(map(str, message)) in (displayed or ()):
             message = None  # Ansible does not show the result of a task that has displayed its report
         self._outcome.screen += json.dumps([message, result.get("warnings"), displayed])
+        self._outcome.warnings += [*result.get("warnings", ()), *(displayed or ())]
         for remedy in result.get("remedies", ()):
             if {**remedy, "from": host} not in self._outcome.remedies:
                 self._outcome.remedies.append({**remedy, "from": host})

@@ -20,14 +20,6 @@ INVENTORY_LIST = "keyops_keys"
 NAMED_LIST = "keyops_keys__more"
 ROLE_LIST = "keyops_keys__app"
 
-_ROLE_TASKS = [
-    {
-        "name": "Generate, archive and certify the keys",
-        "ansible.builtin.include_role": {"name": "keyops.lifecycle.provision"},
-        "vars": {"keyops_keys": "{{ app_keyops_keys }}"},
-    }
-]
-
 
 def write(site: Site, run: Run) -> tuple[Site, Path | None]:
     """Write the project's files.
@@ -41,15 +33,16 @@ def write(site: Site, run: Run) -> tuple[Site, Path | None]:
     role = directory / "roles/app"
 
     hosts = {name: _distribute(variables, site.key_lists.get(name)) for name, variables in site.hosts.items()}
+    is_applied = run.calls_roles and run.playbook == "apply"
     role_keys = {}
     for name, variables in hosts.items():
         if ROLE_LIST in variables:
-            role_keys[name] = variables[ROLE_LIST]
-            variables[ROLE_LIST] = {"role": str(role)}
+            role_keys[name] = variables.pop(ROLE_LIST)
+            variables.update({"has_app": True} if is_applied else {ROLE_LIST: {"role": str(role)}})
     defaults = {"app_keyops_keys": "{{ app_keys_by_host[inventory_hostname] }}", "app_keys_by_host": role_keys}
     _write_yaml(role / "defaults/main.yml", defaults)
-    _write_yaml(role / "tasks/main.yml", _ROLE_TASKS)
-    _write_yaml(directory / "site.yml", _build_playbook(role))
+    _write_yaml(role / "tasks/main.yml", _build_role_tasks("apply" if is_applied else "provision"))
+    _write_yaml(directory / "site.yml", _build_apply_playbook(role) if is_applied else _build_playbook(role))
     return replace(site, hosts=hosts), directory / "site.yml" if run.calls_roles else None
 
 
@@ -61,6 +54,25 @@ def _distribute(variables: dict, list_names: list[str] | None) -> dict:
     for item, name in zip(distributed.pop(INVENTORY_LIST), list_names, strict=True):
         distributed.setdefault(name, []).append(item)
     return distributed
+
+
+def _build_role_tasks(called_role: str) -> list[dict]:
+    return [
+        {
+            "name": "Generate, archive and certify the keys",
+            "ansible.builtin.include_role": {"name": f"keyops.lifecycle.{called_role}"},
+            "vars": {"keyops_keys": "{{ app_keyops_keys }}"},
+        }
+    ]
+
+
+def _build_apply_playbook(role: Path) -> list[dict]:
+    """Return a play that calls ``apply`` twice: from the team's role, and for the inventory's keys."""
+    tasks = [
+        {"name": "Call the role", "ansible.builtin.include_role": {"name": str(role)}, "when": "has_app is defined"},
+        {"name": "Apply the other keys", "ansible.builtin.include_role": {"name": "keyops.lifecycle.apply"}},
+    ]
+    return [{"name": "Install the application", "hosts": "all", "gather_facts": False, "tasks": tasks}]
 
 
 def _build_playbook(role: Path) -> list[dict]:

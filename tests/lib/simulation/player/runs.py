@@ -20,7 +20,8 @@ class Run:
 
     Attributes:
         skips_roles: Where a team's role declares keys, ``provision`` stands for the team's playbook, which calls that
-            role and then imports the collection's. With this, it is the collection's playbook alone.
+            role and then imports the collection's. ``apply`` stands for a play without the role's line, in which the
+            role calls ``apply``. With this, both are the collection's playbook alone.
     """
 
     playbook: str
@@ -32,7 +33,12 @@ class Run:
     @property
     def calls_roles(self) -> bool:
         """Whether the run calls the team's role, if there is one."""
-        return self.playbook == "provision" and not self.skips_roles
+        return self.includes("provision") and not self.skips_roles
+
+    def includes(self, *playbooks: str) -> bool:
+        """Return whether the run does the work of one of these playbooks, and so must keep that one's promises."""
+        parts = ("provision", "rotate") if self.playbook == "apply" else ()
+        return any(name in playbooks for name in (self.playbook, *parts))
 
     def list_named_hosts(self) -> list[str]:
         """Return the names in ``keyops_host``."""
@@ -95,6 +101,7 @@ class Outcome:
         remedies: The remedies that tasks have returned, each with the task's host in ``from``.
         output: The results of all tasks as text.
         screen: The part of it that is shown without ``-v``: messages and warnings.
+        warnings: The warnings of all tasks.
         artifacts: The custom statistics, which AWX passes to the next job.
     """
 
@@ -106,6 +113,7 @@ class Outcome:
     remedies: list[dict] = field(default_factory=list)
     output: str = ""
     screen: str = ""
+    warnings: list[str] = field(default_factory=list)
     artifacts: dict = field(default_factory=dict)
 
     @property

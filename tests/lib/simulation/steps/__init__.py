@@ -9,6 +9,7 @@ from __future__ import annotations
 from simulation.steps import (
     agents,
     application,
+    apply,
     backups,
     cas,
     clocks,
@@ -43,6 +44,7 @@ __all__ = [
     "STEPS",
     "agents",
     "application",
+    "apply",
     "backups",
     "cas",
     "clocks",

@@ -14,7 +14,7 @@ from simulation.runner import Manner, Simulation
 from simulation.steps.registry import step
 
 MAX_HOSTS = 3
-_MAX_KEYS_PER_HOST = 3
+MAX_KEYS_PER_HOST = 3
 #: By name, options that an operator may set in any item.
 _EDITS = {
     "algorithm": {},
@@ -44,7 +44,7 @@ def choose_provision(host: Host, choices: Choices) -> tuple[Run, Manner] | None:
 @step("inventory", weight=3)
 def add_key(simulation: Simulation, choices: Choices) -> None:
     """Declare another key."""
-    host = choices.one("host", [host for host in simulation.world.hosts if len(host.items) < _MAX_KEYS_PER_HOST])
+    host = choices.one("host", [host for host in simulation.world.hosts if len(host.items) < MAX_KEYS_PER_HOST])
     name = choices.one("item", [name for name in hosts.KEY_NAMES if name not in host.items])
     provision = choose_provision(host, choices)
     host.add_item(name)
@@ -55,7 +55,7 @@ def add_key(simulation: Simulation, choices: Choices) -> None:
 @step("inventory", weight=2)
 def add_self_signed_key(simulation: Simulation, choices: Choices) -> None:
     """Declare a self-signed TLS key, and rewrite the host's other items in the short form too."""
-    host = choices.one("host", [host for host in simulation.world.hosts if len(host.items) < _MAX_KEYS_PER_HOST])
+    host = choices.one("host", [host for host in simulation.world.hosts if len(host.items) < MAX_KEYS_PER_HOST])
     name = choices.one("item", [name for name in ("www", "api", "shop", "smtp") if name not in host.items])
     provision = choose_provision(host, choices)
     host.uses_short_form = True
@@ -67,15 +67,15 @@ def add_self_signed_key(simulation: Simulation, choices: Choices) -> None:
 @step("inventory", weight=2)
 def switch_to_ca(simulation: Simulation, choices: Choices) -> None:
     """Let the fleet's CA certify a key that was self-signed."""
-    host = choices.one("host", [host for host in simulation.world.hosts if _list_self_signed(host)])
-    name = choices.one("item", _list_self_signed(host))
+    host = choices.one("host", [host for host in simulation.world.hosts if list_self_signed(host)])
+    name = choices.one("item", list_self_signed(host))
     provision = choose_provision(host, choices)
     del host.items[name]["issuer"]
     if provision:
         simulation.run(*provision)
 
 
-def _list_self_signed(host: Host) -> list[str]:
+def list_self_signed(host: Host) -> list[str]:
     names = [name for name, item in host.list_present_items().items() if hosts.is_self_signed(item)]
     return [name for name in names if name != hosts.ROOT_KEY]
 
@@ -84,10 +84,23 @@ def _list_self_signed(host: Host) -> list[str]:
 def edit_key(simulation: Simulation, choices: Choices) -> None:
     """Set an option of a key, or add a name to its certificate. A key on a shared token has common options."""
     host, name = choose_item(simulation, choices)
-    edit = choices.one("set", [*_EDITS, "names"])
+    edit = choose_edit(name, choices)
+    provision = choose_provision(host, choices)
+    make_edit(simulation, host, name, edit)
+    if provision:
+        simulation.run(*provision)
+
+
+def choose_edit(name: str, choices: Choices, label: str = "set") -> str:
+    """Choose an edit for the item of this name."""
+    edit = choices.one(label, [*_EDITS, "names"])
     if name == "sops" and edit in _ALGORITHM_EDITS:
         raise NotApplicable
-    provision = choose_provision(host, choices)
+    return edit
+
+
+def make_edit(simulation: Simulation, host: Host, name: str, edit: str) -> None:
+    """Change the item of a key as ``choose_edit`` has chosen."""
     if edit != "names":
         for sharer in [host] if edit == "absent" else simulation.world.list_sharers(host, name):
             sharer.items[name].update(_EDITS[edit])
@@ -95,8 +108,6 @@ def edit_key(simulation: Simulation, choices: Choices) -> None:
                 hosts.set_algorithm(sharer.items[name], sharer.is_post_quantum, is_strong=True)
     elif "request" in host.items[name]:
         add_name(simulation, host, name)
-    if provision:
-        simulation.run(*provision)
 
 
 def add_name(simulation: Simulation, host: Host, name: str) -> None:

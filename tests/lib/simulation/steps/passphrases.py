@@ -17,7 +17,7 @@ from simulation.player.runs import Run
 from simulation.runner import Manner, Simulation
 from simulation.steps.registry import step
 
-_PLAYBOOKS = ("provision", "rotate")
+_PLAYBOOKS = ("provision", "rotate", "apply")
 
 
 @step("routine", weight=2)
@@ -25,7 +25,8 @@ def change_passphrase(simulation: Simulation, choices: Choices) -> None:
     """Give a key another passphrase, and then its former one, which the other steps rely on."""
     host = choices.one("host", [host for host in simulation.world.hosts if _list_key_files(simulation, host)])
     item = host.items[choices.one("item", _list_key_files(simulation, host))]
-    run = Run(choices.one("playbook", _PLAYBOOKS), limit=host.name)
+    playbook = choices.one("playbook", _PLAYBOOKS)
+    run = Run(playbook, limit=host.name, skips_roles=playbook == "apply")
     manner = Manner.choose(choices, max_kill=12)
 
     former = item.get("passphrase")

@@ -1,0 +1,82 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Operators run ``apply``: at night, after edits, and after a key has vanished."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from simulation import hosts
+from simulation.choices import Choices
+from simulation.hosts import Host
+from simulation.player.runs import Run
+from simulation.runner import Manner, Simulation
+from simulation.steps import inventory
+from simulation.steps.registry import step
+
+
+@step("routine", weight=5)
+def apply(simulation: Simulation, choices: Choices) -> None:
+    """Apply the inventory, perhaps after some time has passed."""
+    _ChosenRun(simulation, choices, choices.maybe("limit", simulation.world.hosts, 0.3)).run()
+
+
+@step("routine", weight=5)
+def edit_and_apply(simulation: Simulation, choices: Choices) -> None:
+    """Make several edits on one host, and apply them in one run."""
+    host, name = inventory.choose_item(simulation, choices)
+    edits = [inventory.choose_edit(name, choices)]
+    if choices.flag("add_name", 0.4):
+        edits.append("names")
+    has_room = len(host.items) < inventory.MAX_KEYS_PER_HOST
+    new_name = choices.maybe("add", [other for other in hosts.KEY_NAMES if has_room and other not in host.items], 0.4)
+    switched = choices.maybe("switch_to_ca", inventory.list_self_signed(host), 0.7)
+    chosen = _ChosenRun(simulation, choices, None if choices.flag("everywhere", 0.4) else host)
+
+    for edit in edits:
+        inventory.make_edit(simulation, host, name, edit)
+    if new_name:
+        host.add_item(new_name)
+    if switched:
+        del host.items[switched]["issuer"]
+    chosen.run()
+
+
+@step("routine", weight=1.5)
+def lose_key_and_apply(simulation: Simulation, choices: Choices) -> None:
+    """Delete a signing key's file by accident, apply, and perhaps apply again with ``lost: replace``."""
+    host = choices.one("host", [host for host in simulation.world.hosts if _list_signing_files(host)])
+    item = host.items[choices.one("item", _list_signing_files(host))]
+    is_replaced = choices.flag("replace", 0.7)
+    chosen = _ChosenRun(simulation, choices, host)
+
+    host.delete_key(item["key"])
+    chosen.run()
+    if is_replaced and "lost" not in item:
+        item["lost"] = "replace"
+        simulation.run(chosen.command)
+        del item["lost"]
+
+
+def _list_signing_files(host: Host) -> list[str]:
+    items = host.list_present_items().items()
+    names = [name for name, item in items if item["usage"] == "authentication" and name not in hosts.TOKEN_KEYS]
+    return [name for name in names if host.has_key(host.items[name]["key"])]
+
+
+class _ChosenRun:
+    """The choices for one run of ``apply``, which a step makes before it changes the world."""
+
+    def __init__(self, simulation: Simulation, choices: Choices, host: Host | None) -> None:
+        self._simulation = simulation
+        self._days = choices.maybe("days", [1, 25, 65, 85, 100], 0.5)
+        calls_role = simulation.world.key_layout is not None and choices.flag("from_role", 0.5)
+        self.command = Run("apply", limit=host.name if host else None, skips_roles=not calls_role)
+        self._manner = Manner.choose(choices)
+
+    def run(self) -> None:
+        """Let the time pass, and run the command. Without a fault, a successful run is always repeated."""
+        self._simulation.world.clock.advance(days=self._days or 0)
+        self._simulation.run(self.command, replace(self._manner, is_repeated=self._manner.fault is None))
