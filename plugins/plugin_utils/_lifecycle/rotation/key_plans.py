@@ -131,7 +131,7 @@ class _Defects:
 def plan_key(options: KeyOptions, host: HostFacts, vault: VaultFacts, criteria: Criteria) -> KeyPlan:
     """Return the state and the next step of one key."""
     if host.key_id is None:
-        return _plan_missing_key(options, host)
+        return _plan_delivered_key(options, criteria) if host.is_delivered else _plan_missing_key(options, host)
 
     key = KeyFacts(
         options,
@@ -273,10 +273,16 @@ def _find_ban_time(host: HostFacts, vault: VaultFacts, criteria: Criteria) -> da
     return vault.banned
 
 
+def _plan_delivered_key(options: KeyOptions, criteria: Criteria) -> KeyPlan:
+    """Plan a key that only its owner has. Nothing is done, so a request to renew its certificate gets a warning."""
+    if criteria.renew_before is None or not options.certificate:
+        return KeyPlan("missing")
+    warning = f"{options.key}: keyops_renew_before does not apply to it, because the key was delivered to its owner"
+    return KeyPlan("missing", warnings=(warning,))
+
+
 def _plan_missing_key(options: KeyOptions, host: HostFacts) -> KeyPlan:
     """Plan a location without a key. Only provisioning generates one, and only if no key is lost there."""
-    if host.is_delivered:
-        return KeyPlan("missing")
     # These remedies name the key, because they are not shown for an archived key, which is reported as lost.
     if host.successor is None and host.has_public_files:
         restore = offer(f"Restore {options.key}", "restore_file", path=options.key)

@@ -270,3 +270,14 @@ def test_requested_renewal_without_an_issuer_warns_or_fails_if_the_key_is_named(
 def test_requested_renewal_warns_of_a_key_without_a_certificate_only_if_it_is_named(is_selected):
     planned = plan(facts(certificate=None), 6, KeyOptions("/k/jwt.key", is_selected=is_selected), renew_before=day(5))
     assert (planned.step, bool(planned.warnings)) == (NextStep.NONE, is_selected)
+
+
+def test_delivered_key_is_named_only_if_its_certificate_was_to_be_renewed():
+    delivered = facts(key_id=None, certificate=None, is_delivered=True)
+
+    requested = plan(delivered, 6, renew_before=day(5))
+
+    assert (requested.step, requested.problem) == (NextStep.NONE, None)
+    assert "delivered to its owner" in requested.warnings[0]
+    assert not plan(delivered, 6).warnings
+    assert not plan(delivered, 6, KeyOptions("/k/jwt.key"), renew_before=day(5)).warnings
