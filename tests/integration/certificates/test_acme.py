@@ -6,7 +6,6 @@
 
 from __future__ import annotations
 
-import base64
 import json
 import re
 from collections.abc import Iterator
@@ -23,7 +22,7 @@ from faults.outside import key_id
 from issuers.authorities import create_csr, verify_with_openssl
 from issuers.new_fleet import NewFleet
 from issuers.pebble import Pebble, start_pebble
-from issuers.scripted_acme import run_module, start_scripted_server
+from issuers.scripted_acme import identify_for_renewal, run_module, start_scripted_server
 from plays import own_plays, story
 from plays.local_play import Controller, parse_changed_counts
 
@@ -49,14 +48,6 @@ def describe_key(folder: Path, name: str, *names: str) -> dict:
     asked = {"path": str(folder / f"{name}.csr"), "subject": f"CN={names[0]}", "extended_key_usage": ["serverAuth"]}
     key = {"key": str(folder / f"{name}.key"), "usage": "authentication", "algorithm": "ec-p256"}
     return {**key, "request": {**asked, "subject_alt_name": [f"DNS:{each}" for each in names]}}
-
-
-def identify(path: Path) -> str:
-    """RFC 9773 section 4.1, from what OpenSSL prints."""
-    printed = story.openssl("x509", "-in", path, "-noout", "-ext", "authorityKeyIdentifier", "-serial").decode()
-    key, serial = bytes.fromhex(printed.split()[-2].replace(":", "")), bytes.fromhex(printed.rpartition("=")[2])
-    parts = (key, serial if serial[0] < 0x80 else b"\0" + serial)
-    return ".".join(base64.urlsafe_b64encode(part).decode().rstrip("=") for part in parts)
 
 
 def test_dns_validation_and_renewal_information(pebble: Pebble, tmp_path: Path) -> None:
@@ -90,7 +81,10 @@ def test_dns_validation_and_renewal_information(pebble: Pebble, tmp_path: Path) 
             assert all(
                 "OK" in verify_with_openssl(pebble.root, (tmp_path / f"{name}.pem").read_text()) for name in names
             )
-            return {name: (key_id(tmp_path / f"{name}.key"), identify(tmp_path / f"{name}.pem")) for name in names}
+            return {
+                name: (key_id(tmp_path / f"{name}.key"), identify_for_renewal(tmp_path / f"{name}.pem"))
+                for name in names
+            }
 
         before = look()
         for name, year in (("kept", 2020), ("wild", 2020), ("later", 2900)):

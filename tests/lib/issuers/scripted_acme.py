@@ -6,6 +6,7 @@
 
 from __future__ import annotations
 
+import base64
 import contextlib
 import importlib
 import json
@@ -17,6 +18,7 @@ from pathlib import Path
 
 import josepy
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
+from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from issuers.pebble import generate_tls
@@ -28,6 +30,14 @@ def run_module(name: str, check_mode: bool = False, **options: object) -> dict:
     validated = ArgumentSpecValidator(action.argument_spec).validate(options)
     assert not validated.error_messages
     return action.process(ControllerTask(validated.validated_parameters, None, check_mode, "web1", "tester", None))
+
+
+def identify_for_renewal(path: Path) -> str:
+    """Return a certificate's ID for renewal information (RFC 9773 section 4.1), from what OpenSSL prints."""
+    printed = story.openssl("x509", "-in", path, "-noout", "-ext", "authorityKeyIdentifier", "-serial").decode()
+    key, serial = bytes.fromhex(printed.split()[-2].replace(":", "")), bytes.fromhex(printed.rpartition("=")[2])
+    parts = (key, serial if serial[0] < 0x80 else b"\0" + serial)
+    return ".".join(base64.urlsafe_b64encode(part).decode().rstrip("=") for part in parts)
 
 
 @dataclass

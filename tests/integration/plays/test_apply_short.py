@@ -1,0 +1,49 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""One short play with the role apply, for every version of ansible-core. ``KEYOPS_VENV`` selects the version."""
+
+import re
+
+import pytest
+from faults.outside import key_id
+from plays.project import Project, read_certificate
+
+
+@pytest.mark.needs("faketime")
+def test_two_calls_replace_the_due_key_and_warn_last_of_a_key_without_an_item(tmp_path):
+    project = Project(tmp_path)
+    project.variables["keyops_vault"] = {"path": f"{tmp_path}/vault/vault.db"}
+    days = {"shop": 900, "blog": 90, "forgotten": 90}
+
+    def build_call(*names):
+        items = [
+            {
+                "key": f"{project.keys}/{name}.key",
+                "purpose": "tls_server",
+                "names": [f"{name}.example.com"],
+                "algorithm": "ec-p256",
+                "issuer": {"self_signed": {"days": days[name]}},
+            }
+            for name in names
+        ]
+        return {"ansible.builtin.include_role": {"name": "keyops.lifecycle.apply"}, "vars": {"keyops_keys": items}}
+
+    def read_key_ids():
+        return {name: key_id(project.keys / f"{name}.key") for name in days}
+
+    project.play(tasks=[build_call(*days)]).require_success()
+    before = read_key_ids()
+    old_expiry = read_certificate(project.keys / "blog.pem").not_valid_after_utc
+    project.days_later = 80
+
+    output = project.play(tasks=[build_call("shop"), build_call("blog")]).require_success()
+
+    after = read_key_ids()
+    assert [name for name in days if after[name] != before[name]] == ["blog"]
+    assert read_certificate(project.keys / "blog.pem").not_valid_after_utc > old_expiry
+    during_play, _, after_play = output.partition("PLAY RECAP")
+    undeclared = re.compile(r"(\w+)\.key was provisioned but is not in keyops_keys")
+    assert undeclared.findall(during_play) == []
+    assert undeclared.findall(after_play) == ["forgotten"]
