@@ -51,11 +51,20 @@ def declare(project, name, **options):
 
 
 def apply(project, *arguments):
-    return project.run("apply", *arguments).require_success()
+    """Run the playbook twice. The first run is in check mode: it must predict a change, and write no PEM file."""
+    before = read_pem_files(project)
+    predicted = project.run("apply", "--check", "--diff", *arguments).require_success()
+    assert re.search(r"changed=[1-9]", predicted), predicted
+    assert read_pem_files(project) == before
+    project.run("apply", *arguments).require_success()
+
+
+def read_pem_files(project):
+    return {path: path.read_bytes() for path in project.directory.rglob("*") if path.suffix in (".key", ".pem")}
 
 
 def assert_idle(project, *arguments):
-    output = apply(project, *arguments)
+    output = project.run("apply", *arguments).require_success()
     assert set(re.findall(r"changed=(\d+)", output)) == {"0"}, output
 
 
@@ -174,7 +183,7 @@ def test_a_token_has_the_key_and_the_certificate_of_each_change(project, tmp_pat
     }
     project.variables.update(
         keyops_keys=[www, data],
-        keyops_issuer=build_issuer({"key": str(ca.key), "certificate": str(ca.certificate)}, days=90),
+        keyops_issuer=build_issuer({"key": str(ca.key), "certificate": str(ca.certificate)}, days=21),
         keyops_recovery_groups=[{"name": "office", "threshold": 2, "agents": [agent.option() for agent in agents]}],
     )
 
@@ -199,7 +208,7 @@ def test_a_token_has_the_key_and_the_certificate_of_each_change(project, tmp_pat
 
     assert apply_and_verify("-e", f"keyops_renew_before={format_now()}") == (5, edited_www, first_data)
 
-    project.days_later = 80
+    project.days_later = 16  # the agents' certificates are still valid
     issued, renewed_www, renewed_data = apply_and_verify()
     assert issued == 7
     assert renewed_www != edited_www
