@@ -280,7 +280,8 @@ newest-environment: collection
 	@tests/tools/venv --or-default $(build)/venv-newest dev $(newest_python)
 
 # What depends on the newest ansible-core and Python more than on root or hosts.
-on_newest := tests/integration/plays/test_encrypted_variables.py tests/integration/plays/test_bad_host.py tests/integration/openbao/test_openbao_login.py
+on_newest := tests/integration/plays/test_encrypted_variables.py tests/integration/plays/test_bad_host.py tests/integration/openbao/test_openbao_login.py \
+	tests/integration/plays/test_apply_short.py
 
 # One worker runs all tests of a file, so that their shared fixtures are built once.
 pytest := pytest $(no_hang) $(slowest) --dist loadfile
