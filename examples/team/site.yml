@@ -1,6 +1,7 @@
 ---
 - name: Set up the websites
   hosts: web
-  gather_facts: false
+  gather_subset: [min]
   roles:
-    - website
+    - role: website
+      website_name: "{{ inventory_hostname }}.example.com"

@@ -13,7 +13,9 @@ all:
         web1:
           key_dir: "{{ trial_dir }}/web1"
           website_config: "{{ trial_dir }}/web1/website.conf"
-          website_services: []
+          website_account: "{{ ansible_facts.user_id }}"
+          website_verify: null
+          nginx_services: []
     stations:
       hosts:
         station:

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The daily job: renew what is due, then check the hosts and the archive. Arguments are passed to rotate.
+# The daily job: renew what is due, then check the hosts and the archive. Arguments are passed to site.yml.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -12,7 +12,7 @@ ansible-galaxy collection install --force -r requirements.yml
 
 # A failure of one playbook must not hide what the others would report.
 status=0
-ansible-playbook keyops.lifecycle.rotate "$@" || status=$?
+ansible-playbook site.yml --tags keys "$@" || status=$?
 ansible-playbook keyops.lifecycle.audit || status=$?
 ansible-playbook keyops.lifecycle.status || status=$?
 exit "$status"

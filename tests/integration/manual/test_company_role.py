@@ -24,14 +24,14 @@ ROOT = Path(__file__).parents[3]
 
 
 @pytest.mark.full
-@pytest.mark.parametrize("has_line", [True, False], ids=["as-written", "keys-in-vars"])
-def test_the_scenario(tmp_path: Path, has_line: bool) -> None:
+@pytest.mark.parametrize("calls_apply", [True, False], ids=["as-written", "keys-in-vars"])
+def test_the_scenario(tmp_path: Path, calls_apply: bool) -> None:
     role, scenario = tmp_path / "company.mail", tmp_path / "scenario"
     files = re.findall(r"`([\w/]+\.yml)`[^`]*:\n\n```yaml\n(.*?)```", _page(), re.DOTALL)
     for name, content in files:
         (role / name).parent.mkdir(parents=True, exist_ok=True)
         (role / name).write_text(content)
-    if not has_line:
+    if not calls_apply:
         _move_keys_to_vars(role)
     own = [line for name, content in files if name.startswith("molecule/") for line in content.splitlines()]
     assert 0 < len(own) <= 40
@@ -90,12 +90,16 @@ def _page() -> str:
 
 
 def _move_keys_to_vars(role: Path) -> None:
-    """Turn the page's files into those of release 1.5.0, whose inventory does not name the role."""
+    """Turn the page's files into those of release 1.5.0, whose role calls provision."""
     (role / "defaults").rename(role / "vars")
     edits = [
         ("vars/main.yml", "mail_keyops_keys:", "keyops_keys:"),
         ("tasks/main.yml", '  vars:\n    keyops_keys: "{{ mail_keyops_keys }}"\n', ""),
-        ("molecule/default/molecule.yml", "        keyops_keys__mail: {role: company.mail}\n", ""),
+        ("tasks/main.yml", "lifecycle.apply", "lifecycle.provision"),
+        ("molecule/default/verify.yml", ", company.mail]", "]"),
+        ("molecule/default/verify.yml", '      vars: {keyops_keys: "{{ mail_keyops_keys }}"}\n', ""),
+        ("molecule/default/verify.yml", "      vars: {keyops_apply_recover: true}\n", ""),
+        ("molecule/default/verify.yml", "company.mail", "keyops.lifecycle.recovery"),
         ("molecule/default/verify.yml", "  roles:", "  vars_files: ../../vars/main.yml\n  roles:"),
         ("molecule/default/verify.yml", "{{ mail_dir }}/{{ item }}", "{{ item.key }}"),
         ("molecule/default/verify.yml", "[mail.key, sales.key]", '"{{ keyops_keys }}"'),

@@ -2,12 +2,13 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The files and commands of docs/how-to/own-role.md, and the Molecule scenario of the role in examples/team."""
+"""The files and commands of own-role.md and role-line.md, and the Molecule scenario of the role in examples/team."""
 
 from __future__ import annotations
 
 import os
 import re
+import shlex
 import shutil
 import sqlite3
 import subprocess
@@ -15,8 +16,10 @@ from contextlib import closing
 from pathlib import Path
 
 import pytest
+import yaml
 from faults.outside import key_id
 from issuers import authorities
+from manual.tutorial import read_blocks
 from plays import story
 from plays.local_play import CHECKOUT
 from plays.project import Project
@@ -24,6 +27,7 @@ from plays.project import Project
 pytestmark = pytest.mark.full
 
 _PAGE = CHECKOUT / "docs/how-to/own-role.md"
+_LINE_PAGE = CHECKOUT / "docs/reference/role-line.md"
 
 
 @pytest.fixture
@@ -42,37 +46,39 @@ def project(tmp_path: Path) -> Project:
     )
     project.write_inventory().rename(tmp_path / "inventory.yml")
 
-    text = _PAGE.read_text()
-    for name, content in re.findall(r"^`([\w/]+\.yml)`[^\n]*:\n\n```yaml\n(.*?)```", text, re.DOTALL | re.MULTILINE):
-        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
-        (tmp_path / name).write_text(content)
-    (notification,) = re.findall(r"```yaml\n(.*?)```", text.split("## Use the result")[1], re.DOTALL)
-    with (tmp_path / "roles/shop/tasks/main.yml").open("a") as tasks:
-        tasks.write(notification)
-    project.write("roles/shop/handlers/main.yml", [{"name": "Restart the shop", "ansible.builtin.debug": {}}])
+    _write_files(_PAGE, tmp_path)
     return project
 
 
-def test_the_playbooks_manage_the_keys_of_the_pages_role(project: Project) -> None:
-    (commands,) = re.findall(r"```sh\n(.*?)```", _PAGE.read_text(), re.DOTALL)
-    deploy, rotate = commands.splitlines()
-    key, certificate = project.keys / "tls.key", project.keys / "tls.pem"
+def test_the_pages_play_creates_and_renews_its_keys(project: Project) -> None:
+    (deploy,) = _read_commands(_PAGE)
+    (job,) = yaml.safe_load(read_blocks("docs/how-to/own-role.md", "Renew every night", "yaml")[0])
+    key, configuration = project.keys / "tls.key", project.keys / "shop.conf"
 
-    first_run = _run(commands, project.directory)
-    assert "RUNNING HANDLER [shop : Restart the shop]" in first_run
-    assert "keyops_keys" not in "".join(re.findall(r".*WARNING.*", first_run))
-    assert (project.keys / "shop.conf").read_text() == f"certificate = {certificate}\n"
+    assert "keyops_keys" not in "".join(re.findall(r".*WARNING.*", _run(deploy, project.directory)))
+    assert configuration.read_text() == f"certificate = {project.keys}/tls.pem\n"
     assert _list_archived_keys(project.directory / "vault/vault.db") == {key_id(project.keys / "orders.key")}
+    assert "changed=0" in _run(deploy, project.directory)
 
     first_key = key_id(key)
-    _run(f"{rotate} -e keyops_rotate_key_ids={first_key}", project.directory)
+    configuration.unlink()
+    _run(f"{deploy} {shlex.join(job['arguments'])} -e keyops_rotate_key_ids={first_key}", project.directory)
     assert key_id(key) != first_key
-    assert story.openssl("x509", "-in", certificate, "-noout", "-pubkey") == story.openssl(
-        "pkey", "-in", key, "-pubout"
-    )
-    root = project.directory / "ca/ca.pem"
-    story.openssl("verify", "-CAfile", root, "-verify_hostname", "shop.example.com", certificate)
+    assert not configuration.exists()
+    _verify_certificate(project)
 
+
+def test_the_playbooks_manage_the_keys_of_a_role_with_a_line(project: Project) -> None:
+    _write_files(_LINE_PAGE, project.directory)
+    deploy, rotate = _read_commands(_LINE_PAGE)
+    key = project.keys / "tls.key"
+
+    assert "keyops_keys" not in "".join(re.findall(r".*WARNING.*", _run(deploy, project.directory)))
+    first_key = key_id(key)
+    _run(f"{rotate} -e keyops_rotate_key_ids={first_key}", project.directory)
+
+    assert key_id(key) != first_key
+    _verify_certificate(project)
     assert "changed=0" in _run(deploy, project.directory)
 
 
@@ -83,9 +89,30 @@ def test_the_example_roles_scenario_loses_and_recovers_its_key(tmp_path: Path) -
 
     output = _run("molecule test --destroy=never", repository / "roles/website", **environment)
 
+    assert re.search(r"idempotence.*Executed: Successful|Idempotence completed successfully", output)
     assert re.search(r"TASK \[Lose the key\].*\nchanged", output)
     assert _list_archived_keys(scenario / "keyops/vault.db") == {key_id(scenario / "web1/uploads.key")}
     story.openssl("verify", "-purpose", "sslserver", "-CAfile", scenario / "keyops/ca.pem", scenario / "web1/tls.pem")
+
+
+def _write_files(page: Path, directory: Path) -> None:
+    """Write the files that a page shows. This machine's nginx is left alone; test_team_role_fleet.py reloads one."""
+    files = re.findall(r"^`([\w/]+\.yml)`[^\n]*:\n\n```yaml\n(.*?)```", page.read_text(), re.DOTALL | re.MULTILINE)
+    for name, content in files:
+        (directory / name).parent.mkdir(parents=True, exist_ok=True)
+        (directory / name).write_text(content.replace(", reload: nginx", ""))
+
+
+def _read_commands(page: Path) -> list[str]:
+    (commands,) = re.findall(r"```sh\n(.*?)```", page.read_text(), re.DOTALL)
+    return commands.splitlines()
+
+
+def _verify_certificate(project: Project) -> None:
+    certificate, root = project.keys / "tls.pem", project.directory / "ca/ca.pem"
+    public_key = story.openssl("pkey", "-in", project.keys / "tls.key", "-pubout")
+    assert story.openssl("x509", "-in", certificate, "-noout", "-pubkey") == public_key
+    story.openssl("verify", "-CAfile", root, "-verify_hostname", "shop.example.com", certificate)
 
 
 def _list_archived_keys(vault: Path) -> set[str]:

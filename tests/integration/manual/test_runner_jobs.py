@@ -10,6 +10,7 @@ A job's outcome is read only from its exit code and artifacts. OpenSSL then conf
 from __future__ import annotations
 
 import json
+import os
 import re
 import shlex
 import shutil
@@ -33,7 +34,9 @@ _ARCHIVED_KEY = "web1/uploads.key"
 
 def test_jobs_without_state_manage_a_changing_fleet(tmp_path: Path) -> None:
     with start_team(tmp_path) as team:
+        _let_the_playbooks_manage_the_role(team)
         workflow = Workflow(team)
+        workflow.commit()
         snapshot = tmp_path / "vault.snapshot"
 
         workflow.deploy()
@@ -58,6 +61,18 @@ def test_jobs_without_state_manage_a_changing_fleet(tmp_path: Path) -> None:
         restored = workflow.run("status", exit_code=2, keyops_expected_heads=[head])
         assert (restored["outcome"], restored["log_head"]) == ("failed", first_head)
         assert "VaultRolledBack" in [row["error_class"] for row in restored["failed_keys"]]
+
+
+def _let_the_playbooks_manage_the_role(team: Team) -> None:
+    """Give the role a line, and let it call provision, so that each job can be one of the collection's playbooks."""
+    with (team.repository / "inventory/group_vars/web.yml").open("a") as variables:
+        variables.write("keyops_keys__website: {role: website}\n")
+        variables.write('website_name: "{{ inventory_hostname }}.example.com"\n')
+        variables.write(f'website_account: "{os.getuid()}"\n')
+    tasks = team.repository / "roles/website/tasks/main.yml"
+    tasks.write_text(tasks.read_text().replace("lifecycle.apply", "lifecycle.provision"))
+    hosts = team.repository / "inventory/hosts.yml"
+    hosts.write_text(re.sub(r" +website_account: .*\n", "", hosts.read_text()))
 
 
 def _erase_disk(team: Team) -> None:

@@ -68,6 +68,7 @@ def _issue_card(team: Team, operator: Shell) -> None:
 def _lose_and_recover_key(team: Team, operator: Shell, officer: Shell) -> None:
     """Request the key in one account, and recover it in the other."""
     request, recover = read_commands("A key is lost")
+    request = request.replace("/etc/keyops", f"{team.hosts}/web1")
     lost = team.read_public_key("web1/uploads.key")
     (team.hosts / "web1/uploads.key").unlink()
 

@@ -69,7 +69,7 @@ def test_the_readme_from_a_git_url(clone: Path, environment: dict[str, str], tmp
 
     This machine's nginx is left alone; test_manual_examples.py runs the same examples with ``reload`` and ``verify``.
     """
-    install, dummy_make = tutorial.read_blocks("README.md", "keyops.lifecycle", "sh")
+    (install,) = tutorial.read_blocks("README.md", "keyops.lifecycle", "sh")
     (first_key,) = tutorial.read_blocks("README.md", "The first key", "yaml")
     (first_commands,) = tutorial.read_blocks("README.md", "The first key", "sh")
     archived_key, shared = tutorial.read_blocks("README.md", "An archived key", "yaml")

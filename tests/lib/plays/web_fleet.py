@@ -101,14 +101,19 @@ class WebFleet:
         inventories = ("-i", self.files / "inventory.yml", "-i", self.folder / "inventory.json")
         return self.run(CHECKOUT / "tests/tools/with-env", "ansible-playbook", *inventories, *arguments, code=code)
 
+    def reinstall(self, host: str) -> None:
+        """Discard all changes of a host, and install nginx again."""
+        self.run(CHECKOUT / "tests/fleet/reset", host)
+        self.shell(host, _INSTALL)
+
     def enable_tls(self, host: str) -> None:
         """Configure nginx for TLS on a host that already has its key and certificate."""
         self.shell(host, _ENABLE_TLS)
 
-    def await_served(self, host: str, name: str, root: Path) -> str:
+    def await_served(self, host: str, name: str, root: Path, certificate: str = CERTIFICATE) -> str:
         """Wait until a TLS client that trusts ``root`` gets the host's installed certificate, and return its PEM."""
         end = "-----END CERTIFICATE-----\n"
-        installed = self.shell(host, f"cat {CERTIFICATE}").partition(end)[0] + end
+        installed = self.shell(host, f"cat {certificate}").partition(end)[0] + end
         context = ssl.create_default_context(cafile=root)
 
         def is_served() -> bool:

@@ -32,12 +32,21 @@ MISTAKES = [
     ("stations", "card_module:", "keyops_policy: {all_usages: {algorithms: [ec-p256]}}\ncard_module:", "rsa-2048"),
     ("stations", 'path: "{{ key_dir }}/', 'path: "', "not an absolute path"),
 ]
+#: With these variables, validate also checks the items of the role website.
+ROLE_LINE = """
+keyops_keys__website: {role: website}
+website_name: www.example.com
+website_account: www-data
+nginx_services: [nginx]
+"""
 
 
 @pytest.fixture
 def repository(tmp_path: Path) -> Path:
-    """Return a copy of the example repository with three agents."""
+    """Return a copy of the example repository with three agents, and with a line for its role."""
     copy = shutil.copytree(CHECKOUT / "examples/team", tmp_path / "team")
+    with (copy / "inventory/group_vars/web.yml").open("a") as variables:
+        variables.write(ROLE_LINE)
     (copy / "agents").mkdir()
     for agent in story.create_scene(tmp_path / "scene").agents:
         (copy / f"agents/{agent.name}.yml").write_text(yaml.safe_dump(agent.option()))

@@ -84,10 +84,10 @@ def _reader(simulation):
 def test_the_readme_serves_a_certificate_and_then_archives_a_key(reader):
     (first_key,) = read_blocks("README.md", "The first key", "yaml")
     reader.write_host("web1", first_key)
-    assert "its first certificate is not served yet" in reader.run("provision").screen
+    assert "its first certificate is not served yet" in reader.run("apply").screen
     reader.enable_site()
     reader.verify_site(reader.certificate, "-verify_ip", "192.0.2.7")
-    assert not reader.run("provision").changed
+    assert not reader.run("apply").changed
     certificate = reader.certificate.read_bytes()
 
     archived_key, shared = read_blocks("README.md", "An archived key", "yaml")
@@ -96,7 +96,7 @@ def test_the_readme_serves_a_certificate_and_then_archives_a_key(reader):
     # The player has no lookups; test_tutorial.py runs them.
     reader.shared["keyops_vault"]["path"] = str(reader.world.vault_path)
     reader.shared["keyops_recovery_groups"][0]["agents"] = reader.world.office.build_groups()[0]["agents"]
-    reader.run("provision")
+    reader.run("apply")
 
     assert "1 recoverable" in reader.run("status").screen
     assert Path(reader.etc, "keyops/mail.csr").exists()
@@ -122,7 +122,7 @@ def test_a_self_signed_service_moves_to_its_own_ca(reader):
 def test_a_key_gets_a_name_and_a_passphrase_and_outlives_its_item(reader):
     (self_signed,) = read_blocks(TLS_PAGE, "Self-signed", "yaml")
     reader.write_host("web1", self_signed)
-    reader.run("provision")
+    reader.run("apply")
     reader.enable_site()
     host = reader.hosts["web1"]
     key = reader.certificate.with_suffix(".key")
@@ -130,19 +130,18 @@ def test_a_key_gets_a_name_and_a_passphrase_and_outlives_its_item(reader):
 
     (two_names,) = read_blocks(CHANGE_PAGE, "Add or remove a name", "yaml")
     host.update(reader.load(two_names))
-    reader.run("provision")
+    reader.run("apply")
     assert b"DNS:shop.example.com" in openssl("x509", "-text", "-in", reader.certificate)
 
     (with_passphrases,) = read_blocks(CHANGE_PAGE, "Change the passphrase", "yaml")
     host.update(reader.load(with_passphrases))
     for old, new in (("", "first-phrase"), ("first-phrase", "second-phrase")):
         host["keyops_keys"][0].update(passphrase=new, old_passphrase=old)
-        assert reader.run("provision").changed
-        assert not reader.run("provision").changed
+        assert reader.run("apply").changed
+        assert not reader.run("apply").changed
 
     host["keyops_keys"] = [{"key": str(key.with_name("other.key")), "usage": "signature"}]
-    reader.run("provision")
-    reader.run("rotate")
+    reader.run("apply")
     assert openssl("pkey", "-pubout", "-in", key, "-passin", "pass:second-phrase") == public_key
 
 

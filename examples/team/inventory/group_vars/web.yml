@@ -1,7 +1,5 @@
 ---
-# With this line, rotate, audit and the recovery playbooks manage the keys in roles/website/defaults/main.yml.
-keyops_keys__website: {role: website}
-
+# The keys are declared in roles/website/defaults/main.yml.
 website_key_dir: "{{ key_dir }}"
 
 keyops_issuer:

@@ -1,10 +1,8 @@
 ---
 - name: Set up the website with a throwaway vault and CA
   hosts: all
-  gather_facts: false
+  gather_subset: [min]
   roles:
     - keyops.lifecycle.testing
-  tasks:
-    - name: Run the role under test
-      ansible.builtin.include_role:
-        name: website
+    - role: website
+      website_name: www.example.com

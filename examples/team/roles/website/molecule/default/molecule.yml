@@ -14,9 +14,10 @@ provisioner:
       web1:
         ansible_connection: local
         ansible_python_interpreter: "{{ ansible_playbook_python }}"
-        keyops_keys__website: {role: website}
         keyops_strict: true
         keyops_testing_ca: true
         website_key_dir: ${MOLECULE_EPHEMERAL_DIRECTORY}/web1
         website_config: ${MOLECULE_EPHEMERAL_DIRECTORY}/website.conf
-        website_services: []
+        website_account: "{{ ansible_facts.user_id }}"
+        website_verify: null
+        nginx_services: []

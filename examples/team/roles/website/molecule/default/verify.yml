@@ -1,8 +1,7 @@
 ---
-# The role website is not in this play. As in production, the inventory's line supplies its keys.
 - name: Lose and recover the archived key
   hosts: all
-  gather_facts: false
+  gather_subset: [min]
   roles:
     - keyops.lifecycle.testing
   tasks:
@@ -14,12 +13,17 @@
     - name: Request the key
       ansible.builtin.include_role:
         name: keyops.lifecycle.recovery
+      vars:
+        keyops_request_places: "{{ website_key_dir }}/uploads.key"
 
     - name: Let the agents approve
       ansible.builtin.include_role:
         name: keyops.lifecycle.testing
         tasks_from: approve.yml
 
-    - name: Recover the key, or fail
+    - name: Let the role recover the key, or fail
       ansible.builtin.include_role:
-        name: keyops.lifecycle.recovery
+        name: website
+      vars:
+        website_name: www.example.com
+        keyops_apply_recover: true

@@ -3,4 +3,4 @@
   ansible.builtin.service:
     name: "{{ item }}"
     state: reloaded
-  loop: "{{ website_services }}"
+  loop: "{{ nginx_services }}"

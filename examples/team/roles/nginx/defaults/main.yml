@@ -1,0 +1,3 @@
+---
+nginx_services: [nginx]
+nginx_sites_dir: /etc/nginx/conf.d

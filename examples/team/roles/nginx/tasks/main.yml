@@ -1,0 +1,6 @@
+---
+- name: Start the web server
+  ansible.builtin.service:
+    name: "{{ item }}"
+    state: started
+  loop: "{{ nginx_services }}"

@@ -1,0 +1,2 @@
+---
+website_system_account: www-data
