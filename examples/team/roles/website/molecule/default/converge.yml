@@ -4,5 +4,9 @@
   gather_subset: [min]
   roles:
     - keyops.lifecycle.testing
-    - role: website
-      website_name: www.example.com
+  tasks:
+    - name: Run the role under test
+      ansible.builtin.include_role:
+        name: website
+      vars:
+        website_name: www.example.com
