@@ -71,6 +71,7 @@ _OUR_PLAYBOOKS = {
     "first": "keyops.lifecycle.provision",
     "rerun": "keyops.lifecycle.provision",
     "idle": "keyops.lifecycle.rotate",
+    "apply": "keyops.lifecycle.apply",
     "archive": "keyops.lifecycle.archive",
     "due": "keyops.lifecycle.rotate",
 }

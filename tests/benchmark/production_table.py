@@ -18,6 +18,7 @@ RUNS = {
     "first": "first `provision`",
     "rerun": "re-run",
     "idle": "`rotate`, nothing due",
+    "apply": "`apply`, nothing to do",
     "archive": "`archive`, nothing to do",
     "due": "`rotate`, all due",
     "nginx": "first `provision`, nginx is reloaded",
@@ -38,6 +39,8 @@ _TITLES = {
 }
 #: The largest fractions of the peer's CPU time for one more host, and of its wall time for the largest fleet.
 _GOALS = {"first": (0.9, 0.7), "rerun": (0.35, 0.3), "due": (1.0, 0.9)}
+#: The largest multiple of the CPU time of ``rotate`` that one more idle host may cost under ``apply``.
+_APPLY_GOAL = 1.3
 _MANY_WRITERS, _REQUESTS_PER_EVENT = 50, 4
 
 
@@ -175,3 +178,7 @@ def _print_fleet_goals(ours: Costs, peer: Costs, sizes: list[int]) -> None:
         cost = ours.find_median(run, hosts)
         if cost and rerun:
             goals.tell_most(f"{RUNS[run]}: CPU time for {hosts} hosts, of a re-run's", cost.cpu / rerun.cpu, 1)
+    applied, rotated = ours.find_increment("apply", sizes), ours.find_increment("idle", sizes)
+    if applied and rotated:
+        title = f"{RUNS['apply']}: CPU time for one more host, of `rotate`'s"
+        goals.tell_most(title, applied.cpu / rotated.cpu, _APPLY_GOAL)
