@@ -103,3 +103,21 @@ def test_an_error_appears_once_and_its_remedy_works(project):
     assert not OTHER_WAYS.search(output)
     project.play(site("shop"), site("blog", lost="replace")).require_success()
     assert (project.keys / "blog.key").exists()
+
+
+@pytest.mark.needs("faketime")
+def test_a_role_with_the_inventorys_line_is_renewed_by_the_night_and_its_play_agrees(project):
+    item = {"key": f"{project.keys}/shop.key", "purpose": "tls_server", "names": ["shop.example.com"]}
+    project.add_role("shop", [item], called="apply")
+    project.hosts["web1"]["keyops_keys__shop"] = {"role": "shop"}
+    assert "WARNING]: web1" not in project.play("shop").require_success()
+    old_id = key_id(project.keys / "shop.key")
+    project.days_later = 80
+
+    project.run("rotate").require_success()
+
+    assert key_id(project.keys / "shop.key") != old_id
+    for result in (project.play("shop"), project.run("apply")):
+        output = result.require_success()
+        assert "WARNING]: web1" not in output
+        assert not re.search(r"changed=[1-9]", output)

@@ -74,11 +74,13 @@ class Project:
         content = {"all": {"hosts": self.hosts, "children": self.groups, "vars": self.variables}}
         return self.write("inventory/hosts.yml", content)
 
-    def add_role(self, name: str, keys: list[dict], *later_tasks: dict, **defaults: object) -> None:
-        """Write a role that passes its list to the role provision, as the manual shows."""
+    def add_role(
+        self, name: str, keys: list[dict], *later_tasks: dict, called: str = "provision", **defaults: object
+    ) -> None:
+        """Write a role that passes its list to the role ``called``, as the manual shows."""
         self.write(f"roles/{name}/defaults/main.yml", {f"{name}_keyops_keys": keys, **defaults})
         call = {
-            "ansible.builtin.include_role": {"name": "keyops.lifecycle.provision"},
+            "ansible.builtin.include_role": {"name": f"keyops.lifecycle.{called}"},
             "vars": {"keyops_keys": f"{{{{ {name}_keyops_keys }}}}"},
         }
         self.write(f"roles/{name}/tasks/main.yml", [call, *later_tasks])

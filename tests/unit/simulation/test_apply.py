@@ -11,11 +11,12 @@ from pathlib import Path
 import pytest
 from faults.outside import key_id
 from issuers.new_fleet import NewFleet, build_issuer, verifies
+from plays.project import list_names
 from simulation import exit_table
 from simulation.player.runs import Run
 
 from ansible_collections.keyops.lifecycle.plugins.action import _apply
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.play_access import PlayAccess
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
 
 pytestmark = pytest.mark.system
 
@@ -54,7 +55,7 @@ class Site(NewFleet):
         return outcome
 
     def count_orders(self):
-        return len(list(self.directory.glob("ca1/**/issued/*.pem")))
+        return len(list(self.directory.glob("[cw]*1/**/issued/*.pem")))
 
     def read_files(self):
         return {path: path.read_bytes() for path in self.directory.glob("[cw]*1/**/*") if path.is_file()}
@@ -79,17 +80,18 @@ def test_a_first_run_is_predicted_and_then_creates_a_chain_of_cas(tmp_path):
     assert not site.succeed().changed
 
 
-def test_an_idle_host_takes_two_calls_of_modules(site, monkeypatch):
+def test_an_idle_host_is_called_twice(site, monkeypatch):
     calls = Counter()
-    run_module = PlayAccess.run_module
+    send = LifecycleAction._send_arguments
 
-    def count(play, name, *arguments, **options):
-        calls[name] += play.host == "web1" and name.endswith("_keys")
-        return run_module(play, name, *arguments, **options)
+    def count(action, module, *arguments):
+        if action._get_target_host() == "web1":
+            calls[module.rpartition(".")[2]] += 1
+        return send(action, module, *arguments)
 
-    monkeypatch.setattr(PlayAccess, "run_module", count)
+    monkeypatch.setattr(LifecycleAction, "_send_arguments", count)
     site.succeed()
-    assert +calls == {"rotated_keys": 1, "provisioned_keys": 1}
+    assert calls == {"rotated_keys": 1, "provisioned_keys": 1}
 
 
 def test_the_result_covers_new_corrected_and_replaced_keys(site, results):
@@ -129,6 +131,21 @@ def test_a_move_to_a_new_ca_is_predicted_and_made(site, results):
 
     site.succeed()
     assert verifies(site.www, second)
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("ca_host", [None, "web1"], ids=["controller", "host"])
+def test_a_move_to_a_new_ca_with_new_names_takes_one_order(site, ca_host):
+    second = site.declare("web1", "second", "ca", "self_signed")  # it does not exist yet when web1 is planned
+    site.www.update(issuer=build_issuer(second, ca_host, days=90), names=["shop.example.com"])
+    orders = site.count_orders()
+
+    site.succeed()
+
+    assert site.count_orders() - orders == 1
+    assert verifies(site.www, second)
+    assert list_names(Path(site.www["certificate"])) == ["shop.example.com"]
+    assert not site.succeed().changed
 
 
 @pytest.mark.full

@@ -396,6 +396,18 @@ def test_a_scheduled_job_switches_the_sharers_in_their_batch(simulation, tmp_pat
 
 
 @pytest.mark.full
+@BOTH_KEYS
+def test_apply_switches_the_sharers_after_the_last_batch(simulation, name):
+    cluster, key_id = start(simulation, name, days=61)
+
+    outcome = cluster.run("apply", keyops_serial=1)
+
+    cluster.assert_replaced(key_id)
+    assert outcome.screen.count(": rotated") == 2
+    assert not cluster.run("apply", keyops_serial=1).changed
+
+
+@pytest.mark.full
 def test_strategy_without_lockstep_is_refused_before_anything_is_generated(simulation, monkeypatch):
     cluster, key_id = start(simulation, days=61)
     monkeypatch.setattr(ModuleRunner, "_is_in_lockstep", lambda _self: False)
