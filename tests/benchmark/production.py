@@ -336,7 +336,10 @@ def _parse_count(text: str) -> int:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     runs = [*RUNS, FIRST_KEY, ROLE, NIGHT, _EVENTS]
-    about_runs = "idle and due are rotations, and imply first; readme, role and night have their own numbers of hosts"
+    about_runs = (
+        "idle and due are rotations, and apply is compared with idle; these imply first. "
+        "readme, role and night have their own numbers of hosts"
+    )
     about_warm_up = "omit the untimed run that compiles Ansible and the libraries in a new virtual environment"
     parser.add_argument("--hosts", nargs="+", type=_parse_count, default=[2, 10], help="default: %(default)s")
     parser.add_argument("--rounds", type=_parse_count, default=3, help="default: %(default)s")
