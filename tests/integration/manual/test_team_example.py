@@ -23,6 +23,9 @@ from plays import story
 
 pytestmark = pytest.mark.full
 
+#: The only warning that the page announces.
+_REQUEST_WARNING = "web1 has no item for"
+
 
 @pytest.fixture(scope="module")
 def team(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Team]:
@@ -53,7 +56,8 @@ def test_two_operators_and_a_ci_job(team: Team) -> None:
     _renew_in_ci(team, job)
 
     for shell in (operator, officer, job):
-        assert re.findall(r".*WARNING.*", shell.transcript) == []
+        warnings = re.findall(r".*WARNING.*", shell.transcript)
+        assert [warning for warning in warnings if _REQUEST_WARNING not in warning] == []
         shell.run('test -z "$(git status --porcelain)"')
 
 
