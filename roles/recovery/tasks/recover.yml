@@ -15,13 +15,13 @@
 
 - name: Fail if a key has no destination on this host
   keyops.lifecycle._fail:
-    failures:
-      - msg: >-
-          The recovery request has no destination for the key(s) {{ __keyops_without_destination | join(', ') }}, and keyops_keys of
-          {{ inventory_hostname }} lists no location that they were archived from. Give their locations in keyops_recover_keys, or one
-          directory for all in keyops_recover_into.
-          {{- query('keyops.lifecycle._unreadable_lists') | map(attribute='msg') | map('regex_replace', '^', ' ') | join }}
+    failures: "{{ [__keyops_no_destination] + query('keyops.lifecycle._unreadable_lists') }}"
   vars:
+    __keyops_no_destination:
+      msg: >-
+        The recovery request has no destination for the key(s) {{ __keyops_without_destination | join(', ') }}, and keyops_keys of
+        {{ inventory_hostname }} lists no location that they were archived from. Give their locations in keyops_recover_keys, or one
+        directory for all in keyops_recover_into.
     __keyops_without_destination: >-
       {{ __keyops_requested.results | map(attribute='key_id') | difference(__keyops_destinations | map(attribute='key_id')) }}
   when:

@@ -33,7 +33,8 @@ ACCEPTED = """
 NAMED = """
     adopt_dir agent agent_accept_findings agent_allow_file agent_certified agent_days agent_dir
     agent_encryption_algorithm agent_encryption_key agent_post_quantum_algorithm agent_signing_algorithm
-    agent_signing_key agent_wrapping_algorithm audit audit_accepted audit_dir audit_exclude audit_fail_at audit_fix
+    agent_signing_key agent_wrapping_algorithm apply_recover
+    audit audit_accepted audit_dir audit_exclude audit_fail_at audit_fix
     audit_paths audit_respond audit_search audit_tokens audit_trust_anchors audit_verdict audit_weak_keys
     certify_keys crls data_folder data_on_missing_key data_owner data_sources data_wait decision_certificate
     decision_id decision_key decision_keys deposit_group deposit_key deposit_receipt_certificate

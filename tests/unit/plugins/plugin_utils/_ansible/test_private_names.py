@@ -32,6 +32,7 @@ from ansible.utils.display import Display
 from ansible.vars.hostvars import HostVars
 from ansible.vars.manager import VariableManager
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import option_specs
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import AnsibleNotKnown
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import (
     ansible_internals,
@@ -329,7 +330,7 @@ def test_validation_registers_secrets_where_ansible_masks_by_registration():
 
 def list_private_names(path):
     """Return the private names in a file that it does not define, or that Ansible's base classes also have."""
-    own, used = set(), set()
+    own, used = set(option_specs.STEP), set()
     for node in ast.walk(ast.parse(path.read_text())):
         if isinstance(node, ast.FunctionDef):
             own.add(node.name)
