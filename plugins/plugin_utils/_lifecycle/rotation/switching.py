@@ -242,7 +242,7 @@ def _require_unshared(job: Switching, rows: Sequence[CheckedRow]) -> None:
 
 
 def _record_token_keys(job: Switching, rows: Iterable[protocol.Row]) -> None:
-    """Note the new keys on tokens. Of the old keys, the location notes have those that are archived.
+    """Note the new keys on tokens. Until ``_record_finished``, only the location notes have the archived old keys.
 
     A key on a shared HSM is noted when its rotation is finished. Until then, no other host destroys the old one.
     """
@@ -342,7 +342,7 @@ def _finish_rotations(job: Switching, reply: _InspectionReply, rows: list[Checke
         predicted = [_predict_row(row) for row in rows]
         return replace(Switched.of_reply(reply), changed=bool(switched), rows=predicted, diff=diff)
 
-    _record_finished(job, switched, destroyed, old_keys.revisions)  # 3
+    _record_finished(job, switched, destroyed, old_keys)  # 3
 
     final_reply = job.call(protocol.ANNOUNCED, _build_announcement(old_keys))  # 4
     results = rotation_rows.check_result_rows(job.items, final_reply)
@@ -381,19 +381,24 @@ def _record_finished(
     job: Switching,
     switched: Sequence[CheckedRow],
     destroyed: Sequence[tuple[protocol.PredecessorRow, str]],
-    revisions: RevisionsByKey,
+    old_keys: _OldKeys,
 ) -> None:
-    """Note the replacements in the vault, if there is one, and log the keys that are about to be destroyed."""
+    """Note the replacements in the vault, if there is one, and log the keys that are about to be destroyed.
+
+    An archived old key stays on its token, so the host's journal gets it, as it would from key_archive. An old signing
+    key gets no entry, because that would keep the last host of a shared HSM from destroying it.
+    """
     host = job.host
     if not host.vault:
         return
     key_notes.add_replacements(host.vault, host.name, [_describe_switch(row) for row in switched])
     shared = _list_shared(job)
     finished = {row["key"]: str(row["key_id"]) for row in switched if row["key"] in shared}
-    token_users.record(host.vault, host.name, finished)
+    kept = {old["key"]: old["key_id"] for old, _location in old_keys.replaced if old["key_id"] in old_keys.archived}
+    token_users.record(host.vault, host.name, finished | kept)
     if destroyed:
         destructions = [(old["key_id"], f"destroyed: {location}") for old, location in destroyed]
-        event_keys = host_claims.list_event_keys(host.vault, host.name, destructions, revisions)
+        event_keys = host_claims.list_event_keys(host.vault, host.name, destructions, old_keys.revisions)
         host.log.write("rotate", "success", event_keys)
 
 
