@@ -74,8 +74,11 @@ class FileStorage(GeneratingStore):
             for directory in {os.path.dirname(spec.path) for spec in specs}:
                 safe_files.remove_abandoned_files(directory)
         has_passphrases = any(spec.passphrase for spec in specs)
-        with explain_passphrase_change():
-            return _map_all(self._read_existing_key, specs, has_passphrases)
+        return _map_all(self._read_with_advice, specs, has_passphrases)
+
+    def _read_with_advice(self, spec: KeySpec) -> ExistingKey | None:
+        with explain_passphrase_change(spec.passphrase):
+            return self._read_existing_key(spec)
 
     def _read_existing_key(self, spec: KeySpec) -> ExistingKey | None:
         """Read the key file at the desired path, or return None if it does not exist."""

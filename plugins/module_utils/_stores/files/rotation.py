@@ -57,7 +57,7 @@ class FileRotation(RotatingStore):
                 "file itself"
             )
 
-        with explain_passphrase_change():
+        with explain_passphrase_change(item["passphrase"]):
             current = read_key(KeyLocation.of_item(item).normal_form, item["passphrase"])
             successor = read_key(KeyLocation.of_item(item).locate_successor(item["rotation_dir"]), item["passphrase"])
         if current is None:
@@ -83,7 +83,7 @@ class FileRotation(RotatingStore):
         keys = []
         for path, base_path in rotation_files.list_predecessor_candidates(rotation.item):
             try:
-                with explain_passphrase_change():
+                with explain_passphrase_change(rotation.item["passphrase"]):
                     key = read_key(path, rotation.item["passphrase"])
             except WrongPassphrase as error:
                 warnings.append(f"{error}. It is named like an old key of {rotation.location}, and is left alone")

@@ -74,7 +74,7 @@ class KeyFiles(SealingStore):
         for stem in dict.fromkeys(stems):
             for path in self._list_directory(os.path.dirname(stem)).get(stem, ()):
                 try:
-                    with explain_passphrase_change():
+                    with explain_passphrase_change(item["passphrase"]):
                         facts = self._old_key_reader.read_facts(path, item["passphrase"])
                 except KeyopsError as error:
                     warnings.append(f"an old key cannot be read, so its archive is not checked or updated: {error}")

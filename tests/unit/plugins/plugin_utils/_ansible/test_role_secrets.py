@@ -20,6 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors impo
     WrongPassphrase,
     WrongPin,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.key_access import key_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.pkcs12 import pkcs12_open, service_keystores
 from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.recovery import withheld_destinations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys import file as key_file
@@ -275,6 +276,19 @@ def test_a_placeholder_neither_encrypts_nor_decrypts_a_key():
         pkcs12_open.decrypt(b"", placeholder)
     with pytest.raises(OptionError, match="the reason"):
         service_keystores.check_password(placeholder)
+
+
+@pytest.mark.parametrize(
+    ("passphrase", "is_advised"), [("mistyped", True), (withheld_secrets.build("a reason"), False)]
+)
+def test_only_a_passphrase_that_was_tried_gets_advice_on_changing_it(tmp_path, passphrase, is_advised):
+    path = tmp_path / "a.key"
+    path.write_bytes(key_file.serialize(key_file.from_cryptography(ec.generate_private_key(ec.SECP256R1())), SECRET))
+
+    with pytest.raises(WrongPassphrase) as raised, key_files.explain_passphrase_change(passphrase):
+        key_files.read_facts(str(path), passphrase)
+
+    assert ("To change a passphrase" in str(raised.value)) == is_advised
 
 
 def test_a_placeholder_is_not_tried_on_a_token():
