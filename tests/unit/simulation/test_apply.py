@@ -139,10 +139,13 @@ def test_a_move_to_a_new_ca_with_new_names_takes_one_order(site, ca_host):
     second = site.declare("web1", "second", "ca", "self_signed")  # it does not exist yet when web1 is planned
     site.www.update(issuer=build_issuer(second, ca_host, days=90), names=["shop.example.com"])
     orders = site.count_orders()
+    old_id = key_id(Path(site.www["key"]))
 
     site.succeed()
 
     assert site.count_orders() - orders == 1
+    is_kept = key_id(Path(site.www["key"])) == old_id
+    assert is_kept == (ca_host is None)  # the exception in docs/reference/apply.md
     assert verifies(site.www, second)
     assert list_names(Path(site.www["certificate"])) == ["shop.example.com"]
     assert not site.succeed().changed
