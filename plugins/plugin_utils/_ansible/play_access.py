@@ -40,6 +40,7 @@ class PlayAccess:
         variables: The task's unevaluated variables, which ``templar`` evaluates.
         stat: Runs ``ansible.builtin.stat`` for a path.
         warn: Displays a warning immediately.
+        show: Displays a line immediately.
         call_site: Identifies the play, and the place in it from which the role was called.
         are_errors_fatal: Whether ``any_errors_fatal`` applies to the task.
         has_failure_limit: Whether the play has ``max_fail_percentage``.
@@ -53,6 +54,7 @@ class PlayAccess:
     run_action: RunAction = field(repr=False)
     stat: Callable[[str], StatResult] = field(repr=False)
     warn: Callable[[str], None] = field(repr=False)
+    show: Callable[[str], None] = field(repr=False)
     call_site: str = ""
     are_errors_fatal: bool = False
     has_failure_limit: bool = False

@@ -124,7 +124,8 @@ def test_a_lost_key_waits_for_its_quorum_and_returns_with_its_passphrase(team):
 
     result = team.project.directory / "result.json"
     save = {"ansible.builtin.copy": {"dest": str(result), "content": "{{ keyops_provisioned.by_key | to_json }}"}}
-    team.play(*RECOVER, sites=["shop"], tasks=[save]).require_success()
+    recovered = team.play(*RECOVER, sites=["shop"], tasks=[save]).require_success()
+    assert recovered.count(f"web1: {team.key('shop')} was recovered") == 1
     assert team.read_public_key("shop") == before
     assert json.loads(result.read_text())[str(team.key("shop"))]["key_changed"]
     assert team.take_reloads() == ["shop"]

@@ -18,6 +18,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from ....module_utils._base.algorithms import NONSIGNING
+from ....module_utils._base.formats.names import escape_controls
 from ..._ansible.failures import Failure
 from ..._items.declarations import Declaration
 from ..._lifecycle.declaration import declared_keys, own_requests
@@ -103,7 +104,17 @@ def _recover(run: Run, keys: Sequence[InspectedKey], items: own_requests.Items, 
     result = run.call(calls.RECOVER_ITEMS, options, _DUTY, reply_locations)
     rows = [row for row in result.values.get("results", []) if not row["refusal"]]
     changed = [row["key_id"] for row in rows if row["changed"]]
-    return Attempt(keys, [row["key_id"] for row in rows], changed, result.failure)
+    attempt = Attempt(keys, [row["key_id"] for row in rows], changed, result.failure)
+    for line in describe_recovered(attempt, run.play.host, run.play.check_mode):
+        run.show(line)
+    return attempt
+
+
+def describe_recovered(attempt: Attempt, host: str, check_mode: bool) -> list[str]:
+    """Return a line for each key that was written. A user's own play has no summary that would name them."""
+    outcome = "would be recovered" if check_mode else "was recovered"
+    written = [key for key in attempt.keys if key["key_id"] in attempt.changed]
+    return [escape_controls(f"{host}: {key['key']} {outcome} (key {key['key_id'][:16]}...)") for key in written]
 
 
 def summarize(

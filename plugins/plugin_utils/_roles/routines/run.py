@@ -140,6 +140,11 @@ class Run:
         if self._position == len(self._journal):
             self.play.warn(warning)
 
+    def show(self, line: str) -> None:
+        """Display a line, but not again when a later task replays this step."""
+        if self._position == len(self._journal):
+            self.play.show(line)
+
     def find_unset(self, optional: Iterable[str]) -> list[str]:
         """Return the variables that count as not set because they use an undefined value, and warn of each."""
         scope = VariableScope(self.play.templar, self.play.variables)

@@ -67,6 +67,7 @@ class CallingAction(LifecycleAction):
             run_action=run_action,
             stat=stat,
             warn=self._warn,
+            show=self._show,
             call_site=self._identify_call_site(),
             are_errors_fatal=self._are_errors_fatal,
             has_failure_limit=self._has_failure_limit,

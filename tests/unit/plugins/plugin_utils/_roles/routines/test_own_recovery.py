@@ -13,6 +13,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._roles.routines.o
     Attempt,
     Recovery,
     complete,
+    describe_recovered,
     summarize,
 )
 
@@ -113,3 +114,11 @@ def test_a_call_with_only_signing_and_absent_keys_needs_neither_host_nor_vault()
     absent = {"key": "/keys/b.key", "usage": "key_agreement", "state": "absent"}
 
     assert complete(None, declarations.read([tls, absent]), {}, []) == Recovery()
+
+
+@pytest.mark.parametrize(("check_mode", "outcome"), [(False, "was recovered"), (True, "would be recovered")])
+def test_only_the_keys_that_were_written_are_named(check_mode, outcome):
+    keys = [requested(), requested("/keys/app/present.key", "b", True), requested("/keys/app/refused.key", "c")]
+    attempt = Attempt(keys, succeeded=["a", "b"], changed=["a"])
+
+    assert describe_recovered(attempt, "web1", check_mode) == [f"web1: {KEY} {outcome} (key a...)"]
