@@ -5,4 +5,4 @@ minor_changes:
     passphrase, owner and mode. This recovers the keys of roles that the inventory does not describe, also on a reinstalled host.
   - >-
     request and restore_host playbooks - for lost keys that have no item in the inventory, print the ``request`` command with
-    ``keyops_request_places``. They and the playbook ``compromise`` advise finishing with the play that declares the key.
+    ``keyops_request_places``. They and the playbooks ``status``, ``recover`` and ``compromise`` advise finishing with the play that declares the key.

@@ -17,7 +17,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger imp
 PLUGINS = Path(__file__).parents[2] / "plugins"
 #: The verb is allowed where an object follows, as in "rotate the key".
 PLAYBOOK = re.compile(r"(?<![\w/-])(provision|rotate)(?![\w-]| (the|a|it|to)\b)|\{role: ")
-LINE_ADVICE = {"DECLARE_ROLE", "ROLE_LINE"}
+LINE_ADVICE = {"DECLARE_ROLE", "DECLARE_OTHER_ROLE", "ROLE_LINE"}
 #: The files and directories whose messages may name them, by the reason.
 EXCEPTIONS = {
     "apply does not run it": (

@@ -112,7 +112,8 @@ def _choose_list(name: str, role: role_files.Role, variables: Mapping[str, objec
     if "keyops_keys" in role.variables:
         return role.variables["keyops_keys"]
     raise OptionError(
-        f"the role {name} in {role.path} has no list of keys. Define {list_name} in its defaults/main.yml"
+        f"the role {name} in {role.path} has no list of keys. Define {list_name} in its defaults/main.yml. Or, if "
+        "the role calls keyops.lifecycle.apply, remove this line from the inventory: that role needs none"
     )
 
 

@@ -36,7 +36,7 @@ from .._ansible.controller_task import ControllerTask
 from .._ansible.host_reply import HostReply
 from .._custody.approvals import disk_requests, lost_key_requests
 from .._custody.archive import key_history, lost_keys
-from .._items.list_advice import DECLARE_ROLE
+from .._items.list_advice import DECLARE_OTHER_ROLE, DECLARE_ROLE, RECOVER_IN_PLAY
 from .._lifecycle.declaration import derived_items, own_requests, requested_keys, unlisted_keys
 from .._state.ledger import location_notes, records
 from .._state.vault.contract import Vault
@@ -141,7 +141,10 @@ def _compare(task: ControllerTask[protocol.Options]) -> TaskResult:
     unusable_ids = reply.relay["unusable_request_ids"]
     usable = [request for request in reply.relay["requests"] if request["request_id"] not in unusable_ids]
     plan = lost_key_requests.plan(task.vault, _choose_owners(task, lost, items_by_location), rows, usable)
-    advice = _advise_on_unlisted(task, rows, pruned)
+    unlisted_request = _offer_unlisted_request(task, rows, pruned)
+    advice = []
+    if unlisted_request:
+        advice = [unlisted_keys.FINISH_IN_PLAY, f"For each lost key without an item, first {unlisted_request}"]
     return {
         **reply.raw,
         "results": rows,
@@ -151,26 +154,25 @@ def _compare(task: ControllerTask[protocol.Options]) -> TaskResult:
         "open_request_problem": _explain_open_request_problem(task.host, reply.relay),
         "unknown_host": unknown_host,
         "omitted_disks": omitted_disks,
-        "request_problem": _append(_explain_request_problem(task, rows, lost, unknown_host), advice),
+        "request_problem": _explain_request_problem(task, rows, lost, unknown_host, unlisted_request),
         "restore_problem": _append(_explain_restore_problem(task.host, rows, bool(plan.request_ids)), advice),
         "_unlisted_advice": advice,
     }
 
 
-def _advise_on_unlisted(
+def _offer_unlisted_request(
     task: ControllerTask[protocol.Options], rows: Sequence[protocol.Row], pruned: Collection[str]
-) -> list[str]:
-    """Return the lines on how to request and recover the lost keys that have no item. The last has the command."""
+) -> str | None:
+    """Return the advice to request the lost keys that have no item, which ends in the command. None without any."""
     if task.explain_unreadable_lists():  # such a list may have their items
-        return []
+        return None
     lost = unlisted_keys.select_lost(row for row in rows if row["key"] not in pruned)
     revisions_by_key = records.read_valid(task.vault, lost.values())
     recorded = {location: key_id for location, key_id in lost.items() if revisions_by_key[key_id]}
     if not recorded:
-        return []
+        return None
     former_host = task.params["former_host"]
-    request = lost_keys.offer_requests(task.inventory, task.host, recorded, revisions_by_key, former_host)
-    return [unlisted_keys.FINISH_IN_PLAY, f"For each lost key without an item, first {request}"]
+    return lost_keys.offer_requests(task.inventory, task.host, recorded, revisions_by_key, former_host)
 
 
 def _append(problem: str | None, advice: Sequence[str]) -> str | None:
@@ -248,7 +250,11 @@ def _require_no_mistyped_item(
 
 
 def _explain_request_problem(
-    task: ControllerTask[protocol.Options], rows: list[protocol.Row], lost: list[protocol.Row], unknown_host: str | None
+    task: ControllerTask[protocol.Options],
+    rows: list[protocol.Row],
+    lost: list[protocol.Row],
+    unknown_host: str | None,
+    unlisted_request: str | None,
 ) -> str | None:
     """Return why the lost keys cannot be requested: there is none, or a requested location has none. Else None."""
     causes = []
@@ -260,6 +266,11 @@ def _explain_request_problem(
 
     if not causes and (unreadable := task.explain_unreadable_lists()):
         return f"Nothing was requested, because no key in the other lists of {task.host} is lost: {unreadable}"
+    if not causes and unlisted_request:
+        return (
+            f"For each lost key of {task.host} that has no item in keyops_keys, {unlisted_request} (this run has "
+            f"requested nothing). {unlisted_keys.FINISH_IN_PLAY} {DECLARE_OTHER_ROLE}"
+        )
     cause = "; ".join(causes) or unknown_host or f"No key in keyops_keys of {task.host} is lost"
     remedy = offer("give its location in keyops_request_places", "correct")
     return (
@@ -522,8 +533,8 @@ def _explain_unnamed(unreadable_lists: str | None) -> str:
     if unreadable_lists:
         return "It is not requested, because its item may be in a role's list that cannot be read"
     return (
-        "It has no item in keyops_keys, so it is requested only if you name it in keyops_request_places. "
-        f"{DECLARE_ROLE}"
+        "It has no item in keyops_keys, so it is requested only if you name it in keyops_request_places. If a role "
+        f"passes it to the role apply, request it that way, and then {RECOVER_IN_PLAY}. {DECLARE_OTHER_ROLE}"
     )
 
 

@@ -51,12 +51,17 @@ def test_request_and_recover_warn_of_a_key_without_an_item(simulation, has_item)
 
     requested = play(simulation, "request", HOST | selection, **inventory)
     agents.exchange_letters(simulation, rounds=1)
+    status = play(simulation, "status", {}, **inventory)
     recovered = play(simulation, "recover", HOST, **inventory)
 
     for outcome in (requested, recovered):
         assert outcome.succeeded, outcome.message
         assert (PROTECTION in outcome.screen) != has_item
         assert ("keyops_keys__ROLE: {role: ROLE}" in outcome.screen) != has_item
+        assert ("keyops_apply_recover=true" in outcome.screen) != has_item
+    before_command, command, _rest = status.screen.partition("keyops.lifecycle.recover")
+    assert command and ("keyops_apply_recover=true" in before_command) != has_item
+    assert ("old_passphrase: ''" in recovered.screen) != has_item
     assert has_item or Path(path).stat().st_mode & 0o777 == 0o600
 
 
@@ -90,6 +95,27 @@ def test_lost_keys_without_items_get_a_request_command_that_works(simulation, pl
         outcome = play(simulation, "request", variables, keyops_keys=[])
         assert outcome.succeeded, outcome.message
         assert "finish its recovery there" in outcome.screen
+
+
+def test_a_plain_request_begins_with_the_command_for_keys_without_items(simulation):
+    lose(simulation, "backup")
+
+    message = play(simulation, "request", HOST | {"keyops_reason": "a test"}, keyops_keys=[]).message
+
+    assert read_requests(message.partition(". ")[0])
+    assert message.index("keyops_apply_recover=true") < message.index("does not call apply, add only this line")
+
+
+def test_apply_prints_a_request_for_its_own_lost_key_and_for_that_of_a_later_call(simulation):
+    host = lose(simulation, "alice", "backup")
+
+    failed = play(simulation, "apply", {}, keyops_keys=[host.items["alice"]])
+
+    assert "run this play with -e keyops_apply_recover=true" in failed.message
+    assert "a later call of apply" in failed.screen
+    printed = {variables["keyops_request_places"]: variables for variables in read_requests(failed.screen)}
+    outcome = play(simulation, "request", printed[host.items["backup"]["key"]], keyops_keys=[])
+    assert outcome.succeeded, outcome.message
 
 
 def test_request_does_not_advise_moving_an_unreadable_key_without_an_item(simulation):

@@ -24,6 +24,7 @@ from ....module_utils._base.formats.canonical import check_digest
 from ....module_utils._base.formats.record import Record
 from ....module_utils._base.locations import spellings
 from ....module_utils._base.locations.location import KeyLocation
+from ....module_utils._base.playbook_names import choose
 from ....module_utils._base.remedy_rows import offer
 from ..._ansible.failures import Failure
 from ..._ansible.host_reply import AnyHostReply, explain_malformed_reply
@@ -41,6 +42,10 @@ FORBIDDEN_WARNING = (
 )
 
 _REPLACEMENT = "'lost: replace' in keyops_keys generates a new key"
+_FINISH_IN_THIS_PLAY = (
+    "When the agents have approved the request below, run this play with -e keyops_apply_recover=true. Do not run "
+    "recover for a key that has no item in the inventory: it would write the key unencrypted. "
+)
 
 
 @final  # lets mypy distinguish the rows by ``"action" in row``
@@ -316,7 +321,7 @@ def format_message(vault: Vault | None, host: str, inventory: Sequence[str], los
     remedy = _format_remedy(vault, host, inventory, lost, revisions)
     return (
         f"{headline}: {'; '.join(descriptions)}. The other keys were processed. "
-        f"(If the old data is not needed, {_REPLACEMENT}.) {remedy}"
+        f"(If the old data is not needed, {_REPLACEMENT}.) {choose('', _FINISH_IN_THIS_PLAY)}{remedy}"
     )
 
 
@@ -422,6 +427,13 @@ def get_last_owner(revisions: Sequence[Record], host: str) -> str:
     """Return the owner for whom a key was last archived, by this host if it has archived the key."""
     from_host = [revision for revision in revisions if revision.host == host]
     return (from_host or revisions)[-1].key_owner
+
+
+def read_request_command(host: ManagedHost, key: str, key_id: str) -> str:
+    """Return the command that requests one lost key for the owner in its records. It offers no remedy."""
+    revisions = _read_records(host.vault, [key_id])[key_id]
+    owner = get_last_owner(revisions, host.name) if revisions else None
+    return build_request_command(host.inventory, host.name, [key], owner)
 
 
 def build_request_command(

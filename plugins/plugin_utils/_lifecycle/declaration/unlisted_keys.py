@@ -14,7 +14,7 @@ from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._base.receipt_files import normalize_location
 from ....module_utils._pki.keys.key_patterns import KeyPattern
 from ....module_utils._protocol.lost_key_info import Row
-from ..._items.list_advice import RECOVER_IN_PLAY, advise_on_role
+from ..._items.list_advice import RECOVER_IN_PLAY, advise_on_other_role
 from . import derived_items
 
 _MAX_NAMED_FILES = 10
@@ -27,7 +27,11 @@ BEFORE_RECOVERY = (
     f"If a play passes it to the role apply, do not run recover, but {RECOVER_IN_PLAY}. "
     "Otherwise, declare it before you run recover"
 )
-AFTER_RECOVERY = "To protect it, declare it, and add its passphrase as docs/how-to/change-a-key.md describes"
+AFTER_RECOVERY = (
+    "If a play passes it to the role apply, set old_passphrase: '' in its item and run that play, which encrypts the "
+    f"key. Next time, do not run recover, but {RECOVER_IN_PLAY}. "
+    "Otherwise, declare it, and add its passphrase as docs/how-to/change-a-key.md describes"
+)
 
 
 def select_lost(rows: Iterable[Row]) -> dict[str, str]:
@@ -84,5 +88,5 @@ def list_warnings(host: str, user: str, destinations: Iterable[str], listed: Seq
         protection += " (an existing age identity file keeps its own)"
     return [
         f"{host} has no item for {join_first(paths, _MAX_NAMED_FILES)}. A key without an item is written {protection}. "
-        f"{remedy}. {advise_on_role()}"
+        f"{remedy}. {advise_on_other_role()}"
     ]

@@ -20,7 +20,8 @@ from ....module_utils._protocol.presence import CHECK_PRESENCE
 from ..._ansible import late_warnings
 from ..._ansible.host_reply import explain_malformed_reply
 from ..._ansible.managed_host import ManagedHost
-from ..._items.list_advice import advise_on_role
+from ..._custody.archive import lost_keys
+from ..._items.list_advice import RECOVER_IN_PLAY, advise_on_role
 from ..._state.ledger import undeclared_keys
 from ..._state.ledger.undeclared_keys import Coverage, UndeclaredKey
 from ..._state.vault.open import EmptyVault
@@ -81,7 +82,7 @@ def _examine(
         if not is_gone and key.location in due_crls:
             problems.append(due_crls[key.location])
         if problems:
-            warning = escape_controls(f"{host.name}: {_format_warning(key, problems, is_gone)}")
+            warning = escape_controls(f"{host.name}: {_format_warning(host, key, problems, is_gone)}")
             warnings += late_warnings.report_undeclared(host.name, key.location, "problem", warning)
     return warnings
 
@@ -120,11 +121,19 @@ def _report_unchecked(host: str, files: Sequence[str], obstacle: str) -> list[st
     return warnings
 
 
-def _format_warning(key: UndeclaredKey, problems: Sequence[str], is_gone: bool) -> str:
+def _format_warning(host: ManagedHost, key: UndeclaredKey, problems: Sequence[str], is_gone: bool) -> str:
+    problem = f"{key.location} is not in this run's keyops_keys, and {', and '.join(problems)}"
+    # Any archiver can store a location, and Ansible would evaluate a template in the printed command.
+    if is_apply() and is_gone and key.archived_ids and "{" not in key.location:
+        command = lost_keys.read_request_command(host, key.location, key.archived_ids[0])
+        return (
+            f"{problem}. Request it with: {command} (a later call of apply, which has not run, may declare it). When "
+            f"the agents have approved, {RECOVER_IN_PLAY}. If no call declares it, add it to keyops_keys first. To "
+            "give it up, set state: absent in its item"
+        )
+
     remedy = "Add it to keyops_keys, and run this again"
     if is_gone:
         action = choose("provision", "add")
         remedy += f", which prints how to recover it. To give it up, {action} an item for it with state: absent"
-    return (
-        f"{key.location} is not in this run's keyops_keys, and {', and '.join(problems)}. {remedy}. {advise_on_role()}"
-    )
+    return f"{problem}. {remedy}. {advise_on_role()}"

@@ -17,7 +17,7 @@ from ....module_utils._lifecycle.certification.held_requests import DENIED, PEND
 from ....module_utils._protocol.archive_status import CertificateSummary, NextStepRow, OpenRow, Status
 from ..._custody.recoverability import explanations
 from ..._custody.recoverability.survey import Survey
-from ..._items.list_advice import DECLARE_ROLE
+from ..._items.list_advice import DECLARE_ROLE, RECOVER_IN_PLAY
 from ..._state.ledger.commands import format_command, format_variable
 from ..._state.ledger.held_request import UNWANTED
 from . import certificate_states, volume_states
@@ -47,6 +47,7 @@ def list_steps(
     for_owners: Sequence[NextStepRow],
     history_requests: Collection[str],
     data_requests: Collection[str],
+    requests_without_item: Collection[str],
     certificates: certificate_states.CertificateReport,
     undeclared: Mapping[str, tuple[str, str]],
 ) -> list[NextStepRow]:
@@ -63,6 +64,7 @@ def list_steps(
         for_owners: The steps that deliver keys.
         history_requests: The IDs of the recovery requests that those steps complete.
         data_requests: The IDs of those that the playbook recover_data has probably created.
+        requests_without_item: The IDs of those that restore a key to a file that has no item.
         undeclared: By key ID, the host and location of each unrecoverable key that no item declares.
     """
     if status["stale"]:  # any other advice would rest on data that may be incomplete
@@ -81,7 +83,7 @@ def list_steps(
 
     steps = list(_recommend_for_former_quorums(status, survey, waiting))
     steps += _recommend_for_lost_keys(status)
-    steps += _recommend_for_requests(status, history_requests, data_requests)
+    steps += _recommend_for_requests(status, history_requests, data_requests, requests_without_item)
     steps += _recommend_for_decisions(status)
     steps += _recommend_for_agents(status)
     steps += _recommend_for_deposits(status)
@@ -267,7 +269,7 @@ def _recommend_for_lost_keys(status: Status) -> Iterator[_Step]:
 
 
 def _recommend_for_requests(
-    status: Status, history_requests: Collection[str], data_requests: Collection[str]
+    status: Status, history_requests: Collection[str], data_requests: Collection[str], without_item: Collection[str]
 ) -> Iterator[_Step]:
     """Recommend the next action for each open recovery request that can still be completed.
 
@@ -301,6 +303,13 @@ def _recommend_for_requests(
                 "disk. Only if the playbook request has created it, run recover instead."
             )
             yield _Step(text, "recover_data", (host_variable, "@CASE_FILE"))
+        elif row["id"] in without_item:
+            text = (
+                f"{lead} request {row['id'][:8]}, which has a key without an item in the inventory. If a play passes "
+                f"that key to the role apply, {RECOVER_IN_PLAY}. Only otherwise run recover, which writes that key "
+                "unencrypted."
+            )
+            yield _Step(text, "recover", (host_variable, request_variable))
         else:
             text = f"{lead} request {row['id'][:8]} (for data, run recover_data again)."
             yield _Step(text, "recover", (host_variable, request_variable))

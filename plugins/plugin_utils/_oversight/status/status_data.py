@@ -78,6 +78,7 @@ class _Facts:
         open_steps: What incidents still lack.
         history_requests: The IDs of the open recovery requests for people's own earlier keys.
         data_requests: The IDs of the open recovery requests for people's data.
+        requests_without_item: The IDs of those that restore a key to a file that has no item.
         undeclared: By key ID, the host and location of each undeclared key that cannot be recovered.
     """
 
@@ -96,6 +97,7 @@ class _Facts:
     letters: list[LetterRow]
     history_requests: Collection[str]
     data_requests: Collection[str]
+    requests_without_item: Collection[str]
     undeclared: Mapping[str, tuple[str, str]]
 
 
@@ -189,6 +191,7 @@ def _read_facts(
         letters=_describe_letters(vault, _select_waiting(retirements), open_requests),
         history_requests=delivery_steps.find_history_requests(vault, delivered.people, activity.requests),
         data_requests=delivery_steps.find_data_requests(vault, delivered.people, activity.requests),
+        requests_without_item=items.find_requests_without_item(vault, activity.requests),
         undeclared=items.find_unrecoverable(vault, survey, hosts),
     )
 
@@ -246,6 +249,7 @@ def _recommend_steps(
         delivery_steps.recommend(facts.delivered, inventory),
         facts.history_requests,
         facts.data_requests,
+        facts.requests_without_item,
         facts.certificates,
         facts.undeclared,
     )

@@ -15,7 +15,7 @@ from dataclasses import dataclass, field
 
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.remedy_rows import offer
-from ..._items.list_advice import DECLARE_ROLE, REPLACE_IN_PLAY
+from ..._items.list_advice import DECLARE_OTHER_ROLE, REPLACE_IN_PLAY
 from ..._oversight.host_survey.survey import HostSurvey, UnreadableKey
 from ..._state.ledger import undeclared_keys
 from ..._state.ledger.key_evidence import KeyEvidence
@@ -91,7 +91,7 @@ def _list_unreadable_without_item(copies: HostCopies) -> Iterator[UnreadableKey]
 def _explain_unchanged(host: str, file: RecordedFile) -> str:
     problem = escape_controls(f"{host} had a stolen key in {file.path}, and cannot read that file")
     add = offer("Otherwise add it to keyops_keys with its usage and passphrase", "add_item", host=host, key=file.path)
-    return f"{problem}. {REPLACE_IN_PLAY}. {add}. Then run this again. {DECLARE_ROLE}."
+    return f"{problem}. {REPLACE_IN_PLAY}. {add}. Then run this again. {DECLARE_OTHER_ROLE}."
 
 
 def _explain_changed(host: str, file: RecordedFile) -> str:

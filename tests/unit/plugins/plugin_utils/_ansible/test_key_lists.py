@@ -179,6 +179,7 @@ def test_a_secret_that_a_run_does_not_use_is_not_evaluated(project):
         ({"keyops_keys__a": {"role": "shop", "vars": {}}}, "keyops_keys__a: it must be a list of keys, or {role: N"),
         ({"keyops_keys__a": {"role": "shpo"}}, "keyops_keys__a: the role shpo is in no collection"),
         ({"keyops_keys__a": {"role": "empty"}}, "has no list of keys. Define empty_keyops_keys"),
+        ({"keyops_keys__a": {"role": "empty"}}, "calls keyops.lifecycle.apply, remove this line"),
         ({"keyops_keys__a": {"role": "wiki"}}, "keyops_keys__a and keyops_keys__shop need the variable shop_name"),
     ],
 )

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import pytest
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.list_advice import DECLARE_ROLE
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.list_advice import DECLARE_OTHER_ROLE
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.declaration import unlisted_keys
 
 IDENTITY = "#age-0123456789abcdef"
@@ -36,7 +36,7 @@ def test_one_warning_names_the_files_their_protection_and_the_line_to_add() -> N
     (warning,) = warn("/keys/a.key", "/keys/b.key", "/keys/c.key")
     assert "no item for /keys/b.key, /keys/c.key." in warning
     assert "unencrypted, with owner deploy and mode 0600." in warning
-    assert warning.endswith(DECLARE_ROLE)
+    assert warning.endswith(DECLARE_OTHER_ROLE)
 
 
 def test_an_existing_identity_file_keeps_its_owner_and_mode() -> None:
