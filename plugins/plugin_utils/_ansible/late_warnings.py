@@ -21,6 +21,7 @@ from .._state.ledger import undeclared_keys
 from . import run_logins, run_notes
 
 _HOSTS = "hosts with late warnings"
+_UNCONDITIONAL = "late warnings of the run"
 _UNLESS_NOTED = "late warnings of names"
 _LOST_NOTES = (
     "the run could not keep its notes on the controller, so warnings of undeclared keys may be missing. Free some "
@@ -38,6 +39,11 @@ def report_undeclared(host: str, location: str, subject: str, warning: str) -> l
     run_notes.add(_name_warnings(host), json.dumps([location, subject, warning]))
     run_notes.add(_HOSTS, host)
     return []
+
+
+def report(warning: str) -> None:
+    """Warn when the run ends. With ``display_ok_hosts=false``, Ansible hides the warnings of a task that is ok."""
+    run_notes.add(_UNCONDITIONAL, warning)
 
 
 def report_unless_noted(topic: str, warning: str) -> None:
@@ -72,6 +78,8 @@ def display(warn: Callable[[str], None]) -> None:
     """Display the warnings that no call has withdrawn."""
     if run_logins.get_memory().has_lost_note:
         warn(_LOST_NOTES)
+    for warning in sorted(run_notes.read(_UNCONDITIONAL)):
+        warn(warning)
     for host in sorted(run_notes.read(_HOSTS)):
         for warning in _list_remaining(host):
             warn(warning)

@@ -40,6 +40,7 @@ class Trial(DataLoader):  # type: ignore[misc]  # Ansible has no types
         missing: The names of those that they have not found.
         refused: Those that they have found in the collection.
         diverted: The files in the collection that the lookup ``password`` would have read or created.
+        password_files: The other files that it would have read or created.
         has_failed: Whether an evaluation has failed.
     """
 
@@ -62,6 +63,7 @@ class Trial(DataLoader):  # type: ignore[misc]  # Ansible has no types
         self.missing: list[str] = []
         self.refused: list[str] = []
         self.diverted: list[str] = []
+        self.password_files: list[str] = []
         self.has_failed = False
 
     def create_templar(self) -> Any:
@@ -97,6 +99,7 @@ class Trial(DataLoader):  # type: ignore[misc]  # Ansible has no types
         if self._is_in_collection(path):
             self.diverted.append(path)
             return os.devnull
+        self.password_files.append(os.path.normpath(path))
         return path if self._reads_passwords and os.path.exists(path) else os.devnull
 
     def _is_in_collection(self, path: str) -> bool:

@@ -15,6 +15,7 @@ warning.
 
 from __future__ import annotations
 
+import os
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 from typing import Any
@@ -36,7 +37,7 @@ _FACTS = "ansible_facts"
 _SEARCHING_LOOKUPS = FILE_LOOKUPS | {"template", "sops"}
 
 _USE_INVENTORY = "Set that value in the inventory"
-_USE_ABSOLUTE_PATH = "Use an absolute path, for example one that begins with inventory_dir"
+_USE_ABSOLUTE_PATH = "Use an absolute path, which must name the existing file"
 _USE_APPLY = "Or remove the line, let the role call keyops.lifecycle.apply, and schedule your own play"
 
 
@@ -164,22 +165,29 @@ def _explain_files(
     """Return why a secret that is written the same for both would come from different files."""
     lookups = usage.lookups & _SEARCHING_LOOKUPS
     directories = sorted(usage.names & _DIRECTORIES.keys())
+    existing = []
     if lookups and usage.lookups <= HARMLESS_LOOKUPS:
         is_withheld = withheld_secrets.find_reason(role_secrets.check(templar, secret, nightly, _PLAYBOOKS))
-        own_files = _list_files(templar, secret, called, None)
-        differs = bool(is_withheld) or own_files != _list_files(templar, secret, nightly, _PLAYBOOKS)
+        own = _try_secret(templar, secret, called, None)
+        differs = bool(is_withheld) or set(own.found) != set(_try_secret(templar, secret, nightly, _PLAYBOOKS).found)
+        existing = sorted(filter(os.path.isfile, {*own.found, *own.password_files}))
     else:
         differs = bool(directories or lookups & usage.relative_lookups)
     if not differs:
         return None
     suspects = ", ".join([*_name_lookups(lookups), *directories])
-    return f"it uses {suspects}, and they run in another directory. {_USE_ABSOLUTE_PATH}"
+    remedy = _USE_ABSOLUTE_PATH
+    if existing:
+        remedy += f": this call reads {', '.join(existing)}"
+    if "password" in lookups:
+        remedy += ". At any other path, the lookup password creates a new secret, which does not open the key"
+    return f"it uses {suspects}, and they run in another directory. {remedy}"
 
 
-def _list_files(templar: Any, secret: object, variables: Mapping[str, Any], directory: str | None) -> set[str]:
+def _try_secret(templar: Any, secret: object, variables: Mapping[str, Any], directory: str | None) -> Trial:
     trial = Trial(templar, variables, directory, reads_passwords=False)
     trial.evaluate(secret)
-    return set(trial.found)
+    return trial
 
 
 def _are_same(first: object, second: object) -> bool:

@@ -22,6 +22,8 @@ DEFAULT_AHEAD = datetime.timedelta(days=periods.DEFAULT_AHEAD_DAYS)
 _SHORT_LIFETIME = datetime.timedelta(days=10)
 #: The option ``before`` may come from another clock. If it is at most this far in the future, the task waits for it.
 _MAX_CLOCK_SKEW = datetime.timedelta(seconds=5)
+#: For ``read_before``, the effect of a time that selects certificates.
+RENEWAL = "certificates would be renewed"
 _HOUR = datetime.timedelta(hours=1)
 _DAY = datetime.timedelta(days=1)
 

@@ -190,7 +190,7 @@ def _prepare(task: _Task, notes: observation.PeopleNotes) -> PeopleRun:
     params = task.params
     host = task.describe_host()
     names = _read_orders(params)
-    before = due_dates.read_before(params["before"]) if params["before"] else None
+    before = due_dates.read_before(params["before"], "keyops_rotate_before") if params["before"] else None
     obstacles = Obstacles()
     if params["obstacle"]:
         obstacles.errors.append(OptionError(params["obstacle"]))

@@ -152,7 +152,7 @@ def _start(task: _Task, peers: Peers, declared: Sequence[Declaration]) -> Rotati
     compromised = frozenset(check_id(key_id, "compromised") for key_id in params["compromised"])
     renew_before = None
     if params["renew_before"]:
-        renew_before = due_dates.read_before(params["renew_before"], "renew_before", "certificates would be renewed")
+        renew_before = due_dates.read_before(params["renew_before"], "renew_before", due_dates.RENEWAL)
 
     progress = Progress()
     previous: rotation_progress.Previous | None = params["previous"]

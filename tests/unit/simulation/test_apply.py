@@ -248,3 +248,13 @@ def test_a_key_that_its_service_rejects_is_restored_and_reported_as_unchanged(ta
         fleet.world.hosts[0].set_service_fault("nginx", "")
 
     table.check([reject], exit_table.PASSES)
+
+
+def test_an_unencrypted_file_is_first_advised_to_use_old_passphrase(site):
+    site.www.update(passphrase="a long enough passphrase", regenerate="full_idempotence")
+
+    outcome = site.apply()
+
+    assert "It is not overwritten. To encrypt the file" in outcome.message
+    assert "idempotence" not in outcome.message
+    assert "apply ignores regenerate: full_idempotence" in outcome.screen

@@ -142,7 +142,9 @@ def test_time_is_read_like_that_of_a_rotation(fleet, playbook):
     fleet.pass_time()
 
     refused = fleet.run(playbook, succeeds=False, keyops_renew_before="2031-01-01T00:00:00Z")
-    assert "renew_before: 2031-01-01T00:00:00Z is in the future" in refused.message
+    assert "keyops_renew_before: 2031-01-01T00:00:00Z is in the future" in refused.message
+    for variable in ("keyops_renew_before", "keyops_rotate_before"):
+        assert f"{variable}: " in fleet.run(playbook, succeeds=False, **{variable: "yesterday"}).message
     assert not fleet.run(playbook, keyops_renew_before="").changed
     assert read(item) == certificate
 

@@ -22,13 +22,18 @@ from ..._base.algorithms import DEFAULT_BY_USAGE, check_can_generate
 from ..._base.errors import KeyExists, KeyopsError, OptionError
 from ..._base.locations.capabilities import Capabilities
 from ..._base.locations.location import KeyLocation, StoreKind
-from ..._base.playbook_names import ROTATE
+from ..._base.playbook_names import ROTATE, choose
 from ..._base.remedy_rows import offer
 from ..._pki.keys import usage_attribute
 from ..._protocol.private_key import KeyItem
 from ..key_access import key_bundles, key_removal
-from ..key_access.key_files import HOW_TO_REENCRYPT, check_new_passphrase, read_mode
+from ..key_access.key_files import check_new_passphrase, read_mode
 from .store import ExistingKey, GeneratingStore, KeySpec, PlannedAction
+
+_HOW_TO_ENCRYPT = (
+    "To encrypt the file, give the key's item in keyops_keys old_passphrase: '' "
+    "(docs/how-to/change-a-key.md, Change the passphrase)"
+)
 
 #: By option, the values that have no effect. A store that enforces no key attributes accepts only these.
 _KEY_ATTRIBUTE_OPTIONS: dict[str, list[object]] = {
@@ -175,12 +180,11 @@ def _explain_mismatch(spec: KeySpec, existing: ExistingKey, differences: str) ->
     replacement = "full_idempotence replaces it"
     if list_differences(spec, existing):
         replacement = "partial_idempotence and full_idempotence replace it"
-    message = (
-        f"{spec.key}: the existing key does not match: {differences}. It is not overwritten. "
-        f"{offer(correction, 'correct')}; regenerate: never keeps it as it is, {replacement}"
-    )
+    message = f"{spec.key}: the existing key does not match: {differences}. It is not overwritten. "
     if existing.file and spec.passphrase is not None and not existing.encrypted:
-        message += f". {HOW_TO_REENCRYPT}"
+        message += f"{offer(_HOW_TO_ENCRYPT, 'correct')}. Other remedies: "
+    message += f"{offer(correction, 'correct')}; regenerate: never keeps it as it is"
+    message += choose(f", {replacement}", under_apply="")  # apply ignores the values that replace a key
     if spec.algorithm and existing.facts.algorithm != spec.algorithm:
         remedy = offer(f"To change the algorithm of a key in use, run {ROTATE.playbook}", "run", playbook="rotate")
         message += f". {remedy}"

@@ -40,7 +40,7 @@ _FOREIGN_OPTIONS = {
         "ownca_privatekey_passphrase",
     ),
     "use days in the issuer's settings": ("days", "selfsigned_not_after", "ownca_not_after"),
-    "use regenerate, or keyops_rotate_key_ids": ("force",),
+    "use keyops_rotate_key_ids, or regenerate unless you run apply": ("force",),
     "use reload or restart": ("run_after", "notify"),
     "omit it: the collection chooses that itself": (
         "cipher",

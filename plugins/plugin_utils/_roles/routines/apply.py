@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, Any, Final, TypedDict, cast
 
 from ....module_utils._base.errors import PolicyRefused
 from ....module_utils._base.formats.names import escape_controls
-from ..._ansible import failures
+from ..._ansible import failures, late_warnings
 from ..._ansible.failures import Failure
 from ..._certificates import ca_lineages
 from ..._lifecycle.declaration import declared_keys
@@ -110,7 +110,7 @@ class Apply(Routine[Inputs]):
         for item in self._declared:
             value = item.written.get("regenerate")
             if value in _REPLACING:
-                self.run.warn(
+                late_warnings.report(
                     escape_controls(
                         f"{self.run.play.host}: {item.key}: apply ignores regenerate: {value}, and replaces a key only "
                         "when it is due. Remove that option. To replace the key now, set keyops_rotate_key_ids"
@@ -122,7 +122,8 @@ class Apply(Routine[Inputs]):
         from . import own_recovery
 
         options = self.inputs["options"]
-        recovery = own_recovery.complete(self.run, self._declared, options["issuer"], options["recovery_groups"])
+        selected = own_recovery.select(self._declared, self.inputs["rotate"]["options"]["only"])
+        recovery = own_recovery.complete(self.run, selected, options["issuer"], options["recovery_groups"])
         self._restored = recovery.restored
         self._withheld = sorted(recovery.withheld)
         for failure in recovery.failures:

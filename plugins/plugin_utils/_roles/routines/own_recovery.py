@@ -19,6 +19,8 @@ from typing import Any
 
 from ....module_utils._base.algorithms import NONSIGNING
 from ....module_utils._base.formats.names import escape_controls
+from ....module_utils._base.locations import spellings
+from ..._ansible import validation
 from ..._ansible.failures import Failure
 from ..._items.declarations import Declaration
 from ..._lifecycle.declaration import declared_keys, own_requests
@@ -28,6 +30,7 @@ from ..errands import calls
 from .run import Run, require_success
 
 _DUTY = "restorer"
+_ONLY = "keyops_rotate_only"
 #: By option of key_recovery, the variables that say where the agents' replies are.
 _REPLY_VARIABLES = {"letters_dir": "keyops_letters_dir", "agent_files": "keyops_agent_files"}
 
@@ -60,6 +63,16 @@ class Recovery:
     restored: dict[str, str] = field(default_factory=dict)
     withheld: set[str] = field(default_factory=set)
     failures: list[Failure] = field(default_factory=list)
+
+
+def select(declared: Sequence[Declaration], only: object) -> list[Declaration]:
+    """Return the items that ``keyops_rotate_only`` selects, or all if it is empty. It selects no pattern."""
+    options, _warnings = validation.read({_ONLY: {"type": "list", "elements": "str"}}, {_ONLY: only})
+    if not options[_ONLY]:
+        return list(declared)
+    items = [item for item in declared if item.has_key and not item.pattern]
+    selected = {spellings.choose(text, [item.key for item in items]) for text in options[_ONLY]}
+    return [item for item in items if item.key in selected]
 
 
 def complete(run: Run, declared: Sequence[Declaration], issuer: object, groups: list[Any] | None) -> Recovery:

@@ -23,8 +23,8 @@ from ....module_utils._protocol.key_certificate import WaitingRow
 from ..._ansible import failures
 from ..._ansible.failures import Failure
 from ..._ansible.lifecycle_action import HostUnreachable
-from ..._certificates import ca_dependants, crl_renewals
-from ..._items import declarations
+from ..._certificates import ca_dependants, crl_renewals, due_dates
+from ..._items import declarations, typed_times
 from ..._lifecycle.declaration import declared_keys
 from ..._lifecycle.rotation.rotation_progress import Previous, Progress, Requests
 from ..errands import calls, kinds, order
@@ -91,6 +91,7 @@ class Rotate(Routine[Inputs]):
 
     def plan(self, skipped: list[str]) -> ApplyPlan:
         """Return the plan for the role apply. If that is idle, this call has taken the place of ``begin``."""
+        self._check_times()
         self._options = {**self._options, "_apply": {"plans": True, "skipped": skipped}}
         with self._renewing_crls_if_down():
             self._call({})
@@ -99,6 +100,7 @@ class Rotate(Routine[Inputs]):
 
     def begin(self, limits: ApplyOptions | None = None) -> None:
         """Make the first call of the first pass. The role apply gives the ``limits``."""
+        self._check_times()
         if limits is not None:
             self._options = {**self._options, "_apply": limits}
         with self._renewing_crls_if_down():
@@ -113,6 +115,15 @@ class Rotate(Routine[Inputs]):
         self._crl_failures += self._renew_delivered_crls()
         if not self.inputs.get("defers_shared_keys"):
             self._switch_shared_keys()  # 4
+
+    def _check_times(self) -> None:
+        """Refuse a wrong time under its variable's name. The module would name its own option."""
+        if before := self._options.get("before"):
+            variable = "keyops_rotate_before"
+            due_dates.read_before(typed_times.read_timestamp(str(before), variable), variable)
+        if before := self._options.get("renew_before"):
+            variable = "keyops_renew_before"
+            due_dates.read_before(typed_times.read_timestamp(str(before), variable), variable, due_dates.RENEWAL)
 
     @contextmanager
     def _renewing_crls_if_down(self) -> Iterator[None]:

@@ -90,3 +90,9 @@ def test_a_named_key_id_may_belong_to_a_later_call():
     rotation_peers.announce("web1", {"results": [{"key_id": "a" * 64}]})
     [warning] = end_run()
     assert "b" * 64 in warning
+
+
+def test_a_warning_of_a_replayed_step_is_displayed_once():
+    late_warnings.report("an option is ignored")
+    late_warnings.report("an option is ignored")
+    assert end_run() == ["an option is ignored"]

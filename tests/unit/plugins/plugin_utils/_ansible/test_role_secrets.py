@@ -135,6 +135,15 @@ def test_an_existing_file_in_the_collection_is_not_used(project, playbooks, look
     assert "installed collection" in withheld_secrets.find_reason(read_at_night(project, playbooks)[0]["passphrase"])
 
 
+@pytest.mark.parametrize("lookup", ["file", "password"])
+def test_the_warning_of_a_relative_secret_names_the_existing_file(project, lookup):
+    project.add_role("shop", [ORDERS], shop_secret=f"{{{{ lookup('{lookup}', 'credentials/web1') }}}}")
+
+    [warning] = call_role(project)
+
+    assert f"must name the existing file: this call reads {project.directory}/credentials/web1." in warning
+
+
 def test_the_secret_of_a_roles_issuer_is_withheld(project, playbooks):
     project.add_role("shop", [TLS])
     project.write("roles/shop/vars/main.yml", {"keyops_issuer": {"authority": {"passphrase": RELATIVE_PASSWORD}}})

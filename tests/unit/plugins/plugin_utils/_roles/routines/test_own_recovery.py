@@ -14,6 +14,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._roles.routines.o
     Recovery,
     complete,
     describe_recovered,
+    select,
     summarize,
 )
 
@@ -122,3 +123,20 @@ def test_only_the_keys_that_were_written_are_named(check_mode, outcome):
     attempt = Attempt(keys, succeeded=["a", "b"], changed=["a"])
 
     assert describe_recovered(attempt, "web1", check_mode) == [f"web1: {KEY} {outcome} (key a...)"]
+
+
+@pytest.mark.parametrize(
+    ("only", "expected"),
+    [
+        ([], [KEY, "/keys/b.key", "/keys"]),
+        (None, [KEY, "/keys/b.key", "/keys"]),
+        ([KEY], [KEY]),
+        (KEY, [KEY]),
+        (f"{KEY},/keys/b.key", [KEY, "/keys/b.key"]),
+        (["/keys", "/dev/sdb"], []),
+    ],
+)
+def test_a_run_for_some_keys_recovers_only_those(only, expected):
+    declared = declarations.read([{"key": KEY}, {"key": "/keys/b.key"}, {"key": "/keys", "match": "*.key"}])
+
+    assert [item.key for item in select(declared, only)] == expected
