@@ -576,6 +576,13 @@ UNDECLARED_CRL_DUE = Kind(
     title="Outdated CRL for a key that is not in keyops_keys",
     remedy=f"Add the key to keyops_keys and run the playbook rotate, or accept this finding. {DECLARE_ROLE}",
 )
+KEY_OVERWRITTEN = Kind(
+    id="KL064",
+    slug="key-overwritten",
+    severity="low",
+    title="Archived key that another key has overwritten",
+    remedy="Recover it with the playbook request. If its data is not needed, give it up with lost: replace.",
+)
 
 #: All kinds above, in the order of their definition.
 KINDS = tuple(value for value in list(globals().values()) if isinstance(value, Kind))
