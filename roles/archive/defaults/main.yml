@@ -7,5 +7,6 @@ keyops_disks: []
 keyops_key_owner: "{{ inventory_hostname }}"
 keyops_recovery_groups: []
 keyops_minimum_threshold: 2
+keyops_vouched_certificates: []
 keyops_on_refusal: fail
 keyops_strict: false

@@ -9,6 +9,7 @@ keyops_exports: []
 keyops_key_owner: "{{ inventory_hostname }}"
 keyops_recovery_groups: []
 keyops_minimum_threshold: 2
+keyops_vouched_certificates: []
 keyops_on_refusal: fail
 keyops_rotate_only: []
 keyops_rotate_key_ids: []

@@ -52,7 +52,7 @@ NAMED = """
     settling_time spared_keys strict successor_file system_python testing_ca testing_dir token_libraries
     token_packages token_python tokens trusted_roots vault vault_admin vault_agents vault_audit vault_audit_file
     vault_auth_mount vault_bound_cidrs vault_duties vault_of vault_pki_roles vault_prefix vault_removed_agents
-    vault_renewing vault_secret_id_ttl vault_token_max_ttl vault_token_ttl
+    vault_renewing vault_secret_id_ttl vault_token_max_ttl vault_token_ttl vouched_certificates
 """
 
 

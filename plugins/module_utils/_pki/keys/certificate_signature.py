@@ -43,6 +43,19 @@ def is_signed_by(signed: Any, key: Any) -> bool:
     return verify(signed, key) is Verification.VALID
 
 
+def is_issued_with(certificate: bytes, public_key: bytes) -> bool:
+    """Return whether the signature of a DER certificate matches a DER public key, also with a weak hash.
+
+    This tells which key an application has used. It is no reason to trust the certificate's content.
+    """
+    try:
+        signed = x509.load_der_x509_certificate(certificate)
+        key = serialization.load_der_public_key(public_key)
+    except (ValueError, UnsupportedAlgorithm, x509.InvalidVersion):
+        return False
+    return verify(signed, key, min_digest_size=0) is Verification.VALID
+
+
 def verify_issuer(
     certificate: x509.Certificate | x509.CertificateRevocationList, issuer: x509.Certificate
 ) -> Verification:
@@ -59,10 +72,10 @@ def verify_issuer(
     return verify(certificate, key)
 
 
-def verify(signed: Any, key: Any) -> Verification:
+def verify(signed: Any, key: Any, min_digest_size: int = _MIN_DIGEST_SIZE) -> Verification:
     """Check the signature of a certificate or CSR with a public key (RFC 5280 section 4.1.1.3)."""
     try:
-        return _verify(signed, key)
+        return _verify(signed, key, min_digest_size)
     except UnsupportedAlgorithm:
         return Verification.UNSUPPORTED
     # cryptography's exceptions for malformed input have no common base class other than Exception.
@@ -70,7 +83,7 @@ def verify(signed: Any, key: Any) -> Verification:
         return Verification.INVALID
 
 
-def _verify(signed: Any, key: Any) -> Verification:
+def _verify(signed: Any, key: Any, min_digest_size: int) -> Verification:
     """Check a signature, and let the library raise if it is invalid or its algorithm is unknown."""
     content = (
         getattr(signed, "tbs_certificate_bytes", None)
@@ -91,7 +104,7 @@ def _verify(signed: Any, key: Any) -> Verification:
     if oid in _OBSOLETE_ALGORITHMS:
         return Verification.WEAK_HASH
     algorithm = signed.signature_hash_algorithm
-    if algorithm is not None and algorithm.digest_size < _MIN_DIGEST_SIZE:
+    if algorithm is not None and algorithm.digest_size < min_digest_size:
         return Verification.WEAK_HASH
 
     scheme = algorithms.find_signature_scheme(key, "Public")

@@ -29,7 +29,7 @@ _KEY_USAGE = "2.5.29.15"
 _EXTENDED_KEY_USAGE = "2.5.29.37"
 _BASIC_CONSTRAINTS = "2.5.29.19"
 #: szOID_APPLICATION_CERT_POLICIES: Windows gives it precedence over the extended key usage.
-_APPLICATION_POLICIES = "1.3.6.1.4.1.311.21.10"
+APPLICATION_POLICIES = "1.3.6.1.4.1.311.21.10"
 #: The standard defines only nine bits.
 _MAX_KEY_USAGE_BYTES = 9
 _BOOLEAN = 0x01
@@ -131,10 +131,10 @@ def _read_usages(extensions: Mapping[str, bytes]) -> _Usages:
 
 def _read_application_policies(extensions: Mapping[str, bytes]) -> list[str]:
     """Return the OIDs of Microsoft's application policies, encoded as certificatePolicies (RFC 5280 4.2.1.4)."""
-    if _APPLICATION_POLICIES not in extensions:
+    if APPLICATION_POLICIES not in extensions:
         return []
     policies = [
-        policy.expect(der.SEQUENCE).children() for policy in der.read_sequence(extensions[_APPLICATION_POLICIES])
+        policy.expect(der.SEQUENCE).children() for policy in der.read_sequence(extensions[APPLICATION_POLICIES])
     ]
     if not policies or not all(policies):
         raise FormatError("its application policies are malformed")
