@@ -85,6 +85,8 @@ def test_exactly_what_was_planted(world: PlantedFleet, first: str) -> None:
         "KL061",
         "KL062",
         "KL063",
+        "KL064",
+        "KL065",
     }
     assert "KL002" in first and "limit high" in first
     assert world.outcome["summary"]["hosts_audited"] == 3 and world.outcome["notes"] == []

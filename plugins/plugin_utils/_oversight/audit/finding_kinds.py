@@ -583,6 +583,16 @@ KEY_OVERWRITTEN = Kind(
     title="Archived key that another key has overwritten",
     remedy="Recover it with the playbook request. If its data is not needed, give it up with lost: replace.",
 )
+VOUCHED_CERTIFICATE = Kind(
+    id="KL065",
+    slug="vouched-certificate",
+    severity="low",
+    title="Certificate that is ignored as evidence of usage",
+    remedy=(
+        "If its key only decrypts, accept this finding, and keep the entry in keyops_vouched_certificates as long as "
+        "the key is archived. If its key also signs, remove the entry and replace the key."
+    ),
+)
 
 #: All kinds above, in the order of their definition.
 KINDS = tuple(value for value in list(globals().values()) if isinstance(value, Kind))
