@@ -26,11 +26,21 @@ options:
         type: str
         required: true
       format:
-        description: >-
-          V(age) for an age identity file. All its identities are archived. Those after the first have further results.
+        description:
+          - V(age) for an age identity file. All its identities are archived. Those after the first have further
+            results.
+          - V(der), V(combined) and V(pkcs12) apply only with O(keys[].match), and were added in 1.7.0. They state how a
+            match will be recovered. A match in another format causes a warning.
+          - With V(pkcs12), a keystore that cannot be rebuilt is refused.
         type: str
-        choices: [age]
+        choices: [age, der, combined, pkcs12]
         version_added: 1.1.0
+      alias:
+        description: >-
+          With O(keys[].format=pkcs12), the name of the key in the keystore. The default is the file's name without its
+          extension.
+        type: str
+        version_added: 1.7.0
       usage:
         description:
           - The key's usage. Only V(key_transport) and V(key_agreement) can be archived.

@@ -13,7 +13,7 @@ version_added: 1.0.0
 description:
   - Returns an item for each requested key that has a destination. This is the one in the recovery request or, failing
     that, the location from which the host last archived the key, if O(keys) still lists it.
-  - A key that was archived from a PKCS#12 file is not written back to that file.
+  - A key that was archived from a PKCS#12 file is written back to it only if its item declares it as a keystore.
   - A key's successor and predecessors get its passphrase, PIN, mode, owner, group and token attributes.
 author: keyops.lifecycle maintainers (@keyops)
 positional: keys, host, other_keys
@@ -58,17 +58,16 @@ _value:
   elements: dict
 """
 
-import re
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
+from ..module_utils._base.formats import age_locations
 from ..module_utils._base.locations import spellings
 from ..module_utils._base.locations.location import KeyLocation
 from ..module_utils._base.receipt_files import normalize_location
-from ..module_utils._pki.keys import key_patterns
+from ..module_utils._lifecycle.key_access import key_bundles
+from ..module_utils._pki.keys import key_patterns, reference
 from ..plugin_utils._lifecycle.declaration import derived_items
-
-_PKCS12 = re.compile(r"[.](p12|pfx)(#|$)", re.IGNORECASE)
 
 
 def recovery_places(
@@ -115,21 +114,26 @@ def _declare_matches(
         for location in (row.get("requested_place"), *(revision["place"] for revision in row["revisions"])):
             item = key_patterns.find_item(location, patterns) if location else None
             if item:
-                matches[normalize_location(location)] = {"key": location, **derived_items.select_protection(item)}
+                path = age_locations.get_file(location)
+                matches[normalize_location(path)] = {"key": path, **derived_items.select_match_options(item)}
     return matches
 
 
 def _find_archived_location(row: Mapping[str, Any], declared: Mapping[str, Any], host: str) -> str | None:
     """Return the path or URI from which the host last archived a key, or None if it is no place to restore the key to.
 
-    The location must be in ``declared`` (the inventory's keys by location), and must not be a PKCS#12 file.
+    The location must be in ``declared`` (the inventory's keys by location), and must not be a mere copy in a
+    PKCS#12 file.
     ``row`` is the key's result from the module key_archive_info.
     """
     revisions = [revision for revision in row["revisions"] if revision["host"] == host]
     locations = [KeyLocation.parse(revision["place"]).declared_key for revision in revisions]
-    if not locations or _PKCS12.search(locations[-1]):
+    if not locations:
         return None
-    if normalize_location(locations[-1]) in declared:
+    item = declared.get(normalize_location(locations[-1]))
+    if reference.is_pkcs12(locations[-1]) and not (item and key_bundles.declares_format(item)):
+        return None
+    if item:
         return locations[-1]
     return spellings.choose(locations[-1], declared)
 

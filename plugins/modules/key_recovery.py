@@ -50,12 +50,22 @@ options:
         description: User PIN of the token in O(keys[].key). Alternatively, use C(pin-source=file:) in the URI.
         type: str
       format:
-        description: >-
-          V(age) adds the key to an age identity file, which several items may name. This is the default for a key that
-          was archived as an age identity, unless it gets a passphrase.
+        description:
+          - V(age) adds the key to an age identity file, which several items may name. This is the default for a key
+            that was archived as an age identity, unless it gets a passphrase.
+          - V(der) writes PKCS#8 in DER. V(combined) writes the key and its newest archived certificate to one PEM file.
+            V(pkcs12) writes both to a keystore, and requires O(keys[].passphrase). These were added in 1.7.0.
+          - If O(keys[].certificate) is the key's own path, the default is V(combined). It is V(pkcs12) for a name that
+            ends in C(.p12) or C(.pfx) and, with a passphrase, for one in C(.pkcs12), C(.jks) or C(.keystore).
         type: str
-        choices: [age]
+        choices: [age, der, combined, pkcs12]
         version_added: 1.1.0
+      alias:
+        description: >-
+          With O(keys[].format=pkcs12), the name of the key in the keystore. The default is the file's name without its
+          extension.
+        type: str
+        version_added: 1.7.0
       extractable:
         description: >-
           Whether the token may wrap the key, which is required to archive it again. A rotation requires it only on a

@@ -60,6 +60,11 @@ options:
         description: The owner of this key, instead of O(key_owner).
         type: str
         version_added: 1.1.0
+      format:
+        description: With O(keys[].match), a key that was archived from a matching PKCS#12 file is also expected there.
+        type: str
+        choices: [age, der, combined, pkcs12]
+        version_added: 1.7.0
       match:
         description:
           - A shell pattern, with which O(keys[].key) is a directory whose keys an application generates and prunes.

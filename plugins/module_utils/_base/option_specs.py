@@ -196,6 +196,9 @@ EXISTING_KEY = {
 #: The same, for the modules that also accept an age identity file.
 _KEY_WITH_FORMAT = {**EXISTING_KEY, "format": {"type": "str", "choices": ["age"]}}
 
+#: The format of an application's key files (formats/key_file_formats.py).
+_ANY_FORMAT = {"format": {"type": "str", "choices": ["age", "der", "combined", "pkcs12"]}}
+
 #: The options of an item of ``keyops_keys`` that a change of its passphrase reads.
 PASSPHRASE_CHANGE: ArgumentSpec = {
     "passphrase": {"type": "str", "no_log": True},
@@ -355,7 +358,9 @@ ARCHIVED_KEYS: ArgumentSpec = {
         "required": True,
         "no_log": False,
         "options": {
-            **_KEY_WITH_FORMAT,
+            **EXISTING_KEY,
+            **_ANY_FORMAT,
+            "alias": {"type": "str"},
             "pin": {"type": "str", "no_log": True},
             "usage": {"type": "str", "choices": USAGES},
             "certificates": {"type": "list", "elements": "path", "default": []},
@@ -451,6 +456,7 @@ LOST_KEY_INFO_KEYS: ArgumentSpec = {
         "no_log": False,
         "options": {
             **EXISTING_KEY,
+            **_ANY_FORMAT,
             "pin": {"type": "str", "no_log": True},
             "key_owner": {"type": "str", "no_log": False},
             "match": {"type": "str"},
@@ -503,7 +509,9 @@ RECOVERED_KEYS: ArgumentSpec = {
         "no_log": False,
         "options": {
             "key_id": {"type": "str", "required": True},
-            **_KEY_WITH_FORMAT,
+            **EXISTING_KEY,
+            **_ANY_FORMAT,
+            "alias": {"type": "str"},
             "pin": {"type": "str", "no_log": True},
             "extractable": {"type": "bool", "default": False},
             "unwrap": {"type": "bool", "default": False},

@@ -83,6 +83,18 @@ class LogHead(TypedDict):
 ErrorRow = TypedDict("ErrorRow", {"class": str, "message": str})
 
 
+class AliasOption(TypedDict, total=False):
+    """The option that names the key in a PKCS#12 keystore (_base/formats/key_file_formats.py)."""
+
+    alias: str | None
+
+
+class FormatOption(TypedDict, total=False):
+    """The option ``format``, where most items lack it."""
+
+    format: str | None
+
+
 class PatternOption(TypedDict, total=False):
     """The option with which an item's ``key`` is a directory of key files (_pki/keys/key_patterns.py)."""
 

@@ -8,11 +8,19 @@ from __future__ import annotations
 from typing import TypedDict
 
 from .challenge import Challenge
-from .common import ErrorRow, ExistingKeyItem, PatternOption, PolicyOptions, RecoveryGroupOptions, StateDirOptions
+from .common import (
+    AliasOption,
+    ErrorRow,
+    ExistingKeyItem,
+    PatternOption,
+    PolicyOptions,
+    RecoveryGroupOptions,
+    StateDirOptions,
+)
 from .step import Step
 
 
-class KeyItem(ExistingKeyItem, PatternOption):
+class KeyItem(ExistingKeyItem, PatternOption, AliasOption):
     """An item of ``keys``."""
 
     format: str | None
@@ -115,6 +123,7 @@ class PresealedFacts(TypedDict):
 
 class _OptionalRowFacts(TypedDict, total=False):
     presealed: PresealedFacts
+    is_home: bool  # of a keystore: the key is expected to stay in it
     needs_import: bool  # with ``stays_inside``: the token cannot wrap any key
 
 

@@ -8,12 +8,12 @@ from __future__ import annotations
 from typing import Any, TypedDict
 
 from .approvals import KeysRequest
-from .common import ErrorRow, ExistingKeyItem, LogHead, PolicyOptions, Presealing, StateDirOptions
+from .common import AliasOption, ErrorRow, ExistingKeyItem, LogHead, PolicyOptions, Presealing, StateDirOptions
 from .key_storage import KeyFileFacts
 from .step import Step
 
 
-class KeyItem(ExistingKeyItem):
+class KeyItem(ExistingKeyItem, AliasOption):
     """An item of ``keys``."""
 
     format: str | None

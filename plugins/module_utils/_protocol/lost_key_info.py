@@ -7,12 +7,12 @@ from __future__ import annotations
 
 from typing import TypedDict
 
-from .common import ExistingKeyItem, PatternOption, StateDirOptions
+from .common import ExistingKeyItem, FormatOption, PatternOption, StateDirOptions
 from .descriptions import SubjectAndExpiry
 from .step import Step
 
 
-class KeyItem(ExistingKeyItem, PatternOption):
+class KeyItem(ExistingKeyItem, PatternOption, FormatOption):
     """An item of ``keys``."""
 
     pin: str | None

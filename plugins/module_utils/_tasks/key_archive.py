@@ -21,13 +21,13 @@ from typing import TYPE_CHECKING
 
 from .._base import receipt_files
 from .._base.errors import KeyopsError, OptionError, SigningAttributeRefused
-from .._base.formats import canonical
+from .._base.formats import age_locations, canonical
 from .._base.fs import presence
 from .._base.host_task import AnyFlowResult, FlowResult, HostTask
 from .._base.locations.location import KeyLocation
 from .._base.remedy_rows import offer
 from .._lifecycle.archiving import new_receipts
-from .._lifecycle.archiving.examined_keys import ExaminedKey, apply_refusals_to_copies, examine_keys
+from .._lifecycle.archiving.examined_keys import ExaminedKey, apply_refusals_to_copies, examine_keys, mark_homes
 from .._lifecycle.archiving.keys_to_archive import is_only_a_copy
 from .._lifecycle.archiving.store import FurtherKeys, open_stores
 from .._pki.keys import certificate_parts
@@ -163,7 +163,9 @@ def _examine_declared(
             from .._lifecycle.archiving import rotated_keys
 
             predecessors = rotated_keys.find_predecessors(items, stores, _collect_key_ids(examined))
-    return _DeclaredKeys(examined, further, predecessors, receipted, opened, warnings)
+    own_locations = {item["key"] for item in items}
+    housed_ids = [key_id for location, key_id in request.get("reserved", {}).items() if location not in own_locations]
+    return _DeclaredKeys(mark_homes(examined, housed_ids), further, predecessors, receipted, opened, warnings)
 
 
 def _examine_predecessors(
@@ -200,6 +202,7 @@ def _examine_matches(
     declared_ids = _collect_key_ids(declared.keys + old_keys)
     declared_ids.update(request.get("reserved", {}).values(), declared.receipted.values())
     matched = matched_keys.drop_copies(all_copies[len(declared.keys) :], declared_ids)
+    matched = mark_homes(matched, ())
     return declared, _Matches(matched, _describe_patterns(found, matched), found.opened, found.warnings)
 
 
@@ -242,7 +245,7 @@ def _describe_patterns(found: MatchedKeys, keys: list[ExaminedKey]) -> list[prot
         errors = {path: _build_error_row(error) for path, error in matches.errors.items()}
         reports.append(protocol.PatternFacts(rows=[], paths=matches.paths, others=matches.others, errors=errors))
     for key in keys:
-        reports[found.pattern_indexes[key.item["key"]]]["rows"].append(build_facts_row(key))
+        reports[found.pattern_indexes[age_locations.get_file(key.item["key"])]]["rows"].append(build_facts_row(key))
     return reports
 
 
@@ -268,11 +271,11 @@ def _refuse_copies(state_dir: str, examined: list[ExaminedKey], reserved: Mappin
 def _relocate_receipts(state_dir: str, examined: list[ExaminedKey]) -> None:
     """Update the path in the host's record that a key is archived, for each archivable key that has moved.
 
-    A PKCS#12 file is only a copy, and is skipped.
+    A keystore that is only a copy is skipped.
     """
     locations = []
     for key in examined:
-        if key.evidence and not key.refusal and not is_only_a_copy(key.evidence.facts.container):
+        if key.evidence and not key.refusal and (key.is_home or not is_only_a_copy(key.evidence.facts.container)):
             location = KeyLocation.of_item(key.item).locate_key(key.evidence.facts.key_id)
             locations.append((key.receipt, location))
     receipt_files.update_locations(state_dir, locations)
@@ -322,6 +325,8 @@ def build_facts_row(key: ExaminedKey) -> protocol.FactsRow:
     row["algorithm"] = facts.algorithm
     row["container"] = facts.container
     row["public_key"] = canonical.encode_base64(facts.public_key)
+    if key.is_home:
+        row["is_home"] = True
     if key.needs_import:
         row["needs_import"] = True
     if key.presealed:

@@ -127,6 +127,8 @@ def _check_options(item: protocol.KeyItem) -> None:
         "passphrase": capabilities.unlocked_by == "passphrase",
         "owner": capabilities.has_permissions,
         "group": capabilities.has_permissions,
+        "format": capabilities.has_permissions,
+        "alias": capabilities.has_permissions,
         "pin": capabilities.unlocked_by == "pin",
         "extractable": capabilities.wraps_keys,
         "unwrap": capabilities.enforces_key_attributes,

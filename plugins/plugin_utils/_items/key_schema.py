@@ -203,9 +203,27 @@ class DeclaredKey(TypedDict, total=False):
     format: Annotated[
         str,
         Option(
-            "`age` for an [age identity file](age.md).",
-            ["private_key", "key_archive", "key_rotation", "key_services", "private_key_info", "key_recovery"],
+            "`age` for an [age identity file](age.md). With `match`, also `der`, `combined` or `pkcs12`: the "
+            "[format of a recovered key](usage.md#the-format-of-a-recovered-key).",
+            [
+                "private_key",
+                "key_archive",
+                "key_rotation",
+                "key_services",
+                "private_key_info",
+                "lost_key_info",
+                "key_recovery",
+            ],
             "common",
+        ),
+    ]
+    alias: Annotated[
+        str,
+        Option(
+            "With `format: pkcs12`, the name of the key in the keystore.",
+            ["key_archive", "key_recovery"],
+            "archive",
+            default="the file's name without its extension",
         ),
     ]
     state: Annotated[str, Option("`absent` [removes the key](removal.md).", ["private_key"], "replacement")]

@@ -20,7 +20,7 @@ from functools import partial
 from typing import TypeVar
 
 from ...module_utils._base.errors import KeyopsError, OptionError, QuorumNotReached
-from ...module_utils._base.formats import canonical
+from ...module_utils._base.formats import canonical, key_file_formats
 from ...module_utils._base.locations.location import KeyLocation
 from ...module_utils._base.remedy_rows import COLLECT_REPLIES, offer
 from ...module_utils._lifecycle.certification import certificate_files
@@ -175,7 +175,7 @@ def _build_relay(
     in_use = _prepare_identities(task, items, keys.contents)
     relay = protocol.RecoverRequest(head=keys.head, keys=relayed_keys, in_use=in_use, disk_key_ids=list(keys.disk_keys))
     chain_warnings: list[str] = []
-    if any(item["certificate"] for item in items):
+    if any(item["certificate"] or item["format"] in key_file_formats.WITH_CERTIFICATE for item in items):
         relay["chain_sources"] = _list_chain_sources(task, chain_warnings)
     declared, declaration_warnings = _list_declared_locations(task)
     if declared:

@@ -21,7 +21,7 @@ from dataclasses import replace
 from typing import cast
 
 from ...module_utils._base.errors import ObjectNotFound, OptionError
-from ...module_utils._base.formats import age_locations
+from ...module_utils._base.formats import age_locations, key_file_formats
 from ...module_utils._base.formats.names import join_first
 from ...module_utils._base.locations import spellings
 from ...module_utils._base.locations.location import KeyLocation
@@ -38,7 +38,7 @@ from .._custody.approvals import disk_requests, lost_key_requests
 from .._custody.archive import key_history, lost_keys
 from .._items.list_advice import DECLARE_OTHER_ROLE, DECLARE_ROLE, RECOVER_IN_PLAY
 from .._lifecycle.declaration import derived_items, own_requests, requested_keys, unlisted_keys
-from .._state.ledger import location_notes, records
+from .._state.ledger import former_copies, location_notes, records
 from .._state.vault.contract import Vault
 from .._state.vault.suggestion import suggest
 
@@ -188,7 +188,8 @@ def _declare_matches(task: ControllerTask[protocol.Options], declared: Collectio
     if not patterns:
         return {}
     matches: dict[str, protocol.KeyItem] = {}
-    for location in map(location_notes.normalize, [*_find_expected(task, declared), *(task.params["places"] or ())]):
+    locations = [*_find_expected(task, declared), *(task.params["places"] or ())]
+    for location in map(location_notes.normalize, map(age_locations.get_file, locations)):
         item = key_patterns.find_item(location, patterns)
         if item and location not in declared:
             matches[location] = cast(protocol.KeyItem, item)
@@ -200,8 +201,9 @@ def _find_pruned(
 ) -> set[str]:
     """Return the missing matches of each pattern that still has an archived key. An application never prunes all."""
     pruned: set[str] = set()
+    matched = [state for state in states if age_locations.get_file(state["key"]) in matches]
     for pattern in key_patterns.list_patterns(task.params["keys"]):
-        covered = [state for state in states if state["key"] in matches and pattern.covers(state["key"])]
+        covered = [state for state in matched if pattern.covers(state["key"])]
         if any(state["state"] == "sound" for state in covered):
             pruned.update(state["key"] for state in covered if state["state"] == "lost")
     return pruned
@@ -569,7 +571,15 @@ def _describe_archived_key(revisions: Iterable[records.RevisionOrProblem], key_i
 def _find_expected(
     task: ControllerTask[protocol.Options], declared: Collection[str]
 ) -> location_notes.KeyIdsByLocation:
-    """Return the IDs of the archived keys that should be on the host, by path or URI.
+    """Return the IDs of the archived keys that should be on the host, by path or URI; raise as ``_find_noted`` does."""
+    noted = _find_noted(task, declared)
+    keystores = [item for item in task.params["keys"] if item.get("format") == key_file_formats.PKCS12]
+    hosts = {task.host, task.params["former_host"] or task.host}
+    return {**former_copies.find(task.vault, hosts, key_patterns.list_patterns(keystores), noted), **noted}
+
+
+def _find_noted(task: ControllerTask[protocol.Options], declared: Collection[str]) -> location_notes.KeyIdsByLocation:
+    """Return the IDs of the keys that the vault's location notes expect on the host, by path or URI.
 
     Keys that it archived under a former host name are included. ``declared`` has the key paths and URIs that the task
     lists, which help to infer that name.

@@ -12,8 +12,8 @@ __keyops_listed_patterns: "{{ __keyops_patterns | map(attribute='key') | zip(__k
 # Check mode does not write a new certificate to the requester's file.
 __keyops_signing_certificate: >-
   {{ (__keyops_requester_certified.results | default([{}]) | first).predicted | default(keyops_requester_certificate) }}
-# The destination of each requested key, with its options from keyops_keys. A key that was archived from a PKCS#12 file is not restored into
-# that file.
+# The destination of each requested key, with its options from keyops_keys. A key that was archived from a PKCS#12 file is restored into
+# that file only if its item declares it as a keystore.
 __keyops_destinations: >-
   {{ __keyops_requested.results | default([])
      | keyops.lifecycle.recovery_places(__keyops_keys | keyops.lifecycle.key_options('key_recovery', keyops_issuer | default({})),

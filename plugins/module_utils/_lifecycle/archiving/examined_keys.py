@@ -28,6 +28,7 @@ from ..._pki.usage.key_evidence import Evidence
 from ..._pki.usage.ssh import SshPaths
 from ..._protocol.key_archive import KeyItem, Options, PresealedFacts
 from ..certification import certificate_files
+from ..key_access import key_bundles
 from . import keys_to_archive
 from .keystore_passphrases import KeystorePassphrases
 from .store import OpenStores
@@ -49,6 +50,7 @@ class ExaminedKey:
         lost: Whether the key is missing although an archived key is expected at its location.
         presealed: The sealed form from before the key's import. With it, a key needs no receipt for ``wrap_error``.
         needs_import: Whether its store releases no key at all.
+        is_home: Whether the key is in a keystore, and is expected to stay there.
     """
 
     item: KeyItem = field(repr=False)
@@ -60,6 +62,7 @@ class ExaminedKey:
     lost: bool = False
     presealed: PresealedFacts | None = None
     needs_import: bool = False
+    is_home: bool = False
 
 
 def examine_keys(
@@ -156,6 +159,24 @@ def apply_refusals_to_copies(examined: list[ExaminedKey]) -> list[ExaminedKey]:
         else:
             results.append(key)
     return results
+
+
+def mark_homes(examined: Iterable[ExaminedKey], housed_ids: Iterable[str]) -> list[ExaminedKey]:
+    """Return the keys, with ``is_home`` set for the first keystore of each key whose item declares its format.
+
+    A key is expected at only one location of a host. ``housed_ids`` are the keys that belong at other locations.
+    """
+    taken = set(housed_ids)
+    marked = []
+    for key in examined:
+        facts = key.evidence.facts if key.evidence else None
+        is_declared = key_bundles.declares_format(key.item)
+        if facts and is_declared and keys_to_archive.is_only_a_copy(facts.container) and facts.key_id not in taken:
+            taken.add(facts.key_id)
+            marked.append(replace(key, is_home=True))
+        else:
+            marked.append(key)
+    return marked
 
 
 def _require_absolute_paths(option: str, paths: list[str]) -> None:

@@ -86,7 +86,10 @@ def _join_unreadable(errors: list[KeyopsError], total: int) -> KeyopsError:
 
 
 def is_only_a_copy(container: str | None) -> bool:
-    """Return whether a key in this container is a copy, which may be repeated and is never expected to stay."""
+    """Return whether a key in this container is a copy, which may be repeated.
+
+    It is expected to stay only if its item declares a format (``examined_keys.mark_homes``).
+    """
     return container == "pkcs12"  # a released value of the result ``container``
 
 

@@ -11,13 +11,15 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, field, replace
 
-from ..._base.errors import KeyopsError
+from ..._base.errors import FileMissing, KeyopsError
 from ..._base.host_task import HostTask
+from ..._base.locations.location import KeyLocation
 from ..._base.model import KeyFacts
 from ..._base.receipt_files import normalize_location
 from ..._pki.keys import key_patterns
 from ..._pki.keys.key_patterns import KeyPattern
 from ..._protocol.key_archive import KeyItem, Options
+from . import matched_formats
 from .examined_keys import ExaminedKey, examine_existing_keys
 from .store import OpenStores, StoreOpener, open_stores
 
@@ -30,11 +32,15 @@ class Matches:
         paths: All files that may have a private key.
         others: The links, directories and devices, and the files with only public data.
         errors: By the path of a file, or by the pattern itself, why it cannot be read.
+        formats: How each readable key file stores its key.
+        warnings: What cannot be archived of the files with several keys.
     """
 
     paths: list[str] = field(default_factory=list)
     others: list[str] = field(default_factory=list)
     errors: dict[str, KeyopsError] = field(default_factory=dict)
+    formats: list[matched_formats.MatchedFile] = field(default_factory=list)
+    warnings: list[str] = field(default_factory=list)
 
 
 @dataclass
@@ -42,7 +48,7 @@ class MatchedKeys:
     """The outcome for all patterns of a task.
 
     Attributes:
-        pattern_indexes: By the path of a key, the index of the first pattern that has matched it.
+        pattern_indexes: By the path of a file, the index of the first pattern that has matched it.
         opened: The digests of the PKCS#12 files that were decrypted.
     """
 
@@ -68,10 +74,21 @@ def examine(
             found.by_pattern.append(matches)
             for path in matches.paths:
                 if found.pattern_indexes.setdefault(path, index) == index:
-                    existing += _read_key({**item, "key": path, "match": None}, stores, matches)
+                    existing += _read_keys({**item, "key": path, "match": None}, stores, matches)
         found.keys, found.warnings = examine_existing_keys(subtask, stores, existing)
         found.opened = stores.collect_certificates().opened
+    found.warnings += _list_warnings(patterns, found)
     return found
+
+
+def _list_warnings(patterns: Sequence[KeyItem], found: MatchedKeys) -> list[str]:
+    """Return the warnings about the content of the matches. The format of a refused key does not matter."""
+    archivable = {key.item["key"] for key in found.keys if not key.refusal}
+    warnings = []
+    for item, pattern, matches in zip(patterns, key_patterns.list_patterns(patterns), found.by_pattern):
+        files = [file for file in matches.formats if file.path in archivable]
+        warnings += [*matches.warnings, *matched_formats.list_warnings(pattern.text, item, files)]
+    return warnings
 
 
 def drop_copies(keys: Iterable[ExaminedKey], declared_ids: Collection[str]) -> list[ExaminedKey]:
@@ -80,7 +97,8 @@ def drop_copies(keys: Iterable[ExaminedKey], declared_ids: Collection[str]) -> l
     for key in keys:
         if key.evidence is None or key.evidence.facts.key_id in declared_ids:
             continue
-        is_noted = key.receipt is not None and key.receipt.place == key.item["key"]
+        location = KeyLocation.of_item(key.item).locate_key(key.evidence.facts.key_id)
+        is_noted = key.receipt is not None and key.receipt.place == location
         if is_noted or key.evidence.facts.key_id not in by_id:
             by_id[key.evidence.facts.key_id] = key
     return list(by_id.values())
@@ -96,11 +114,20 @@ def _list_matches(item: KeyItem, declared: Collection[str]) -> Matches:
     return Matches(listing.files, listing.others)
 
 
-def _read_key(item: KeyItem, stores: OpenStores, matches: Matches) -> list[tuple[KeyItem, KeyFacts]]:
-    """Return a match with its public facts; nothing if it was just pruned, or if ``matches`` gets its error."""
+def _read_keys(item: KeyItem, stores: OpenStores, matches: Matches) -> list[tuple[KeyItem, KeyFacts]]:
+    """Return a match's keys with their public facts; none if it was just pruned, or if ``matches`` gets its error."""
+    store = stores.get(item)
     try:
-        facts = stores.get(item).examine_key(item, True)
+        further = store.examine_further_keys(item, ())
+        items: list[KeyItem] = [item]
+        items += [{**item, "key": location} for location in further.locations]
+        keys = [(each, facts) for each in items if (facts := store.examine_key(each, True))]
+        if keys and not KeyLocation.of_item(item).capabilities.holds_key_history:
+            matches.formats.append(matched_formats.inspect(item))
+    except FileMissing:
+        return []
     except KeyopsError as error:
         matches.errors[item["key"]] = error
         return []
-    return [(item, facts)] if facts else []
+    matches.warnings += further.warnings
+    return keys

@@ -11,40 +11,33 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
-from typing import Any, TypedDict
+from typing import Any
 
 from ..._base.errors import KeyUnreadable
 from ..._base.model import KeyFacts, PrivateKey
 from ..._pki.keys import file as key_file
 from ..._pki.keys import pem
 
+#: The endings of the names with which a new file for a key and its certificate is a keystore.
+KEYSTORE_SUFFIXES = (".p12", ".pfx", ".pkcs12", ".jks", ".keystore")
 #: A SEQUENCE that starts with version 3, which no other key format has.
 _PKCS12 = re.compile(rb"\x30(?:\x80|[\x00-\x7f]|\x81.|\x82..|\x83...)\x02\x01\x03\x30", re.DOTALL)
 
 
-class KeyItem(TypedDict):
-    """An item with a key, and optionally a certificate."""
-
-    key: str
-    certificate: str | None
-
-
-class CertificateItem(TypedDict):
-    """An item with a certificate, and optionally a key."""
-
-    key: str | None
-    certificate: str
-
-
-def is_requested(item: KeyItem | CertificateItem) -> bool:
+def is_requested(item: Mapping[str, object]) -> bool:
     """Return whether the options ask for key and certificate in one file, by giving both the same path."""
     key = item.get("key")
     certificate = item.get("certificate")
     if not key or not certificate:
         return False
     return os.path.normpath(str(key)) == os.path.normpath(str(certificate))
+
+
+def declares_format(item: Mapping[str, object]) -> bool:
+    """Return whether an item states how its key file is rebuilt. A keystore is then more than a copy of its key."""
+    return bool(item.get("format")) or is_requested(item)
 
 
 def is_keystore(content: bytes) -> bool:

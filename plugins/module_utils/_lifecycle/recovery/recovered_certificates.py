@@ -25,6 +25,7 @@ from ..._protocol.common import Diff
 from ..._protocol.key_recovery import IntoOption, KeyItem
 from ..key_access import key_bundles
 from ..key_access.key_files import choose_next_protection
+from . import recovered_files
 from .recovered_chains import ChainFinder
 
 #: Certificates are world-readable. An existing file keeps its own mode.
@@ -94,7 +95,7 @@ def plan_files(
         OptionError: A file is named twice, or a path is not absolute.
         FileError: A file cannot be written, or contains something other than its key's certificates.
     """
-    bundled_ids = {item["key_id"] for item in items if key_bundles.is_requested(item)}
+    bundled_ids = {item["key_id"] for item in items if recovered_files.includes_certificate(item)}
     items = [_drop_bundled_certificate(item) for item in items]
     _require_distinct_files(items)
 

@@ -18,6 +18,7 @@ from typing import Any
 
 from ..._base.algorithms import NONSIGNING
 from ..._base.errors import FileError, OptionError
+from ..._base.formats import age_locations
 from ..._base.fs import safe_files
 from ..._base.locations.location import KeyLocation
 from ..._base.remedy_rows import offer
@@ -69,7 +70,7 @@ class KeyPattern:
 
     def covers(self, location: str) -> bool:
         """Return whether a key at this location would be a match."""
-        directory, name = posixpath.split(posixpath.normpath(location))
+        directory, name = posixpath.split(posixpath.normpath(age_locations.get_file(location)))
         return directory == self.directory and fnmatch.fnmatchcase(name, self.names)
 
     def list_matches(self, declared: Collection[str]) -> Listing:

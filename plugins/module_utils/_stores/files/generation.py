@@ -17,6 +17,7 @@ from typing import TypeVar
 from ..._base import mistaken_secrets, portability, receipt_files
 from ..._base.algorithms import NONSIGNING
 from ..._base.errors import FileError, HalvesDiffer, KeyExists, KeyopsError, KeyUnreadable, OptionError
+from ..._base.formats import key_file_formats
 from ..._base.fs import safe_directories, safe_files
 from ..._base.locations.batches import StoreContext
 from ..._base.model import PrivateKey
@@ -34,7 +35,6 @@ from ..._protocol.private_key import KeyItem
 #: No private key file is larger: RSA-16384 in PEM has 13 kB.
 _MAX_KEY_FILE_SIZE = 256 * 1024
 #: Java opens PKCS#12 as the type JKS too.
-_KEYSTORE_SUFFIXES = (".p12", ".pfx", ".pkcs12", ".jks", ".keystore")
 _UNSUPPORTED_SUFFIXES = (".jceks", ".bks", ".bcfks")
 
 _Item = TypeVar("_Item")
@@ -138,7 +138,9 @@ class FileStorage(GeneratingStore):
         """
         spec = decision.spec
         _check_keystore(decision)
-        if _is_created_as(decision, _KEYSTORE_SUFFIXES + _UNSUPPORTED_SUFFIXES) and not _is_keystore(decision):
+        if _is_created_as(decision, key_bundles.KEYSTORE_SUFFIXES + _UNSUPPORTED_SUFFIXES) and not _is_keystore(
+            decision
+        ):
             self.warnings.append(
                 f"{spec.key}: the new file is PEM, which Java cannot open. For a PKCS#12 keystore, end the name in "
                 ".p12 or .jks, give the same path as certificate, and remove this file"
@@ -274,7 +276,7 @@ def _is_keystore(decision: PlannedAction) -> bool:
     """Return whether the key file is PKCS#12: an existing one by its content, a new one by its name."""
     if decision.existing:
         return decision.existing.facts.container == "pkcs12"
-    return decision.spec.is_bundle and _is_created_as(decision, _KEYSTORE_SUFFIXES)
+    return decision.spec.is_bundle and _is_created_as(decision, key_bundles.KEYSTORE_SUFFIXES)
 
 
 def _is_created_as(decision: PlannedAction, suffixes: tuple[str, ...]) -> bool:
@@ -304,7 +306,7 @@ def _check_file_change(decision: PlannedAction) -> None:
 def _check_keystore(decision: PlannedAction) -> None:
     """Refuse a planned action that would replace a PKCS#12 keystore, or keep an encryption key in one.
 
-    An encryption key could not be restored from the archive as a keystore, nor its loss detected. Removal is refused
+    An encryption key in a keystore can only be archived and recovered; it cannot be rotated. Removal is refused
     too, unless the option ``certificate`` also names the keystore. A new keystore needs a password that Java accepts.
     """
     spec = decision.spec
@@ -332,7 +334,7 @@ def _serialize_key_file(key: PrivateKey, decision: PlannedAction) -> bytes:
     if not _is_keystore(decision):
         return key_file.serialize(key, spec.passphrase)
     keystores = key_bundles.import_keystores()
-    alias = os.path.splitext(os.path.basename(spec.path))[0]
+    alias = key_file_formats.choose_alias(spec.path, None)
     return keystores.write(keystores.Keystore(key, alias), [], spec.passphrase)
 
 

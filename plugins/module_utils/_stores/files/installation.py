@@ -1,7 +1,7 @@
 # Copyright: keyops.lifecycle contributors
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Recover keys into new PEM files, with their usage embedded. No file is overwritten."""
+"""Recover keys into new files in the formats of their items, with their usage embedded. No file is overwritten."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ from collections.abc import Sequence
 
 from ..._base import mistaken_secrets
 from ..._base.errors import AlgorithmUnavailable, KeyExists, KeyUnreadable, WrongPassphrase
+from ..._base.formats import key_file_formats
 from ..._base.fs import safe_files
 from ..._base.model import KeyFacts
 from ..._base.remedy_rows import offer
@@ -17,7 +18,7 @@ from ..._lifecycle.key_access.key_files import load_validated, read_facts, read_
 from ..._lifecycle.recovery import recovered_certificates, recovered_files
 from ..._lifecycle.recovery.store import InstallingStore, KeyToInstall
 from ..._pki.keys import file as key_file
-from ..._pki.keys import reference
+from ..._pki.keys import pem, reference
 from ..._protocol.key_recovery import KeyItem
 
 
@@ -43,16 +44,35 @@ class FileTargets(InstallingStore):
     def install(self, keys: Sequence[KeyToInstall]) -> list[str]:
         """Write each key to a new file, together with its newest certificate if its item asks for that."""
         recovered_files.write_new([_build_file(key) for key in keys])
-        return []
+        return [
+            f"{key.item['key']} was written without a certificate, because the archive has none of this key"
+            for key in keys
+            if key.item["format"] in key_file_formats.WITH_CERTIFICATE and not key.certificates
+        ]
 
 
 def _build_file(key: KeyToInstall) -> safe_files.NewFile:
     item = key.item
-    content = key_file.serialize(key_file.bind_usage(key.plaintext, key.recovered.record.usage), item["passphrase"])
-    if key_bundles.is_requested(item):
-        content = key_bundles.replace_contents(content, content, key.certificates, item["passphrase"])
     path = reference.find_file(item["key"])
-    return safe_files.NewFile(path, content, read_mode(item["mode"]), item["owner"], item["group"])
+    return safe_files.NewFile(path, _encode(key), read_mode(item["mode"]), item["owner"], item["group"])
+
+
+def _encode(key: KeyToInstall) -> bytes:
+    """Return the content of a key's file, encrypted with its item's passphrase."""
+    item = key.item
+    file_format = recovered_files.choose_format(item)
+    marked = key_file.bind_usage(key.plaintext, key.recovered.record.usage)
+    if file_format == key_file_formats.PKCS12:
+        keystores = key_bundles.import_keystores()
+        alias = key_file_formats.choose_alias(item["key"], item.get("alias"))
+        return keystores.write(keystores.Keystore(marked, alias), key.certificates, item["passphrase"])
+
+    content = key_file.serialize(marked, item["passphrase"])
+    if file_format == key_file_formats.DER:
+        return pem.read_private_key_block(content).content
+    if file_format == key_file_formats.COMBINED:
+        return key_bundles.replace_contents(content, content, key.certificates, item["passphrase"])
+    return content
 
 
 def _validate_existing_key(path: str, passphrase: str | None) -> KeyFacts | None:

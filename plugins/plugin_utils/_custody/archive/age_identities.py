@@ -63,10 +63,12 @@ def find_recipient(revisions: Iterable[Record]) -> str | None:
 
 
 def choose_format(item: KeyItem, revisions: Sequence[Record]) -> str | None:
-    """Return ``age`` if a key is to be recovered as an identity. A successor waits in a PEM file."""
+    """Return the item's format, or ``age`` for a key that was an identity. A successor waits in a PEM file."""
     location = KeyLocation.of_item(item)
     if location.kind is AGE:
         return "age"
+    if item["format"]:
+        return item["format"]
     if item["passphrase"] or location.file is None or location.is_successor:
         return None
     return "age" if any(age_locations.is_identity(record.place) for record in revisions) else None

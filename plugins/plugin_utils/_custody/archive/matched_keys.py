@@ -14,6 +14,7 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 
 from ....module_utils._base.errors import FormatError
+from ....module_utils._base.formats import age_locations
 from ....module_utils._base.formats.names import escape_controls, join_first
 from ....module_utils._base.remedy_rows import offer
 from ....module_utils._pki.keys import key_patterns
@@ -44,7 +45,8 @@ def list_keys(
     with explain_malformed_reply("its matches"):
         for item, pattern, report in zip(patterns, key_patterns.list_patterns(patterns), reports, strict=True):
             rows = report["rows"]
-            if len(rows) > key_patterns.MAX_MATCHES or not all(pattern.covers(row["key"]) for row in rows):
+            files = {age_locations.get_file(row["key"]) for row in rows}
+            if len(files) > key_patterns.MAX_MATCHES or not all(pattern.covers(row["key"]) for row in rows):
                 raise FormatError(f"they are not those of {pattern.text}")
             keys += [({**item, "key": row["key"], "match": None}, row) for row in rows]
     return keys

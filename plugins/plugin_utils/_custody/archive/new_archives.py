@@ -135,8 +135,10 @@ def _decode_key_facts(decision: ArchiveDecision) -> KeyFacts:
 
 
 def can_be_lost(row: FactsRow) -> bool:
-    """Return whether a key must stay at its location. A PKCS#12 file is only a copy, and a disk key has no file."""
-    return not is_only_a_copy(row["container"]) and row["container"] != "luks"
+    """Return whether a key must stay at its location. A keystore may be only a copy, and a disk key has no file."""
+    if is_only_a_copy(row["container"]):
+        return row.get("is_home", False)
+    return row["container"] != "luks"
 
 
 def build_receipt(revision: Record, head: Head, row: FactsRow) -> RelayedReceipt:

@@ -17,6 +17,7 @@ from typing import Any
 from ....module_utils._base import option_specs
 from ....module_utils._base.algorithms import NONSIGNING
 from ....module_utils._base.errors import OptionError
+from ....module_utils._base.formats import key_file_formats
 from ....module_utils._base.masking import format_option_name
 from ....module_utils._pki.keys import key_patterns
 from ....module_utils._protocol.common import ArgumentSpec
@@ -50,10 +51,10 @@ MODULES = (*_MODULES, "key_certificate")
 _SERVICE_OPTIONS = {"leaf", "chain", "fullchain", "ca_file", "crl_file", "reload", "restart", "verify"}
 #: Options of the module csr that describe the key. In ``request``, they override the item's for the CSR alone.
 _KEY_OPTIONS_OF_CSR = ("key", "usage", "passphrase", "pin")
-#: The options of an item with ``match``. The last four also protect a recovered key.
+#: The options of an item with ``match``. The last six also apply to a recovered key.
 _PATTERN_OPTIONS = {
     *("key", "match", "usage", "accept_declared_usage", "certificates", "key_owner", declarations.ROLE),
-    *("passphrase", "owner", "group", "mode"),
+    *("passphrase", "owner", "group", "mode", "format", "alias"),
 }
 #: The maximum number of items whose mistakes one message names.
 _MAX_REPORTED_ITEMS = 10
@@ -265,6 +266,7 @@ def _check_values(item: Declaration) -> None:
         item.require_parsed()
         age_options.check(item.options)
         _check_pattern(item)
+        key_file_formats.check_declared(item.options)
         _check_old_passphrase(item)
     except OptionError as error:
         raise OptionError(f"{item.key}: {error}") from error
@@ -334,6 +336,8 @@ def _build_module_item(item: Declaration, module: str, consumed: set[str], defau
     # These three have another form in each module, or only select the item.
     for name in ("archive", "issuer", "request"):
         options.pop(name, None)
+    if module == "private_key_info" and options.get("format") in key_file_formats.FOR_MATCHES:
+        del options["format"]  # it recognizes these by their content
 
     if module == "csr":
         options.update(_derive_csr_options(item, issuer))

@@ -118,6 +118,11 @@ def select_protection(item: Mapping[str, Any]) -> dict[str, Any]:
     return {name: item[name] for name in _PROTECTING if name in item}
 
 
+def select_match_options(item: Mapping[str, Any]) -> dict[str, Any]:
+    """Return those options of a pattern's item with which a match is recovered: its protection and its format."""
+    return {**select_protection(item), **{name: item[name] for name in ("format", "alias") if name in item}}
+
+
 def _find_by_base_path(path: str, items: Iterable[Mapping[str, Any]]) -> Mapping[str, Any]:
     """Return the item whose key has this base path if the path's directory is its ``rotation_dir``, or no options."""
     for item in items:

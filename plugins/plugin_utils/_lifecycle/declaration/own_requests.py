@@ -66,8 +66,10 @@ class Items:
 
     def find_options(self, location: str) -> _Item:
         """Return the options with which a key is written to a location of this list."""
-        options = derived_items.find_recovery_options(normalize_location(location), self._by_location)
-        return options or derived_items.select_protection(self.find_owning(location))
+        normalized = normalize_location(location)
+        if derived_items.find_item(normalized, self._by_location):
+            return derived_items.find_recovery_options(normalized, self._by_location)
+        return derived_items.select_match_options(self.find_owning(location))
 
 
 def list_requested(

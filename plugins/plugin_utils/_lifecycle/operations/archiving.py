@@ -36,7 +36,7 @@ from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
 from ....module_utils._base.errors import OptionError, RecoveryGroupError, VaultForbidden
-from ....module_utils._base.formats import canonical, times
+from ....module_utils._base.formats import canonical, key_file_formats, times
 from ....module_utils._base.formats.record import Record
 from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._base.remedy_rows import offer
@@ -221,7 +221,8 @@ def archive(job: Archiving, facts: _Reply | None = None) -> Archived:
 
 def _check_options(job: Archiving) -> None:
     """Raise OptionError for an item or an owner that cannot be archived."""
-    for item in job.items:
+    for item in (*job.items, *job.patterns):
+        key_file_formats.check_declared(item)
         age_options.check(item)
         if is_disk(item["place"] or ""):  # its recovery would look for a disk key in it
             remedy = offer("give the key's future path", "correct")

@@ -149,6 +149,22 @@ def read_changes(vault: Vault, host_digest: str, first: int) -> Changes:
     return Changes(host, locations, key_ids, _merge_notes({}, (content for _path, content in all_notes)))
 
 
+def find_ever_expected(vault: Vault, host: str) -> set[tuple[str, str]]:
+    """Return the location and ID of each key that a host's notes have ever expected. Reads all its notes."""
+    entries: set[tuple[str, str]] = set()
+    try:
+        for _path, content in numbered.walk(vault, partial(paths.key_locations, _hash_host_name(host))):
+            entries.update((normalize(location), key_id) for location, key_id in _parse_note(content) if key_id)
+    except VaultForbidden:
+        return set(derive_from_records(vault).get(host, {}).items())
+    return entries
+
+
+def find_keystore_keys(vault: Vault, host: str) -> set[str]:
+    """Return the IDs of the keys whose home on a host is or was a file with a PKCS#12 name. These are no imports."""
+    return {key_id for location, key_id in find_ever_expected(vault, host) if reference.is_pkcs12(location)}
+
+
 def has_notes(vault: Vault) -> bool:
     """Return whether the vault has location notes for all its archive records, including those of earlier releases."""
     return bool(vault.exists([_build_marker_path()]))

@@ -55,6 +55,9 @@ def select(item, module):
 @pytest.mark.parametrize(("name", "module"), OPTIONS_AND_CONSUMERS)
 def test_every_option_reaches_each_of_its_consumers(name, module):
     base = DIRECTORY_ITEM if name == "match" else ITEM
+    if name == "alias":
+        base = {**DIRECTORY_ITEM, "match": "enc-*.p12", "format": "pkcs12"}
+        module = "key_archive"  # a pattern reaches key_recovery through its matches (test_match_formats.py)
     selected = select({**base, name: VALUES.get(name, "other")}, module)
     is_overridden = name in ("path", "issuer_id")  # by the request and by the issuer
     assert (selected == select(base, module)) == is_overridden

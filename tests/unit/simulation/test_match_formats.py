@@ -1,0 +1,176 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""A key that an application has generated is recovered in the format that its item declares."""
+
+from __future__ import annotations
+
+import pytest
+from cryptography import x509
+from cryptography.hazmat.primitives import serialization
+from cryptography.hazmat.primitives.asymmetric import x25519
+from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat, pkcs12
+from plays import story
+from simulation.applications import HOST, Application
+from simulation.services import PASSPHRASE
+from simulation.steps import agents
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys import file as key_file
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys.containers import age
+
+ENCRYPTION = serialization.BestAvailableEncryption(PASSPHRASE.encode())
+
+
+@pytest.fixture
+def app(simulation) -> Application:
+    application = Application(simulation)
+    application.item.update(match="enc-*", mode="0640")
+    return application
+
+
+@pytest.fixture
+def pair(tmp_path):
+    """A key, and its certificate for key agreement."""
+    key_path, certificate_path = tmp_path / "pair.key", tmp_path / "pair.crt"
+    story.create_key_and_certificate(key_path, certificate_path, "app", "EC:P-256", "keyAgreement")
+    key = serialization.load_pem_private_key(key_path.read_bytes(), None)
+    return key, x509.load_pem_x509_certificate(certificate_path.read_bytes())
+
+
+def write(app, name, content):
+    path = app.directory / name
+    path.touch(0o600)
+    path.write_bytes(content)
+    return path
+
+
+def write_keystore(app, name, pair):
+    app.item["passphrase"] = PASSPHRASE
+    return write(app, name, pkcs12.serialize_key_and_certificates(b"enc", *pair, None, ENCRYPTION))
+
+
+def assert_is_keystore(path, pair, alias):
+    keystore = pkcs12.load_pkcs12(path.read_bytes(), PASSPHRASE.encode())
+    assert keystore.key.public_key() == pair[0].public_key()
+    assert (keystore.cert.certificate, keystore.cert.friendly_name) == (pair[1], alias)
+    assert path.stat().st_mode & 0o777 == 0o640
+
+
+def restore_host(app):
+    app.run("request", **HOST, keyops_reason="a test")
+    agents.exchange_letters(app.simulation, rounds=1)
+    app.run("restore_host", **HOST)
+
+
+def generate_identity() -> bytes:
+    pkcs8 = x25519.X25519PrivateKey.generate().private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
+    return age.encode_identity(key_file.load(pkcs8))
+
+
+@pytest.mark.system
+@pytest.mark.parametrize("declared", ["first", "before the loss", "after the loss"])
+def test_restore_host_returns_a_matched_keystore_whenever_its_format_was_declared(app, pair, declared):
+    path = write_keystore(app, "enc-1.p12", pair)
+    options = {"format": "pkcs12", "alias": "enc"}
+    if declared != "first":
+        assert "Set format: pkcs12 in the item. Set alias: 'enc'" in app.run("archive", keyops_strict=True).screen
+    app.item.update(options)
+    if declared != "after the loss":
+        assert "recovery would" not in app.run("archive").screen
+    path.unlink()
+    if declared != "after the loss":
+        assert f"no longer on the host: {path}" in app.run("archive").screen
+
+    restore_host(app)
+
+    assert_is_keystore(path, pair, b"enc")
+    assert "no longer on the host" not in app.run("archive").screen
+
+
+@pytest.mark.system
+@pytest.mark.parametrize("name", ["app.p12", "app.keystore"])
+def test_a_listed_keystore_that_is_its_own_certificate_returns_as_a_keystore(app, pair, name):
+    path = write_keystore(app, name, pair)
+    del app.item["match"]
+    app.item.update(key=str(path), certificate=str(path))
+    app.run("archive")
+    path.unlink()
+
+    app.recover()
+
+    assert_is_keystore(path, pair, b"app")
+    app.run("archive")
+
+
+@pytest.mark.system
+def test_a_match_returns_in_der_with_its_passphrase(app, pair):
+    path = write(app, "enc-1", pair[0].private_bytes(Encoding.DER, PrivateFormat.PKCS8, ENCRYPTION))
+    app.item["passphrase"] = PASSPHRASE
+    assert "Set format: der" in app.run("archive").screen
+    path.unlink()
+    app.item["format"] = "der"
+
+    app.recover(keyops_request_places=str(path))
+
+    key = serialization.load_der_private_key(path.read_bytes(), PASSPHRASE.encode())
+    assert key.public_key() == pair[0].public_key()
+
+
+@pytest.mark.system
+def test_a_match_returns_with_its_certificate(app, pair):
+    certificate = pair[1].public_bytes(Encoding.PEM)
+    path = write(app, "enc-1", pair[0].private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption()) + certificate)
+    app.item["format"] = "combined"
+    assert "recovery would" not in app.run("archive").screen
+    path.unlink()
+
+    app.recover(keyops_request_places=str(path))
+
+    assert serialization.load_pem_private_key(path.read_bytes(), None).public_key() == pair[0].public_key()
+    assert certificate in path.read_bytes()
+
+
+@pytest.mark.system
+@pytest.mark.parametrize("is_pruned", [True, False])
+def test_all_identities_of_a_matched_age_file_return_with_the_items_mode(app, is_pruned):
+    identities = [generate_identity().splitlines()[-1] for _ in range(3)]
+    path = write(app, "enc-1.txt", b"\n".join(identities[:2]) + b"\n")
+    if is_pruned:
+        write(app, "enc-2.txt", identities[2] + b"\n")
+    app.item["format"] = "age"
+    app.run("archive")
+    app.run("audit")
+    path.unlink()
+    assert "2 archived key(s) are no longer on the host" in app.run("archive").screen
+
+    app.recover(**({"keyops_request_places": str(path)} if is_pruned else {}))
+
+    assert [line for line in path.read_bytes().splitlines() if line.startswith(b"AGE-")] == identities[:2]
+    assert path.stat().st_mode & 0o777 == 0o640
+    assert "no longer on the host" not in app.run("archive").screen
+
+
+def test_a_keystore_that_cannot_be_rebuilt_is_refused_only_with_its_format(app, pair):
+    write(app, "enc-1.p12", pkcs12.serialize_key_and_certificates(b"enc", *pair, None, NoEncryption()))
+    app.item["format"] = "pkcs12"
+    assert "could not rebuild this keystore" in app.run("archive", succeeds=False).output
+    assert app.list_archived() == []
+
+    del app.item["format"]
+    assert "Before you can set format: pkcs12" in app.run("archive").screen
+    assert app.list_archived() == ["enc-1.p12"]
+
+
+@pytest.mark.parametrize(
+    ("options", "message"),
+    [
+        ({"format": "der", "match": None}, "der applies only with match"),
+        ({"format": "der", "alias": "enc"}, "only with format: pkcs12"),
+        ({"format": "pkcs12", "alias": "a\nb"}, "printable text"),
+        ({"format": "age", "passphrase": PASSPHRASE}, "encrypted identity file is not supported"),
+    ],
+)
+def test_a_format_that_does_not_apply_is_refused(app, options, message):
+    app.item.update(options)
+    assert message in app.run("archive", succeeds=False).output
