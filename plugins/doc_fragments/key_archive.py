@@ -78,11 +78,16 @@ options:
         description:
           - A shell pattern such as V(enc-*.pem), with which O(keys[].key) is a directory. Each regular file directly in
             it whose name matches is archived like a listed key, with the item's other options.
+          - It may have one level of subdirectories, as in V(key-*/enc.pem). A link to a directory is not followed.
           - A match that is refused or unreadable stops no other key. An archived one that is gone causes a warning.
-          - It requires a nonsigning O(keys[].usage) and, with O(keys[].accept_declared_usage), a fixed beginning. It
-            may match at most 2000 files.
+          - It requires a nonsigning O(keys[].usage) and, with O(keys[].accept_declared_usage), a fixed beginning of
+            the file's name. It may match at most 2000 files.
         type: str
         version_added: 1.6.0
+      _matched_by:
+        description: Internal. The pattern that has matched this key.
+        type: str
+        version_added: 1.7.0
       place:
         description: >-
           The path to store in the archive record, if the key is about to be moved there, as during a rotation. The

@@ -32,6 +32,7 @@ from . import _vault_match
 from ._base import fips, masking, option_specs, playbook_names, predictions, rejected_pins, remedy_rows, supported
 from ._base.errors import AlgorithmUnavailable, AnsibleNotKnown, KeyopsError, require_libraries
 from ._base.formats import canonical
+from ._base.formats.names import escape_bytes
 from ._base.fs import extended_attributes, selinux_labels
 from ._base.fs.safe_directories import explain_error
 from ._base.host_task import AnyFlowResult, HostTask
@@ -106,16 +107,16 @@ def run_module(argument_spec: ArgumentSpec, flow: Callable[[HostTask[Any]], AnyF
     ):
         outcome = run_flow(flow, task)
     for warning in [*label_warnings.values(), *attribute_warnings]:
-        module.warn(warning)
+        module.warn(escape_bytes(warning))
     logins = {"logins": list(verdicts.values())} if verdicts else {}
     if isinstance(outcome, dict):
-        return module.fail_json(invocation=invocation, **logins, **remedy_rows.attach(outcome))
+        return module.fail_json(invocation=invocation, **logins, **_escape_file_names(remedy_rows.attach(outcome)))
 
     warnings = supported.list_version_warnings("a host", supported.HOSTS)
     warnings.extend(outcome.warnings)
     warnings.extend(predictions.list_warnings())
     for warning in warnings:
-        module.warn(warning)
+        module.warn(escape_bytes(warning))
     result = remedy_rows.attach(_build_module_result(module, outcome))
     return module.exit_json(invocation=invocation, **logins, **result)
 
@@ -133,6 +134,17 @@ def fail_as_controller_only(argument_spec: ArgumentSpec) -> None:
 def compute_result_digest(results: object, relay: object) -> str:
     """Hash a host's results and its data for the controller (``relay``), to detect alteration in transit."""
     return canonical.hash_bytes(json.dumps([results, relay], sort_keys=True).encode())
+
+
+def _escape_file_names(value: Any) -> Any:
+    """Escape the bytes that are not UTF-8 in all texts of a result. Ansible would reject the whole result for one."""
+    if isinstance(value, str):
+        return escape_bytes(value)
+    if isinstance(value, dict):
+        return {_escape_file_names(name): _escape_file_names(member) for name, member in value.items()}
+    if isinstance(value, (list, tuple)):
+        return [_escape_file_names(member) for member in value]
+    return value
 
 
 def run_flow(flow: Callable[[HostTask[Any]], AnyFlowResult], task: HostTask[Any]) -> AnyFlowResult | dict[str, Any]:
@@ -165,7 +177,8 @@ def _build_module_result(module: AnsibleModule, outcome: AnyFlowResult) -> TaskR
     if outcome.diff and getattr(module, "_diff", True):  # Ansible displays it only with --diff
         returned["diff"] = outcome.diff
     returned["relay"] = outcome.relay
-    returned["digest"] = compute_result_digest(outcome.results, outcome.relay)
+    returned = _escape_file_names(returned)
+    returned["digest"] = compute_result_digest(returned["results"], returned["relay"])
     return returned
 
 

@@ -370,6 +370,7 @@ ARCHIVED_KEYS: ArgumentSpec = {
             "rotation_dir": {"type": "path"},
             "key_owner": {"type": "str", "no_log": False},
             "match": {"type": "str"},
+            "_matched_by": {"type": "str"},
         },
     },
     **_ARCHIVE_SETTINGS,

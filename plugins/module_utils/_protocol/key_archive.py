@@ -20,7 +20,13 @@ from .common import (
 from .step import Step
 
 
-class KeyItem(ExistingKeyItem, PatternOption, AliasOption):
+class _MatchOrigin(TypedDict, total=False):
+    """What the collection adds to the item of a key that a pattern has matched."""
+
+    _matched_by: str | None  # from ``KeyPattern.encode``
+
+
+class KeyItem(ExistingKeyItem, PatternOption, AliasOption, _MatchOrigin):
     """An item of ``keys``."""
 
     format: str | None
@@ -158,6 +164,7 @@ class PatternFacts(TypedDict):
     paths: list[str]  # all regular files
     others: list[str]  # the links, directories and devices, and the files with only public data
     errors: dict[str, ErrorRow]  # by path, or by the pattern if its directory cannot be listed
+    deeper: str | None  # an example of a pattern with a slash, if this one may have missed keys in subdirectories
 
 
 class SigningKeyFacts(TypedDict):

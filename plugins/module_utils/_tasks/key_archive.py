@@ -243,7 +243,11 @@ def _describe_patterns(found: MatchedKeys, keys: list[ExaminedKey]) -> list[prot
     reports = []
     for matches in found.by_pattern:
         errors = {path: _build_error_row(error) for path, error in matches.errors.items()}
-        reports.append(protocol.PatternFacts(rows=[], paths=matches.paths, others=matches.others, errors=errors))
+        reports.append(
+            protocol.PatternFacts(
+                rows=[], paths=matches.paths, others=matches.others, errors=errors, deeper=matches.deeper
+            )
+        )
     for key in keys:
         reports[found.pattern_indexes[age_locations.get_file(key.item["key"])]]["rows"].append(build_facts_row(key))
     return reports

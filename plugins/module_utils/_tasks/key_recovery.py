@@ -30,7 +30,7 @@ from .._base import portability, receipt_files
 from .._base.errors import FormatError, FrozenRefused, KeyopsError, KeyUnreadable, OptionError, RecoveryError
 from .._base.formats import times
 from .._base.formats.record import check_id
-from .._base.fs import safe_files
+from .._base.fs import safe_directories, safe_files
 from .._base.host_task import AnyFlowResult, FlowResult, HostTask
 from .._base.locations.batches import StoreContext, group_by_kind
 from .._base.locations.location import KINDS, KeyLocation
@@ -102,6 +102,8 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
     _require_unique(items)
     if task.params.get("_creates_directories") and not task.check_mode:
         _create_directories(items)
+    if task.params.get("_listed_patterns") and not task.check_mode:
+        _create_pattern_directories(items, task.params.get("_listed_patterns") or ())
 
     with contextlib.ExitStack() as stack:
         stores = _open_stores(task, state_dir, stack)
@@ -145,6 +147,19 @@ def _create_directories(items: Sequence[protocol.KeyItem]) -> None:
         for path in (KeyLocation.of_item(item).file, item["certificate"]):
             if path:
                 safe_files.create_missing_parents(path)
+
+
+def _create_pattern_directories(items: Sequence[protocol.KeyItem], encoded_patterns: Sequence[str]) -> None:
+    """Create the missing directory of each pattern with a slash that covers one of these keys.
+
+    Writing a key creates only the innermost directory, which for such a pattern is the subdirectory.
+    """
+    # Imported here: few hosts have a pattern.
+    from .._pki.keys.key_patterns import KeyPattern
+
+    for pattern in map(KeyPattern.parse, encoded_patterns):
+        if pattern.subdirectory_names and any(pattern.covers(item["key"]) for item in items):
+            safe_directories.create_if_missing(pattern.directory)
 
 
 def _open_stores(

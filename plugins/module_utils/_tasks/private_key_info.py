@@ -48,7 +48,7 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
     if searched is None:
         _require_accepted_pins(host)
 
-    subjects = key_rows.list_evidence_subjects(host)  # 3
+    subjects = key_rows.list_evidence_subjects(host, matches)  # 3
     findings = _gather_findings(searched, host)
     gathered = evidence_gathering.gather(subjects, state_dir, ssh_paths=ssh_paths, findings=findings)
     results = key_rows.build_rows(host, gathered)
@@ -56,7 +56,7 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
     problems = [*unlisted, *host.problems]
     extra = host_search.build_return_values(searched)
     if matches:
-        extra["_matches"] = matches
+        extra["_matches"] = list(matches)
     receipt_problems: Sequence[str] = ()
     if searched:
         problems += searched.findings.not_looked_at
@@ -80,27 +80,28 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
     return FlowResult(False, results, extra=extra)
 
 
-def _expand_patterns(task: HostTask[protocol.Options]) -> tuple[HostTask[protocol.Options], list[str], list[str]]:
-    """Return the task with an item for each match in place of its patterns, their paths, and the listing errors."""
+def _expand_patterns(task: HostTask[protocol.Options]) -> tuple[HostTask[protocol.Options], dict[str, str], list[str]]:
+    """Return the task with an item for each match in place of its patterns, their patterns by path, and errors."""
     patterns = [item for item in task.params["keys"] if item.get("match") is not None]
     if not patterns:
-        return task, [], []
+        return task, {}, []
     # Imported here, because few tasks have a pattern.
     from .._pki.keys import key_patterns
 
     items = [item for item in task.params["keys"] if item.get("match") is None]
     declared = {receipt_files.normalize_location(item["key"]) for item in items}
-    matches = []
+    matches: dict[str, str] = {}
     problems = []
     for item, pattern in zip(patterns, key_patterns.list_patterns(patterns)):
         try:
-            paths = pattern.list_matches(declared).files
+            listing = pattern.list_matches(declared)
         except FileError as error:
             problems.append(str(error))
             continue
-        items += [{**item, "key": path, "match": None} for path in paths]
-        declared.update(paths)
-        matches += paths
+        problems += map(str, listing.errors.values())
+        items += [{**item, "key": path, "match": None} for path in listing.files]
+        declared.update(listing.files)
+        matches.update(dict.fromkeys(listing.files, pattern.encode()))
     return replace(task, params={**task.params, "keys": items}), matches, problems
 
 

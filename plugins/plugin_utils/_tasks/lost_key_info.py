@@ -22,7 +22,7 @@ from typing import cast
 
 from ...module_utils._base.errors import ObjectNotFound, OptionError
 from ...module_utils._base.formats import age_locations, key_file_formats
-from ...module_utils._base.formats.names import join_first
+from ...module_utils._base.formats.names import MAX_LOCATION_LENGTH, is_valid_name, join_first
 from ...module_utils._base.locations import spellings
 from ...module_utils._base.locations.location import KeyLocation
 from ...module_utils._base.remedy_rows import offer
@@ -126,7 +126,9 @@ def _compare(task: ControllerTask[protocol.Options]) -> TaskResult:
             }
         )
     pruned = set() if has_requested_locations else _find_pruned(task, states, matches)
-    rows = [_describe_pruned(row) if row["key"] in pruned else row for row in _build_rows(task, states, expected)]
+    rows = [
+        _describe_match(row, pruned) if row["key"] in matches else row for row in _build_rows(task, states, expected)
+    ]
 
     unknown_host = None
     if not has_requested_locations and not expected:
@@ -209,8 +211,17 @@ def _find_pruned(
     return pruned
 
 
-def _describe_pruned(row: protocol.Row) -> protocol.Row:
-    advice = "Its application may have pruned it, so it is requested only if you name it in keyops_request_places"
+def _describe_match(row: protocol.Row, pruned: Collection[str]) -> protocol.Row:
+    """Return the row of a match, which counts as not named if it is lost and is not to be requested with the others."""
+    if row["state"] == "lost" and not is_valid_name(row["key"], MAX_LOCATION_LENGTH):
+        advice = (
+            "A recovery request cannot name this path, so request the key with keyops_request_key_ids, and recover it "
+            "with keyops_recover_into"
+        )
+    elif row["key"] in pruned:
+        advice = "Its application may have pruned it, so it is requested only if you name it in keyops_request_places"
+    else:
+        return row
     return {**row, "named": False, "text": f"{row['text']}. {advice}"}
 
 

@@ -8,7 +8,8 @@ __keyops_has_request: "{{ keyops_request_id is defined or __keyops_pending.open_
 __keyops_keys: "{{ lookup('keyops.lifecycle.declared_keys', default=none, _skips_unreadable=true) or keyops_keys }}"
 __keyops_listed_keys: "{{ __keyops_keys | selectattr('key', 'defined') | map(attribute='key') | list }}"
 __keyops_patterns: "{{ __keyops_keys | selectattr('key', 'defined') | selectattr('match', 'defined') | list }}"
-__keyops_listed_patterns: "{{ __keyops_patterns | map(attribute='key') | zip(__keyops_patterns | map(attribute='match')) | map('join', '/') | list }}"
+# The form of KeyPattern.encode.
+__keyops_listed_patterns: "{{ __keyops_patterns | map(attribute='key') | zip(__keyops_patterns | map(attribute='match')) | map('join', '/./') | list }}"
 # Check mode does not write a new certificate to the requester's file.
 __keyops_signing_certificate: >-
   {{ (__keyops_requester_certified.results | default([{}]) | first).predicted | default(keyops_requester_certificate) }}

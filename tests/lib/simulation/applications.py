@@ -40,6 +40,7 @@ class Application:
         key = key or ec.generate_private_key(ec.SECP256R1())
         encryption = serialization.BestAvailableEncryption(passphrase) if passphrase else serialization.NoEncryption()
         path = self.directory / name
+        path.parent.mkdir(exist_ok=True)
         path.touch(0o600)
         path.write_bytes(key.private_bytes(serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, encryption))
         return path

@@ -13,14 +13,17 @@ from unittest import mock
 
 import pytest
 from cryptography.hazmat.primitives import serialization
-from cryptography.hazmat.primitives.asymmetric import ed25519
+from cryptography.hazmat.primitives.asymmetric import ed25519, rsa
 from faults.outside import key_id
 from plays import story
 from simulation.applications import HOST, Application
 from simulation.services import PASSPHRASE
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _vault_match
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import StateError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys import key_patterns
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._custody.archive.sealer import Sealer
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.operations import archiving
 
 
 @pytest.fixture
@@ -170,7 +173,9 @@ def test_a_night_without_new_keys_reads_each_match_a_fixed_number_of_times(app, 
     ("options", "message"),
     [
         ({"match": "*.pem"}, "needs a fixed beginning"),
-        ({"match": "2027/enc-*.pem"}, "without a directory"),
+        ({"match": "key-*/*.pem"}, "needs a fixed beginning"),
+        ({"match": "2027/01/enc-*.pem"}, "at most one level"),
+        ({"match": "../enc-*.pem"}, "at most one level"),
         ({"usage": "signature"}, "only archived"),
         ({"certificate": "/etc/app.crt"}, "only archived and audited"),
         ({"state": "absent"}, "only archived and audited"),
@@ -254,3 +259,98 @@ def test_a_night_without_new_keys_costs_one_call(app, has_listed_key):
     with mock.patch.object(_vault_match, "run_guarded", wraps=_vault_match.run_guarded) as calls:
         app.run("archive")
     assert calls.call_count == 1
+
+
+@pytest.mark.parametrize(("match", "example"), [("key-*", "key-*/enc.pem"), ("enc*.pem", "*/enc*.pem")])
+def test_a_pattern_that_sees_only_subdirectories_shows_one_that_works(app, match, example):
+    app.write("key-01/enc.pem")
+    app.item["match"] = match
+    assert f"match: '{example}'" in app.run("archive").screen
+    app.item["match"] = example
+    app.run("archive")
+    assert app.list_archived() == ["enc.pem"]
+
+
+def test_only_matching_subdirectories_are_entered_and_no_link(app):
+    app.item["match"] = "key-*/enc-*.pem"
+    for name in ("key-01/enc-good.pem", "key-01/deep/enc-deep.pem", "other/enc-other.pem", "enc-top.pem"):
+        app.write(name)
+    (app.directory / "key-link").symlink_to("other")
+    assert "key-link" in app.run("archive").screen
+    assert app.list_archived() == ["enc-good.pem"]
+
+
+@pytest.mark.parametrize("certificate", ["signer.crt", "key-01/signer.crt", "key-03/signer.crt"])
+def test_a_certificate_on_either_level_refuses_and_registers_a_match(app, certificate):
+    app.item["match"] = "key-*/enc-*.pem"
+    app.write("key-02/enc-good.pem")
+    for name in ("key-01", "key-03"):
+        (app.directory / name).mkdir()
+    signing = app.directory / "key-01/enc-signing.pem"
+    story.create_key_and_certificate(signing, app.directory / certificate, "signer", "EC:P-256", "digitalSignature")
+
+    assert "enc-signing.pem" in app.run("archive", succeeds=False).message
+    (app.directory / certificate).unlink()
+    app.run("archive", succeeds=False)
+    assert app.list_archived() == ["enc-good.pem"]
+
+
+@pytest.mark.system
+@pytest.mark.parametrize("removed", ["key-01", ""], ids=["subdirectory", "directory"])
+def test_recovery_recreates_the_directories_of_a_match(app, removed):
+    app.item.update(match="key-*/enc.pem", mode="0640")
+    old, _new = (app.write(f"key-0{month}/enc.pem") for month in (1, 2))
+    public_key = read_key(old)
+    app.run("archive")
+    shutil.rmtree(app.directory / removed)
+
+    assert "no longer on the host" in app.run("archive").screen
+    if removed:
+        for playbook in ("provision", "audit", "status"):
+            assert "keyops_keys__ROLE" not in app.run(playbook).screen
+    selection = {"keyops_request_places": str(old)} if removed else {}
+    assert "keyops_keys__ROLE" not in app.recover(**selection).screen
+    assert read_key(old) == public_key
+    assert old.stat().st_mode & 0o777 == 0o640
+
+
+@pytest.mark.parametrize(("name", "shown"), [(b"enc-m\xfcller.pem", "xfcller.pem"), (b"enc-a\nb.pem", "u000ab.pem")])
+def test_an_invalid_name_is_named_and_stops_no_other_key(app, name, shown):
+    app.write("enc-good.pem")
+    app.write(os.fsdecode(name))
+    assert shown in app.run("archive", succeeds=False).message
+    assert app.list_archived() == ["enc-good.pem"]
+
+
+@pytest.mark.system
+def test_a_path_that_no_request_can_name_is_archived_and_stops_no_recovery(app):
+    good = app.write("enc-good.pem")
+    app.write("enc-a\tb.pem")
+    assert "could only be recovered to another path" in app.run("archive").screen
+    assert len(app.list_archived()) == 2
+    app.run("audit")
+    shutil.rmtree(app.directory)
+    app.recover()
+    assert list(app.read_files()) == [good.name]
+
+
+def test_a_run_that_is_cut_off_keeps_its_portions_and_their_locations(app, monkeypatch):
+    monkeypatch.setattr(archiving, "CHUNK", 7)  # an RSA-2048 key counts as 4
+    app.item["usage"] = "key_transport"
+    for month in (1, 2):
+        app.write(f"enc-0{month}.pem", rsa.generate_private_key(65537, 2048))
+    seal = Sealer.seal
+
+    def seal_once(sealer, request, items):
+        if sealer.receipts:
+            raise StateError("cut off")
+        return seal(sealer, request, items)
+
+    with mock.patch.object(Sealer, "seal", seal_once):
+        app.run("archive", succeeds=False)
+    (name,) = app.list_archived()
+
+    first = app.directory / name
+    first.unlink()
+    assert f"no longer on the host: {first}" in app.run("archive").screen
+    assert app.list_archived() == ["enc-01.pem", "enc-02.pem"]

@@ -13,11 +13,20 @@ from ..errors import FormatError
 # C0, DEL, C1, the Unicode line and paragraph separators, bidirectional marks and overrides (which could disguise a name
 # from the agent who compares it), and lone surrogates.
 _CONTROL = re.compile("[\x00-\x1f\x7f-\x9f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069\ud800-\udfff]")
+_UNDECODED_BYTE = re.compile("[\udc80-\udcff]")
+
+#: The maximum length of a key location in a recovery request.
+MAX_LOCATION_LENGTH = 1000
+
+
+def is_valid_name(text: object, max_length: int) -> bool:
+    """Return whether a name is not empty, too long or padded, and has no control characters."""
+    return isinstance(text, str) and 1 <= len(text) <= max_length and text == text.strip() and not _CONTROL.search(text)
 
 
 def check_name(text: object, label: str, max_length: int = 200) -> None:
     """Raise FormatError, naming ``label``, if a name is empty, too long, padded, or has control characters."""
-    if not isinstance(text, str) or not 1 <= len(text) <= max_length or text != text.strip() or _CONTROL.search(text):
+    if not is_valid_name(text, max_length):
         raise FormatError(
             f"{label} must have 1 to {max_length} characters, no control characters and no leading or trailing space"
         )
@@ -28,6 +37,13 @@ def escape_controls(text: str) -> str:
     if text.isprintable():  # a fast path: no such character is printable
         return text
     return _CONTROL.sub(lambda match: f"\\u{ord(match[0]):04x}", text)
+
+
+def escape_bytes(text: str) -> str:
+    """Return text with a hexadecimal escape for each byte of a file name that is not UTF-8."""
+    if text.isascii():
+        return text
+    return _UNDECODED_BYTE.sub(lambda match: f"\\x{ord(match[0]) & 0xFF:02x}", text)
 
 
 def join_first(names: Sequence[str], limit: int, separator: str = ", ") -> str:

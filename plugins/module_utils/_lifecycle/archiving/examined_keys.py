@@ -191,7 +191,9 @@ def _build_evidence_subject(item: KeyItem, facts: KeyFacts) -> evidences.KeyToEx
     path = reference.find_file(item["key"])
     named = evidences.read_named_certificates(item["certificates"])
     own = certificate_files.read_key_certificates(item.get("certificate"), facts.key_id, None)
-    return evidences.KeyToExamine(facts, path, item["usage"], (*named, *own), item["accept_declared_usage"])
+    return evidences.KeyToExamine(
+        facts, path, item["usage"], (*named, *own), item["accept_declared_usage"], matched_by=item.get("_matched_by")
+    )
 
 
 def evaluate_key(item: KeyItem, evidence: Evidence, receipt: Receipt | None) -> ExaminedKey:

@@ -34,6 +34,7 @@ class Matches:
         errors: By the path of a file, or by the pattern itself, why it cannot be read.
         formats: How each readable key file stores its key.
         warnings: What cannot be archived of the files with several keys.
+        deeper: An example of a pattern with a slash, if this one may have missed keys in subdirectories.
     """
 
     paths: list[str] = field(default_factory=list)
@@ -41,6 +42,7 @@ class Matches:
     errors: dict[str, KeyopsError] = field(default_factory=dict)
     formats: list[matched_formats.MatchedFile] = field(default_factory=list)
     warnings: list[str] = field(default_factory=list)
+    deeper: str | None = None
 
 
 @dataclass
@@ -70,11 +72,14 @@ def examine(
     subtask = replace(task, params={**task.params, "keys": list(patterns)})
     with open_stores(subtask, open_store) as stores:
         for index, item in enumerate(patterns):
-            matches = _list_matches(item, declared)
+            key_patterns.check(item)
+            pattern = KeyPattern(normalize_location(item["key"]), str(item.get("match")))
+            matches = _list_matches(pattern, declared)
             found.by_pattern.append(matches)
             for path in matches.paths:
                 if found.pattern_indexes.setdefault(path, index) == index:
-                    existing += _read_keys({**item, "key": path, "match": None}, stores, matches)
+                    key_item: KeyItem = {**item, "key": path, "match": None, "_matched_by": pattern.encode()}
+                    existing += _read_keys(key_item, stores, matches)
         found.keys, found.warnings = examine_existing_keys(subtask, stores, existing)
         found.opened = stores.collect_certificates().opened
     found.warnings += _list_warnings(patterns, found)
@@ -104,14 +109,13 @@ def drop_copies(keys: Iterable[ExaminedKey], declared_ids: Collection[str]) -> l
     return list(by_id.values())
 
 
-def _list_matches(item: KeyItem, declared: Collection[str]) -> Matches:
-    key_patterns.check(item)
-    pattern = KeyPattern(normalize_location(item["key"]), str(item.get("match")))
+def _list_matches(pattern: KeyPattern, declared: Collection[str]) -> Matches:
     try:
         listing = pattern.list_matches(declared)
+        deeper = pattern.suggest_deeper(listing)
     except KeyopsError as error:
         return Matches(errors={pattern.text: error})
-    return Matches(listing.files, listing.others)
+    return Matches(listing.files, listing.others, dict(listing.errors), deeper=deeper)
 
 
 def _read_keys(item: KeyItem, stores: OpenStores, matches: Matches) -> list[tuple[KeyItem, KeyFacts]]:

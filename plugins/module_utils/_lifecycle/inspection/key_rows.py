@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import base64
 import re
+from collections.abc import Mapping
 from dataclasses import replace
 
 from ..._base.errors import ArchiveRefusal, KeyopsError, KeyUnreadable, NotWrappable
@@ -25,13 +26,22 @@ from .store import InspectedKey, Inspection
 _MAX_REPORTED = 32
 
 
-def list_evidence_subjects(host: Inspection) -> list[evidence_gathering.KeyToExamine]:
-    """Return the readable keys, in the order in which ``build_rows`` expects their evidence."""
+def list_evidence_subjects(host: Inspection, patterns: Mapping[str, str]) -> list[evidence_gathering.KeyToExamine]:
+    """Return the readable keys, in the order in which ``build_rows`` expects their evidence.
+
+    Args:
+        patterns: By the path of a match, its encoded pattern.
+    """
     subjects = []
     for key in host.named + host.others:
         if key.facts:
             usage = key.item.get("usage")
-            subjects.append(evidence_gathering.KeyToExamine(key.facts, key.path, usage, key.named_certificates))
+            matched_by = patterns.get(key.item["key"])
+            subjects.append(
+                evidence_gathering.KeyToExamine(
+                    key.facts, key.path, usage, key.named_certificates, matched_by=matched_by
+                )
+            )
     return subjects
 
 

@@ -21,7 +21,7 @@ from dataclasses import dataclass, field, replace
 
 from ..._base.errors import FormatError, RequestExpired, RequestMismatch, SignatureInvalid
 from ..._base.formats import canonical, dsse, times
-from ..._base.formats.names import check_name, escape_controls
+from ..._base.formats.names import MAX_LOCATION_LENGTH, check_name, escape_controls
 from ..._base.locations.location import TOKEN, KeyLocation
 from ..keys import public_keys
 from ..keys.identity import key_id_of_certificate
@@ -119,7 +119,7 @@ class RecoveryRequest(Statement):
             raise FormatError("request: there must be a key location, or an empty string, for every key ID")
         for location in self.places:
             if location:
-                check_name(location, "a key location", max_length=1000)
+                check_name(location, "a key location", max_length=MAX_LOCATION_LENGTH)
 
         uses_token = any(_denotes_token(location) for location in self.places)
         is_import = uses_token and self.token_key_hash == NO_UNWRAPPING

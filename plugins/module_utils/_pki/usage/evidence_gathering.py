@@ -6,6 +6,7 @@
 The sources are: the key itself; this host's receipt; the certificates that the user names; certificates in the key's
 file, in its directory (also that of a symbolic link's target), in those of the host's other keys and in directories
 that the user adds; and SSH (ssh.py), including the ``.pub`` files in the key's directory and that directory's name.
+For a match in a subdirectory, the pattern's directory counts as the key's own, and its other subdirectories as others.
 
 eligibility.py evaluates the evidence. Anything that could not be examined is returned, so that the task can report it.
 """
@@ -17,6 +18,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 from itertools import chain
+from typing import TYPE_CHECKING
 
 from ..._base import receipt_files
 from ..._base.errors import StateError
@@ -25,6 +27,9 @@ from ..._base.model import KeyFacts, Receipt
 from ..keys import identity
 from . import certificate_reading, directory_certificates, ssh, untrusted_files
 from .key_evidence import CertificateFacts, Evidence, UnreadableEvidence
+
+if TYPE_CHECKING:
+    from ..keys.key_patterns import KeyPattern
 
 
 @dataclass(frozen=True)
@@ -35,6 +40,7 @@ class KeyToExamine:
         path: The absolute path of the key file as the user wrote it; empty for a key on a token.
         named: The certificates that the user names, from ``read_named_certificates``.
         accept_declared_usage: Whether the user vouches for the declared usage of a key that was not generated here.
+        matched_by: The pattern that has matched the key, from ``KeyPattern.encode``.
     """
 
     facts: KeyFacts
@@ -42,6 +48,7 @@ class KeyToExamine:
     declared_usage: str | None = None
     named: tuple[CertificateFacts, ...] = ()
     accept_declared_usage: bool = False
+    matched_by: str | None = None
 
 
 @dataclass(frozen=True)
@@ -112,7 +119,8 @@ def gather(
     )
     nearby = search_directories(search, unread, _read_exported_digests(state_dir, problems))
     # A search of its own, so that its files use up none of the first one's limits.
-    remaining = set(other_directories).difference(directories)
+    subdirectories = _list_matched_subdirectories(subjects) - findings.searched_directories
+    remaining = subdirectories.union(other_directories).difference(directories)
     distant = search_directories((), remaining, _read_exported_digests(state_dir, problems))
 
     ssh_keys = ssh.collect(ssh_paths, directories)
@@ -163,7 +171,7 @@ def _read_receipt(state_dir: str, subject: KeyToExamine, problems: list[str]) ->
 
 
 def _list_key_directories(subject: KeyToExamine, real_paths: dict[str, str]) -> list[str]:
-    """Return a key file's directory as written and with links resolved. ``real_paths`` caches resolved directories."""
+    """Return a key file's directory as written and resolved, and its pattern's. ``real_paths`` is a cache."""
     if not subject.path:
         return []
 
@@ -175,9 +183,23 @@ def _list_key_directories(subject: KeyToExamine, real_paths: dict[str, str]) -> 
             real_paths[directory] = os.path.realpath(directory)
         resolved = real_paths[directory]
 
-    if resolved == directory:
-        return [directory]
-    return [directory, resolved]
+    directories = [directory, resolved]
+    if subject.matched_by:
+        directories.append(_parse_pattern(subject.matched_by).directory)
+    return list(dict.fromkeys(directories))
+
+
+def _list_matched_subdirectories(subjects: Iterable[KeyToExamine]) -> set[str]:
+    """Return all subdirectories of the patterns that have matched these keys, also those without a key."""
+    encoded = {subject.matched_by for subject in subjects if subject.matched_by}
+    return {path for pattern in map(_parse_pattern, encoded) for path in pattern.list_subdirectories()}
+
+
+def _parse_pattern(encoded: str) -> KeyPattern:
+    # Imported lazily: few tasks have a pattern.
+    from ..keys import key_patterns
+
+    return key_patterns.KeyPattern.parse(encoded)
 
 
 def _group_by_key(certificates: Iterable[CertificateFacts]) -> dict[str, dict[bytes, CertificateFacts]]:

@@ -10,12 +10,13 @@ vanished is a warning, because applications prune their keys.
 
 from __future__ import annotations
 
+import posixpath
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 
 from ....module_utils._base.errors import FormatError
 from ....module_utils._base.formats import age_locations
-from ....module_utils._base.formats.names import escape_controls, join_first
+from ....module_utils._base.formats.names import MAX_LOCATION_LENGTH, escape_controls, is_valid_name, join_first
 from ....module_utils._base.remedy_rows import offer
 from ....module_utils._pki.keys import key_patterns
 from ....module_utils._pki.keys.key_patterns import KeyPattern
@@ -48,7 +49,7 @@ def list_keys(
             files = {age_locations.get_file(row["key"]) for row in rows}
             if len(files) > key_patterns.MAX_MATCHES or not all(pattern.covers(row["key"]) for row in rows):
                 raise FormatError(f"they are not those of {pattern.text}")
-            keys += [({**item, "key": row["key"], "match": None}, row) for row in rows]
+            keys += [({**item, "key": row["key"], "match": None, "_matched_by": pattern.encode()}, row) for row in rows]
     return keys
 
 
@@ -76,15 +77,13 @@ def report(
         if pattern.text in facts["errors"]:
             unlisted[pattern.text] = facts["errors"][pattern.text]
             continue
-        count = len(facts["rows"]) + len(facts["errors"])
+        count = len(facts["rows"]) + sum(map(pattern.covers, facts["errors"]))
         counts.append(protocol.MatchRow(key=pattern.directory, match=pattern.names, count=count))
         matched_paths.update(facts["errors"], (row["key"] for row in facts["rows"]))
-        if facts["others"]:
-            others = join_first(facts["others"], _MAX_NAMED_FILES)
-            warnings.append(
-                f"{pattern.text}: not archived, because it is a link, or no file with a private key: {others}"
-            )
-        warnings += _warn_of_vanished(pattern, expected, {*present, *facts["paths"]})
+        warnings += _warn_of_skipped(pattern, facts)
+        warnings += _warn_of_odd_paths(facts["rows"])
+        unseen = [path for path in expected if posixpath.dirname(path) in facts["errors"]]
+        warnings += _warn_of_vanished(pattern, expected, {*present, *facts["paths"], *unseen})
         warnings += _warn_of_overwritten(facts["rows"], expected, present)
 
     refusals = {row["key"]: row["refusal"] for row in rows if row["refusal"] and row["key"] in matched_paths}
@@ -112,6 +111,30 @@ def _build_unreadable_row(path: str, error: ErrorRow) -> protocol.Row:
         record=None,
         sealed_key=None,
     )
+
+
+def _warn_of_skipped(pattern: KeyPattern, facts: protocol.PatternFacts) -> list[str]:
+    """Return a warning if a pattern has matched something that is no key file, or may have missed subdirectories."""
+    sentences = []
+    if facts["others"]:
+        others = join_first(facts["others"], _MAX_NAMED_FILES)
+        sentences.append(f"not archived, because it is a link, or no file with a private key: {others}")
+    elif facts["deeper"]:
+        sentences.append("only files in its subdirectories have such a name, and they are not archived")
+    if facts["deeper"]:
+        sentences.append(f"For keys in subdirectories, give both levels, as in match: '{facts['deeper']}'")
+    return [f"{pattern.text}: {'. '.join(sentences)}"] if sentences else []
+
+
+def _warn_of_odd_paths(rows: Sequence[protocol.FactsRow]) -> list[str]:
+    """Return a warning if a recovery request could not name the paths of some matches."""
+    paths = [row["key"] for row in rows if not is_valid_name(row["key"], MAX_LOCATION_LENGTH)]
+    if not paths:
+        return []
+    return [
+        f"{len(paths)} key(s) could only be recovered to another path: {join_first(paths, _MAX_NAMED_FILES)}. Rename "
+        f"them: a path must have at most {MAX_LOCATION_LENGTH} characters, no control character and no trailing space"
+    ]
 
 
 def _warn_of_vanished(pattern: KeyPattern, expected: Mapping[str, str], present: Collection[str | None]) -> list[str]:

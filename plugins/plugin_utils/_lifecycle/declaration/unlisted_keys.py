@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 
 from ....module_utils._base.formats import age_locations
-from ....module_utils._base.formats.names import escape_controls, join_first
+from ....module_utils._base.formats.names import MAX_LOCATION_LENGTH, escape_controls, is_valid_name, join_first
 from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._base.receipt_files import normalize_location
 from ....module_utils._pki.keys.key_patterns import KeyPattern
@@ -38,13 +38,14 @@ def select_lost(rows: Iterable[Row]) -> dict[str, str]:
     """Return, by location, the IDs of the lost keys that have no item, and that an item would have requested.
 
     Successors and old keys are left out. So is a location that Ansible would evaluate in a printed command: any
-    archiver can store one.
+    archiver can store one. And so is a location that no recovery request can name.
     """
     lost: dict[str, str] = {}
     for row in rows:
         location = age_locations.get_file(row["key"])
         is_current = KeyLocation.parse(location).without_rotation_suffix == location
-        if row["state"] == "lost" and not row["named"] and row["key_id"] and is_current and "{" not in location:
+        is_printable = "{" not in location and is_valid_name(location, MAX_LOCATION_LENGTH)
+        if row["state"] == "lost" and not row["named"] and row["key_id"] and is_current and is_printable:
             lost.setdefault(location, row["key_id"])
     return lost
 

@@ -63,6 +63,7 @@ from ..._custody.archive import (
     lost_keys,
     matched_keys,
     new_archives,
+    portions,
     refusal_records,
     vault_guard,
 )
@@ -92,7 +93,7 @@ if TYPE_CHECKING:  # the post-quantum modules take about 30 ms to load, and most
     from ....module_utils._custody.sealing.post_quantum_layer import KemRecipient
 
 #: The number of keys that one call to the host seals. Each call searches the keys' directories again, and takes about
-#: 0.4 s by itself; about 7 kB are returned for each key.
+#: 0.4 s by itself; about 7 kB are returned for each key. A matched RSA key counts as several (portions.py).
 CHUNK = 256
 
 _Reply = HostReply[protocol.FactsReply, protocol.FactsRow]
@@ -348,10 +349,20 @@ def _write(job: Archiving, facts: _Facts, plan: TaskPlan, event_detail: str) -> 
         return {}, warnings
 
     opened = facts.reply.relay.get("opened", [])
-    written = _store_archives(job, facts.agents, plan.to_seal, event_detail, opened)  # 3 to 6
     located = [decision for decision in plan.located if decision.row["key"] not in displaced]
+    unrecorded = {decision.index: decision for decision in located}
+
+    def record_matches(batch: list[ArchiveDecision]) -> None:
+        """Record the locations of stored matches now: if the run is cut off, they may be pruned before the next."""
+        indexes = [decision.index for decision in batch if job.items[decision.index].get("_matched_by")]
+        matches = [unrecorded.pop(index) for index in indexes if index in unrecorded]
+        key_ids = {new_archives.get_location(decision.row): decision.key_id for decision in matches}
+        warnings.extend(lost_keys.record_locations(host.required_vault, host.name, key_ids, facts.expected))
+
+    written = _store_archives(job, facts.agents, plan.to_seal, event_detail, opened, record_matches)  # 3 to 6
+    located = list(unrecorded.values())
     record_warnings = _record_locations(host, located, facts.in_vault, facts.expected)  # 7
-    return written, [*record_warnings, *warnings]
+    return written, [*record_warnings, *(warning for warning in warnings if warning not in record_warnings)]
 
 
 def _add_age_recipients(
@@ -401,7 +412,15 @@ def _register_other_keys(job: Archiving, reported: Iterable[protocol.SigningKeyF
         passphrase = job.other_files[key["key"]]
         options = (job.items or job.patterns)[0]
         items.append(
-            {**options, "key": key["key"], "passphrase": passphrase, "format": None, "pin": None, "match": None}
+            {
+                **options,
+                "key": key["key"],
+                "passphrase": passphrase,
+                "format": None,
+                "pin": None,
+                "match": None,
+                "_matched_by": None,
+            }
         )
     reply = job.sealer.prove(protocol.ProveRequest(key_ids=[key["key_id"] for key in keys]), items)
     return late_registration.register(job.host, keys, reply["proofs"])
@@ -502,6 +521,7 @@ def _store_archives(
     decisions: list[ArchiveDecision],
     event_detail: str,
     evaluated_files: list[str],
+    record_progress: Callable[[list[ArchiveDecision]], None],
 ) -> dict[str, Record]:
     """Archive private keys in batches, or only add the new certificates of archived ones; return new records by key ID.
 
@@ -509,6 +529,7 @@ def _store_archives(
         decisions: The planned action for each key.
         event_detail: Text for the event log.
         evaluated_files: The digests of the PKCS#12 files that the host has examined.
+        record_progress: Called with each stored batch but the last.
     """
     with_new_certificates = [decision for decision in decisions if decision.revision and not decision.needs_proof]
     written = _add_certificates(job, with_new_certificates, event_detail)
@@ -517,10 +538,12 @@ def _store_archives(
         written.update(_join_archives(job, unproven, event_detail, evaluated_files))
 
     unsealed = [decision for decision in decisions if not decision.revision]
-    for start in range(0, len(unsealed), CHUNK):
-        batch = unsealed[start : start + CHUNK]
+    batches = list(portions.split(unsealed, job.items, CHUNK))
+    for batch in batches:
         batch_records = _seal_and_store_batch(job, agents, batch, event_detail, evaluated_files)
         written.update(batch_records)
+        if batch is not batches[-1]:
+            record_progress(batch)
     return written
 
 
