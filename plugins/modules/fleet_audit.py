@@ -70,6 +70,15 @@ options:
     type: list
     elements: str
     default: []
+  vouched_certificates:
+    description:
+      - SHA-256 fingerprints of self-signed certificates without a key usage, whose keys you know never to sign. The
+        entry V(encipherOnly) stands for all self-signed certificates of RSA keys with only that key usage.
+      - These certificates are ignored as evidence of usage on every host, and are reported with the severity V(low).
+    type: list
+    elements: raw
+    default: []
+    version_added: 1.7.0
   expiring_within:
     description:
       - Report the certificates of agents and of O(requesters) that expire within this period. The maximum is 90 days.
@@ -396,6 +405,7 @@ ARGUMENT_SPEC = {
     "renewal": {"type": "dict", "default": {}},
     "policy": {"type": "raw"},
     "trust_anchors": {"type": "list", "elements": "str", "default": []},
+    "vouched_certificates": {"type": "list", "elements": "raw", "default": []},
     "expiring_within": {"type": "str", "default": "30d"},
     "weak_keys": {"type": "str", "choices": ["auto", "required", "off"], "default": "auto", "no_log": False},
     "accepted": {

@@ -243,6 +243,9 @@ class UsageAlgorithmRefused(ArchiveRefusal):
 class UsageConflictRefused(ArchiveRefusal):
     """The key has several usages, or a certificate allows a different kind of encryption than the key's usage."""
 
+    #: Whether a certificate allows the wrong kind of encryption. Unlike the other causes, that is no sign of signing.
+    is_wrong_encryption = False
+
 
 class EvidenceNotReadable(ArchiveRefusal):
     """The key's directory contains an unreadable file that is or may be a certificate or CSR."""

@@ -37,6 +37,7 @@ class Options(PolicyOptions):
     requesters: dict[str, Any]
     renewal: dict[str, Any]
     trust_anchors: list[str]
+    vouched_certificates: list[object]
     expiring_within: str
     weak_keys: str
     accepted: list[AcceptedItem]

@@ -131,6 +131,7 @@ class _OptionalRowFacts(TypedDict, total=False):
     presealed: PresealedFacts
     is_home: bool  # of a keystore: the key is expected to stay in it
     needs_import: bool  # with ``stays_inside``: the token cannot wrap any key
+    wrong_encryption: bool  # the refusal, or else ``without_mark``, is only for a certificate's kind of encryption
 
 
 class FactsRow(UnmarkedRefusal, _OptionalRowFacts):

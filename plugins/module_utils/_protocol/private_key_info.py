@@ -106,7 +106,16 @@ class TokenRow(TypedDict):
     attributes: dict[str, bool]
 
 
-class EvidenceCertificate(UsageDescription):
+class AuditMembers(TypedDict, total=False):
+    """The private members of a certificate's row, which only the audit reads."""
+
+    #: The entries of keyops_vouched_certificates of which each would cover the certificate.
+    _vouching_entries: list[str]
+    #: Base64 of the DER of a root certificate that could prove that an archived key signs.
+    _root_content: str | None
+
+
+class EvidenceCertificate(UsageDescription, AuditMembers):  # pylint: disable=duplicate-bases
     """A certificate or CSR that is evidence of a key's usage."""
 
     source: str
@@ -182,7 +191,7 @@ class _StoredFile(TypedDict):
     content: str | None
 
 
-class CertificateRow(CertificateDescription, _StoredFile):  # pylint: disable=duplicate-bases
+class CertificateRow(CertificateDescription, _StoredFile, AuditMembers):  # pylint: disable=duplicate-bases
     """An item of ``certificates``."""
 
 

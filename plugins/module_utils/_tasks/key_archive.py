@@ -27,7 +27,13 @@ from .._base.host_task import AnyFlowResult, FlowResult, HostTask
 from .._base.locations.location import KeyLocation
 from .._base.remedy_rows import offer
 from .._lifecycle.archiving import new_receipts
-from .._lifecycle.archiving.examined_keys import ExaminedKey, apply_refusals_to_copies, examine_keys, mark_homes
+from .._lifecycle.archiving.examined_keys import (
+    ExaminedKey,
+    apply_refusals_to_copies,
+    examine_keys,
+    is_wrong_encryption,
+    mark_homes,
+)
 from .._lifecycle.archiving.keys_to_archive import is_only_a_copy
 from .._lifecycle.archiving.store import FurtherKeys, open_stores
 from .._pki.keys import certificate_parts
@@ -337,7 +343,14 @@ def build_facts_row(key: ExaminedKey) -> protocol.FactsRow:
         row["presealed"] = key.presealed
     if key.refusal:
         row["signing_usage"] = explicit_usage.find_explicit_usage(key.evidence)
-    return {**row, **_describe_remaining_refusal(key)}
+
+    remaining_refusal = key.refusal
+    if isinstance(key.refusal, SigningAttributeRefused) and facts.allows_everything:
+        remaining_refusal = eligibility.find_refusal_ignoring_stored_usage(key.evidence)
+        row["without_mark"] = type(remaining_refusal).__name__ if remaining_refusal else ""
+    if is_wrong_encryption(remaining_refusal):
+        row["wrong_encryption"] = True
+    return row
 
 
 def describe_error(error: KeyopsError | None) -> ErrorRow | None:
@@ -347,11 +360,3 @@ def describe_error(error: KeyopsError | None) -> ErrorRow | None:
 
 def _build_error_row(error: KeyopsError) -> ErrorRow:
     return {"class": type(error).__name__, "message": str(error)}
-
-
-def _describe_remaining_refusal(key: ExaminedKey) -> protocol.UnmarkedRefusal:
-    """If a key may not be archived because its PKCS#11 attributes allow everything, name any other reason; else {}."""
-    if not (isinstance(key.refusal, SigningAttributeRefused) and key.evidence and key.evidence.facts.allows_everything):
-        return {}
-    refusal = eligibility.find_refusal_ignoring_stored_usage(key.evidence)
-    return {"without_mark": type(refusal).__name__ if refusal else ""}

@@ -26,6 +26,7 @@ _SAMPLES = {
     "issuers": ("keyops_issuer", _ISSUERS_OF_KEYS),
     "recovery_groups": ("keyops_recovery_groups",),
     "vault": (duty_logins.VARIABLE, *duty_logins.SEPARATE_VARIABLES.values()),
+    "vouched_certificates": ("keyops_vouched_certificates",),
 }
 _WORD = re.compile(r"\w+")
 #: Calls of the lookups that read no variable of a host.

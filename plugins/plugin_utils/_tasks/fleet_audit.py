@@ -19,6 +19,7 @@ from ...module_utils._base.formats import paths, periods, times
 from ...module_utils._base.formats.canonical import check_digest
 from ...module_utils._custody.sealing.agent_certificate import read_certificates
 from ...module_utils._pki.statements.codec import Head
+from ...module_utils._pki.usage import vouched_certificates
 from ...module_utils._protocol import fleet_audit as protocol
 from ...module_utils._protocol.archive_status import Status
 from ...module_utils._protocol.common import LogHead, TaskResult
@@ -46,6 +47,7 @@ from .._oversight.audit import (
     undeclared_findings,
     unresolved_findings,
     vault_facts,
+    vouching,
 )
 from .._oversight.audit.finding_kinds import LOG_WENT_BACK, PLACE_NOT_AUDITED
 from .._oversight.audit.fleet_facts import AuditTime, Finding, ObservedVault
@@ -192,7 +194,8 @@ def perform_audit(task: _Task) -> protocol.Result:
     settings = _read_settings(task, declared)
     acceptances = accepted_findings.read_acceptances(params["accepted"], settings.audit_time.now.date())
     gathered = _read_mapping(params["gathered"], "gathered")
-    hosts = gathered_facts.read_hosts(gathered, declared)
+    vouched = vouched_certificates.parse(params["vouched_certificates"])
+    hosts = vouching.mark_certificates(gathered_facts.read_hosts(gathered, declared), vouched)
     partly_known = {host.name for host in hosts if host.unreadable_lists}
     locations = {host: _list_locations(items) for host, items in declared.items() if host not in partly_known}
 

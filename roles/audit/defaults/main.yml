@@ -11,6 +11,7 @@ keyops_audit_tokens: []
 keyops_audit_dir: "{{ (__keyops_audit_parent ~ 'keyops-audit') if __keyops_audit_parent else '' }}"
 keyops_adopt_dir: "{{ (__keyops_audit_parent ~ 'keyops-adopt') if __keyops_audit_parent else '' }}"
 keyops_audit_trust_anchors: []
+keyops_vouched_certificates: []
 keyops_audit_expiring_within: 30d
 keyops_audit_weak_keys: auto
 keyops_audit_accepted: []

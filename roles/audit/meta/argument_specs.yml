@@ -75,6 +75,15 @@ argument_specs:
         type: list
         elements: str
         default: []
+      keyops_vouched_certificates:
+        description:
+          - SHA-256 fingerprints of self-signed certificates without a key usage, whose keys you know never to sign. The
+            entry V(encipherOnly) stands for all self-signed certificates of RSA keys with only that key usage.
+          - These certificates are ignored as evidence of usage. Use the same list for all hosts, and for the audit.
+        type: list
+        elements: raw
+        default: []
+        version_added: 1.7.0
       keyops_audit_expiring_within:
         description: The certificates of agents and requesters that expire within this period are reported.
         type: str

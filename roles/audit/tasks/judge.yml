@@ -23,6 +23,7 @@
     vault: "{{ lookup('keyops.lifecycle.vault', 'auditor', default=omit) }}"
     recovery_groups: "{{ __keyops_audit_groups }}"
     trust_anchors: "{{ keyops_audit_trust_anchors }}"
+    vouched_certificates: "{{ __keyops_audit_vouched }}"
     expiring_within: "{{ omit if keyops_audit_expiring_within | default('') == '' else keyops_audit_expiring_within }}"
     weak_keys: "{{ keyops_audit_weak_keys }}"
     accepted: "{{ keyops_audit_accepted }}"

@@ -8,6 +8,10 @@ __keyops_keys: "{{ lookup('keyops.lifecycle.declared_keys', default=none, _skips
 __keyops_audit_groups: >-
   {{ (__keyops_audit_sampled.samples.recovery_groups | map('extract', hostvars) | map(attribute='keyops_recovery_groups', default=[]) | list
       + [keyops_recovery_groups | default([])]) | flatten(levels=1) | unique }}
+# The entries of the whole inventory, because a host's certificate is also stored on other hosts.
+__keyops_audit_vouched: >-
+  {{ (__keyops_audit_sampled.samples.vouched_certificates | map('extract', hostvars) | map(attribute='keyops_vouched_certificates', default=[]) | list
+      + [keyops_vouched_certificates]) | select | flatten(levels=1) | unique }}
 # Each host's settings for the playbook rotate. The issuer's secrets are not read, because an auditor may not have them.
 # hostvars lacks the play's variables. The first host's value stands for them, unless it is that host's own.
 __keyops_audit_renewal: >-

@@ -17,6 +17,7 @@ from ..._base.errors import (
     NotWrappable,
     OptionError,
     UnknownUsageRefused,
+    UsageConflictRefused,
 )
 from ..._base.host_task import HostTask
 from ..._base.model import KeyFacts, Receipt
@@ -145,8 +146,7 @@ def _list_other_directories(params: Options) -> set[str]:
 
 def apply_refusals_to_copies(examined: list[ExaminedKey]) -> list[ExaminedKey]:
     """Return the keys, with a refusal to archive one copy of a key applied to all its other copies."""
-    # The last refusal wins, so a mere lack of evidence hides no other refusal.
-    ranked = sorted(examined, key=lambda key: not isinstance(key.refusal, _LACK_OF_EVIDENCE))
+    ranked = sorted(examined, key=_rank_refusal)  # the last refusal wins
     refusals = {}
     for key in ranked:
         if key.evidence and key.refusal:
@@ -177,6 +177,18 @@ def mark_homes(examined: Iterable[ExaminedKey], housed_ids: Iterable[str]) -> li
         else:
             marked.append(key)
     return marked
+
+
+def _rank_refusal(key: ExaminedKey) -> int:
+    """Rank a refusal, so that neither a lack of evidence nor the wrong kind of encryption hides evidence of signing."""
+    if isinstance(key.refusal, _LACK_OF_EVIDENCE):
+        return 0
+    return 1 if is_wrong_encryption(key.refusal) else 2
+
+
+def is_wrong_encryption(refusal: KeyopsError | None) -> bool:
+    """Return whether a key is refused only because a certificate allows the wrong kind of encryption."""
+    return isinstance(refusal, UsageConflictRefused) and refusal.is_wrong_encryption
 
 
 def _require_absolute_paths(option: str, paths: list[str]) -> None:

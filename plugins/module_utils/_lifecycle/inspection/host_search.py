@@ -17,6 +17,7 @@ import grp
 import os
 import pwd
 import time
+from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass
 
@@ -26,13 +27,16 @@ from ..._pki.discovery import describe, search
 from ..._pki.discovery.found_keys import MAX_PUBLIC_KEY_BYTES
 from ..._pki.discovery.search import FileInfo, Inventory, LocatedCertificate, LocatedEntry
 from ..._pki.keys import certificate_parts, identity
-from ..._pki.usage import directory_certificates, ssh, untrusted_files
+from ..._pki.usage import directory_certificates, ssh, untrusted_files, usages, vouched_certificates
 from ..._pki.usage.directory_walk import Limits
 from ..._pki.usage.key_evidence import CertificateFacts
 from ..._protocol import private_key_info as protocol
+from ..._protocol.descriptions import CertificateDescription
 
 #: The size in bytes of the largest certificate or CSR whose content is returned.
 _MAX_CONTENT_BYTES = 32 * 1024
+#: A file with this many root certificates is a trust store, such as that of the operating system.
+_MIN_ROOTS_IN_TRUST_STORE = 20
 #: The documented default password of Java keystores, which is not a secret.
 JAVA_PASSPHRASE = "changeit"  # noqa: S105
 
@@ -136,6 +140,8 @@ def build_return_values(searched: SearchResult | None) -> protocol.ReturnValues:
     certificate_rows = [
         _build_certificate_row(found, public_keys, found_key_ids, searched.with_contents) for found in certificates
     ]
+    if searched.with_contents:
+        _add_audit_members(certificate_rows, certificates, found_key_ids)
     csr_rows = [_build_csr_row(found, public_keys, found_key_ids, searched.with_contents) for found in csrs]
     entry_rows = [_build_authorized_key_row(found, public_keys, found_key_ids) for found in inventory.entries]
     values: protocol.ReturnValues = {
@@ -197,11 +203,41 @@ def _build_certificate_row(
 
     paths = [untrusted_files.format_path(path) for path in found.paths]
     # Most certificates on a host are roots. Their content is not needed: a chain ends at a root on the controller.
-    is_root = description["ca"] and description["self_signed"]
     content = None
-    if with_content and not is_root:
+    if with_content and not _is_root(description):
         content = _encode_content(facts)
     return {"paths": paths, "more_paths": found.more_paths, **description, "content": content}
+
+
+def _is_root(certificate: CertificateDescription) -> bool:
+    return certificate["ca"] and certificate["self_signed"]
+
+
+def _add_audit_members(
+    rows: Sequence[protocol.CertificateRow], certificates: Sequence[LocatedCertificate], found_key_ids: set[str]
+) -> None:
+    """Add to the rows of certificates what the audit needs to ignore one, or to freeze the key of a root.
+
+    A root proves that its key signs only by an explicit signing bit, because applications write CA:TRUE into the
+    certificates of their decryption keys. The roots in trust stores are left out unless their key is on this host:
+    there are so many that they would multiply the size of the result.
+    """
+    root_counts: Counter[str] = Counter()
+    for row in rows:
+        if _is_root(row):
+            root_counts.update(row["paths"])
+
+    for row, found in zip(rows, certificates):
+        vouching_entries = vouched_certificates.read_covering_entries(found.facts)
+        if vouching_entries:
+            row["_vouching_entries"] = list(vouching_entries)
+
+        has_signing_bit = any(bit not in usages.NONSIGNING_BITS for bit in found.facts.key_usage or ())
+        if not _is_root(row) or not has_signing_bit:
+            continue
+        is_in_trust_store = any(root_counts[path] >= _MIN_ROOTS_IN_TRUST_STORE for path in row["paths"])
+        if found.facts.key_id in found_key_ids or not is_in_trust_store:
+            row["_root_content"] = _encode_content(found.facts)
 
 
 def _build_csr_row(

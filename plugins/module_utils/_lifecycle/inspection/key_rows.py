@@ -13,7 +13,14 @@ from dataclasses import replace
 from ..._base.errors import ArchiveRefusal, KeyopsError, KeyUnreadable, NotWrappable
 from ..._base.model import Receipt
 from ..._pki.discovery import certified_usages, describe
-from ..._pki.usage import eligibility, encryption_evidence, evidence_gathering, untrusted_files, usages
+from ..._pki.usage import (
+    eligibility,
+    encryption_evidence,
+    evidence_gathering,
+    untrusted_files,
+    usages,
+    vouched_certificates,
+)
 from ..._pki.usage.key_evidence import CertificateFacts, Evidence
 from ..._protocol import private_key_info as protocol
 from ..._protocol.common import ErrorRow
@@ -214,6 +221,9 @@ def _build_certificate_row(certificate: CertificateFacts, named: bool, key_id: s
         description = describe.describe_certificate(certificate)
         for name in ("subject", "issuer", "serial", "signature_algorithm", "not_before", "not_after"):
             row[name] = description[name]
+        vouching_entries = vouched_certificates.read_covering_entries(certificate)
+        if vouching_entries:
+            row["_vouching_entries"] = list(vouching_entries)
     else:
         row["subject"] = describe.describe_csr(certificate)["subject"]
     return row

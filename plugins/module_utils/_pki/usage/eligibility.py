@@ -295,11 +295,13 @@ def _check_certificates_match_usage(certificates: tuple[CertificateFacts, ...], 
         # RSA has no key agreement, and EC has no key transport (RFC 3279 section 2.3.1, RFC 8813 section 3).
         if not certificate.is_for_efs and classify_bits(frozenset(certificate.key_usage or ())) != usage:
             bits = " and ".join(usages.list_key_usage_bits(usage))
-            raise UsageConflictRefused(
+            refusal = UsageConflictRefused(
                 f"{_describe_certificate(certificate)} allows {_format_first_items(certificate.key_usage or ())}, but "
                 f"this key is for {usage}, which permits only {bits}. Have the key certified for that, or generate a "
                 "new key."
             )
+            refusal.is_wrong_encryption = True
+            raise refusal
 
 
 def _check_named_files(evidence: Evidence) -> None:

@@ -96,6 +96,16 @@ def list_covering_entries(certificate: Traits) -> tuple[str, ...]:
     return ()
 
 
+def read_covering_entries(certificate: CertificateFacts) -> tuple[str, ...]:
+    """Return ``list_covering_entries`` for any certificate or CSR, and verify its signature only if that matters."""
+    if certificate.key_usage not in (None, (ENCIPHER_ONLY,)) or certificate.extended_key_usage is not None:
+        return ()
+    try:
+        return list_covering_entries(read_traits(certificate))
+    except FormatError:  # the algorithm of its key is malformed
+        return ()
+
+
 def read_traits(certificate: CertificateFacts) -> Traits:
     """Return the traits of a certificate whose content is known. A CSR is not self-signed in this sense."""
     parts = certificate_parts.read(certificate.der, tolerant=True)

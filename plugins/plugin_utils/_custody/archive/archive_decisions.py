@@ -417,9 +417,7 @@ def _annotate_refusal(decision: ArchiveDecision, vault_facts: KeysInVault) -> Ar
             return replace(decision, refusal=_build_unarchivable_refusal(decision, refusal["message"]))
         return decision
 
-    # A token that permits every operation is no evidence of signing; only the remaining refusal counts.
-    refusal_class = decision.row.get("without_mark", refusal["class"])
-    if refusal_class in SIGNING_REFUSALS:
+    if _is_evidence_of_signing(refusal, decision, vault_facts):
         # Evidence may be forged, so it raises an alarm but freezes nothing.
         investigate = offer("Find out where the evidence comes from", "investigate", key_id=decision.key_id)
         generate = offer("generate a new key", "replace_key", key_id=decision.key_id)
@@ -439,6 +437,16 @@ def _annotate_refusal(decision: ArchiveDecision, vault_facts: KeysInVault) -> Ar
         )
         return replace(decision, refusal={**refusal, "message": refusal["message"] + advice})
     return decision
+
+
+def _is_evidence_of_signing(refusal: ErrorRow, decision: ArchiveDecision, vault_facts: KeysInVault) -> bool:
+    """Return whether a key's refusal shows that the key signs, or may sign."""
+    if decision.row.get("wrong_encryption"):
+        # That is no evidence of signing, but it must not hide what the vault knows.
+        vault_refusal = _find_vault_refusal(decision.key_id, vault_facts)
+        return vault_refusal is not None and vault_refusal["class"] in SIGNING_REFUSALS
+    # A token that permits every operation is no evidence of signing; only the remaining refusal counts.
+    return decision.row.get("without_mark", refusal["class"]) in SIGNING_REFUSALS
 
 
 def _build_unarchivable_refusal(decision: ArchiveDecision, reason: str) -> ErrorRow:

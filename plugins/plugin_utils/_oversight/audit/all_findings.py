@@ -29,6 +29,7 @@ from . import (
     renewal_findings,
     token_findings,
     unresolved_findings,
+    vouching,
     weak_keys,
 )
 from .declared_usage import Usage
@@ -120,6 +121,7 @@ def evaluate_fleet(hosts: Sequence[HostSurvey], vault: ObservedVault | None, set
     findings += _locate_weak_keys(hosts, all_keys, weaknesses, vault)
     findings += fleet_findings.find_copies(all_keys, vault, signing_key_ids)
     findings += fleet_findings.find_certificates_without_key(hosts, agent_key_ids, vault)
+    findings += vouching.find_vouched_certificates(hosts)
     findings += renewal_findings.find_overdue_certificates(all_keys, usages, vault, planner)
     findings += unresolved_findings.find(all_keys, vault, planner)
     findings += fleet_findings.find_expiring_requester_certificates(hosts, settings.requesters, settings.audit_time)

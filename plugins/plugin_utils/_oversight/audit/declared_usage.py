@@ -6,7 +6,7 @@
 
 A usage that is stated explicitly (by the key itself, its type, the receipt, the archive record or ``keyops_keys``)
 takes precedence over one that is only derived from certificates or from use for SSH. A certificate that allows more
-than the stated usage is a separate finding.
+than the stated usage is a separate finding. A vouched certificate (vouching.py) neither implies nor allows any usage.
 """
 
 from __future__ import annotations
@@ -127,6 +127,8 @@ def _read_declared_usage(key: ObservedKey) -> str | None:
 
 def read_certificate_usages(certificate: ObservedCertificate, algorithm: str | None) -> frozenset[str]:
     """Return the usages that a certificate or CSR implies for a key of this algorithm; none if it allows everything."""
+    if certificate.is_vouched:
+        return frozenset()
     return certified_usages.derive(
         certificate.key_usage, certificate.extended_key_usage, algorithm, _is_for_efs(certificate)
     )
@@ -141,6 +143,8 @@ def _is_for_efs(certificate: ObservedCertificate) -> bool:
 
 def list_surplus_uses(certificate: ObservedCertificate, usage: str) -> tuple[str, ...]:
     """Return readable names of the uses that a certificate or CSR allows beyond the key's own usage."""
+    if certificate.is_vouched:
+        return ()
     allowed_bits = USAGE_BITS[usage] | _TOLERATED_BITS[usage]
     if usage == "authentication" and usages.is_for_tls(certificate.key_usage, certificate.extended_key_usage):
         return ()
@@ -162,8 +166,10 @@ def list_signing_uses(certificate: ObservedCertificate) -> tuple[str, ...]:
     A certificate without a key usage extension allows signing, unless it is only for EFS. A CSR without that extension
     implies nothing: its signature is just the proof of possession that every CSR has.
     """
-    if _is_for_efs(certificate):
+    if _is_for_efs(certificate) or certificate.is_vouched:
         return ()
+    if certificate.objection and certificate.key_usage:
+        return certificate.key_usage  # encipherOnly does not sign, but the objection shows that the key does
 
     uses = []
     if certificate.key_usage:

@@ -7,7 +7,8 @@
 A key is frozen only on evidence that a trusted CA or the key itself must have created (docs/reference/audit.md):
 
 1. A certificate that allows signing and chains to a configured trust anchor, with every link verified.
-2. A certificate or CSR that allows signing and that the key itself has signed.
+2. A certificate or CSR that allows signing and that the key itself has signed. A root certificate needs an explicit
+   signing bit: hosts do not send the content of other roots.
 3. An entry in the signing register with the key's own proof.
 
 Anything else, such as a certificate from an unknown issuer or a line in an ``authorized_keys`` file, raises an alarm
@@ -30,6 +31,7 @@ from ....module_utils._pki.keys import identity, post_quantum
 from ....module_utils._pki.keys.certificate_signature import is_signed_by
 from ....module_utils._pki.usage import certificate_reading
 from ....module_utils._pki.usage.usages import SIGNING
+from ....module_utils._pki.usage.vouched_certificates import VARIABLE
 from ..host_survey.survey import ObservedCertificate, ObservedKey
 from . import declared_usage
 
@@ -181,7 +183,7 @@ def find_evidence(
         signing_uses = declared_usage.list_signing_uses(certificate)
         if signing_uses:
             piece = _build_certificate_evidence(certificate, signing_uses, anchors)
-            content = certificate.der or piece.text.encode()
+            content = certificate.content or piece.text.encode()
             evidence.setdefault(hashlib.sha256(content).hexdigest(), piece)
 
     for key in copies:
@@ -217,7 +219,9 @@ def _build_certificate_evidence(
     If the key itself or a trusted CA has signed it, the result says so in ``proof`` and includes the DER certificates.
     """
     text = f"{certificate.kind} {certificate.host}:{certificate.source} allows {', '.join(signing_uses)}"
-    if not certificate.der:
+    if certificate.objection:
+        return Evidence(f"{text}. It is listed in {VARIABLE}, but {certificate.objection}")
+    if not certificate.content:
         return Evidence(text)
     parsed = _parse_certificate_or_csr(certificate)
     if parsed is None:
@@ -226,7 +230,7 @@ def _build_certificate_evidence(
     proof, ca_certificates = _try_reading(lambda: _find_proof(parsed, certificate, anchors), (None, ()))
     if not proof:
         return Evidence(text)
-    return Evidence(text, proof, (certificate.der, *ca_certificates))
+    return Evidence(text, proof, (certificate.content, *ca_certificates))
 
 
 def _find_proof(
@@ -267,7 +271,7 @@ def _allows_signing(parsed: Any, kind: str) -> bool:
 def _parse_certificate_or_csr(certificate: ObservedCertificate) -> Any:
     """Parse the DER content of a certificate or CSR, or return None if it is malformed."""
     if certificate.kind == "certificate":
-        return _parse_or_none(x509_loading.load_certificate, certificate.der)
+        return _parse_or_none(x509_loading.load_certificate, certificate.content)
     return _parse_or_none(x509.load_der_x509_csr, certificate.der)
 
 

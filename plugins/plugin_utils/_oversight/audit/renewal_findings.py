@@ -20,6 +20,11 @@ from .declared_usage import Usage
 from .fleet_facts import Finding, ObservedVault
 from .renewal_plans import Planner
 
+_KEEP_VOUCHED_CERTIFICATE = (
+    "Keep this certificate: its application may need it to decrypt. If the application requires a valid one, have it "
+    "generate a new key. Otherwise, accept this finding."
+)
+
 
 def find_overdue_certificates(
     keys: Sequence[ObservedKey], usages: Sequence[Usage], vault: ObservedVault | None, planner: Planner
@@ -57,6 +62,8 @@ def _evaluate_certificate(
     detail = f"the certificate {validity.path} {verb} on {end}"
     if certificate.end < certificate.not_after:
         detail = f"a CA certificate in the chain of {validity.path} {verb} on {end}"
+    if any(found.is_vouched and found.is_stored_at(validity.path) for found in key.certificates):
+        return Finding(kind, key.host, key.location, key.key_id or "", detail, end, "low", _KEEP_VOUCHED_CERTIFICATE)
     installed = certificate if validity.path == declared_path else None
     remedy = planner.advise_on_certificate(key, usage.name, installed)
     return Finding(kind, key.host, key.location, key.key_id or "", detail, subject=end, remedy=remedy)

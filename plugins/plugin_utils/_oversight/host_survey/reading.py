@@ -576,6 +576,8 @@ def _read_certificate(host: str, row: Mapping[str, object], kind: str) -> Observ
         issuer=_intern_text(host_rows.read_text(row.get("issuer"))),
         serial=host_rows.read_text(row.get("serial")),
         signature_algorithm=_intern_text(host_rows.read_oid(row.get("signature_algorithm"))),
+        root_der=_read_der(row.get("_root_content")),
+        vouching_entries=host_rows.require_texts(row.get("_vouching_entries")) or (),
     )
 
 

@@ -43,6 +43,10 @@ class ObservedCertificate:
         kept_paths: The paths at which, according to the host's records, this collection keeps it on purpose.
         algorithm: The algorithm of its public key.
         signature_algorithm: A dotted OID.
+        root_der: The content of a root certificate with a signing bit, whose ``der`` is empty. It is only evidence.
+        vouching_entries: According to the host, the entries of ``keyops_vouched_certificates`` that would cover it.
+        is_listed: Whether that list covers it. Only the audit sets this.
+        objection: The evidence that contradicts its entry in that list, or None.
     """
 
     host: str
@@ -62,6 +66,20 @@ class ObservedCertificate:
     issuer: str | None = None
     serial: str | None = None
     signature_algorithm: str | None = None
+    root_der: bytes = field(default=b"", repr=False)
+    vouching_entries: tuple[str, ...] = ()
+    is_listed: bool = False
+    objection: str | None = None
+
+    @property
+    def content(self) -> bytes:
+        """The DER, also of a root certificate; empty if the host has not sent it."""
+        return self.der or self.root_der
+
+    @property
+    def is_vouched(self) -> bool:
+        """Whether it is ignored as evidence of its key's usage."""
+        return self.is_listed and self.objection is None
 
     def is_stored_at(self, path: str | None) -> bool:
         """Return whether the certificate, or a copy of it, was found at this path."""

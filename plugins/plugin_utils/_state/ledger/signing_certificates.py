@@ -13,7 +13,8 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Sequence
 
 from ....module_utils._base.formats import canonical
-from ....module_utils._pki.usage import certificate_reading, usages
+from ....module_utils._base.formats.record import Record
+from ....module_utils._pki.usage import certificate_reading, usages, vouched_certificates
 from ..log.task_log import TaskLog
 from ..vault.contract import Vault
 from . import alarms, records, unexpired_certificates
@@ -33,9 +34,17 @@ def find(vault: Vault, host: str, key_ids: Collection[str], accepted: Iterable[s
     found = []
     for certificate in filter(_allows_signing, received):
         revisions = records.read_valid(vault, [certificate.key_id])[certificate.key_id]
-        if any(revision.host == host for revision in revisions):
+        if any(revision.host == host for revision in revisions) and not _was_vouched_for(certificate, revisions):
             found.append(certificate)
     return found
+
+
+def _was_vouched_for(certificate: Certificate, revisions: Iterable[Record]) -> bool:
+    """Return whether a certificate without a key usage was archived with its key, which requires vouching for it."""
+    if not any(certificate.der in revision.certificates for revision in revisions):
+        return False
+    facts = certificate_reading.read_tolerantly(certificate.der, "")
+    return bool(vouched_certificates.read_covering_entries(facts))
 
 
 def _allows_signing(certificate: Certificate) -> bool:

@@ -63,6 +63,7 @@ def test_the_sample_of_the_vault_covers_the_separate_logins() -> None:
         "issuers": ["one"],
         "recovery_groups": ["one"],
         "vault": ["one", "three"],
+        "vouched_certificates": ["one"],
         "without_keys": ["one", "two", "three"],
     }
 

@@ -286,6 +286,17 @@ def test_an_archived_key_that_signs_raises_an_alarm_unless_only_its_token_says_s
     assert (decision.refusal, decision.is_alarm) == (SIGNS, False)
 
 
+@pytest.mark.parametrize(
+    ("known", "is_alarm"),
+    [({}, False), ({"destroyed": frozenset({KEY_ID})}, False), ({"registered": frozenset({KEY_ID})}, True)],
+)
+def test_the_wrong_kind_of_encryption_raises_an_alarm_only_with_evidence_in_the_vault(known, is_alarm):
+    refusal = {"class": "UsageConflictRefused", "message": "conflict"}
+    assert decide(vault_with(ARCHIVE, **known), refusal=refusal).is_alarm
+    decision = decide(vault_with(ARCHIVE, **known), refusal=refusal, wrong_encryption=True)
+    assert (outcome(decision), decision.is_alarm) == ("UsageConflictRefused", is_alarm)
+
+
 def test_a_key_that_was_never_wrappable_can_be_used_without_an_archive():
     decision = decide(vault_with(), refusal=NOT_WRAPPABLE)
     assert outcome(decision) == "NotWrappable"

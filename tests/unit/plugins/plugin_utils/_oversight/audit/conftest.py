@@ -29,6 +29,7 @@ DEFAULTS = {
     "renewal": {},
     "recovery_groups": [],
     "trust_anchors": [],
+    "vouched_certificates": [],
     "expiring_within": "30d",
     "weak_keys": "off",
     "accepted": [],
@@ -79,6 +80,9 @@ def archive(
     threshold: int = 2,
     parts: bool = True,
     place: str = "/k",
+    usage: str = "key_agreement",
+    algorithm: str = "ec-p256",
+    certificates: tuple[bytes, ...] = (),
 ) -> dict:
     """Archive a key as far as the audit looks; returns its receipt."""
     agents = agents or _AGENTS
@@ -87,20 +91,21 @@ def archive(
         key_id=key_id,
         number=1,
         key_owner="web1",
-        usage="key_agreement",
-        algorithm="ec-p256",
+        usage=usage,
+        algorithm=algorithm,
         public_key=made.spki(key),
         host="web1",
         place=place,
         created="2026-11-01T00:00:00Z",
         sealed_key=sealed,
+        certificates=certificates,
         groups=(RecordedGroup("admins", threshold, "3" * 32, agents),),
     )
     if parts:
         shares = {paths.share(member.agent_id, member.share): b"share" for member in agents}
         vault.create({paths.sealed_key(sealed): b"sealed", **shares})
     story.add_record(vault, new)
-    return {"key_id": key_id, "usage": "key_agreement", "sealed_key": sealed, "log_number": 0, "log_digest": "0" * 64}
+    return {"key_id": key_id, "usage": usage, "sealed_key": sealed, "log_number": 0, "log_digest": "0" * 64}
 
 
 _AGENTS = (agent("carol"), agent("dave"))
