@@ -40,6 +40,7 @@ from .._oversight.audit import (
     location_findings,
     named_cas,
     offline_findings,
+    overwrite_findings,
     past_recoveries,
     people_rows,
     renewal_plans,
@@ -206,6 +207,7 @@ def perform_audit(task: _Task) -> protocol.Result:
         stored = _inspect_vault(task, hosts, settings)
         stored = incident_findings.add(task.vault, stored, task.hosts, task.inventory, task.read_shared_keys)
         stored = location_findings.add_differences(task.vault, stored, hosts, task.is_offline, task.hosts)
+        stored = overwrite_findings.add(task.vault, stored, hosts, task.inventory)
         stored = undeclared_findings.add(task.vault, stored, hosts, locations)
         observed_vault = disk_checks.check_fleet(task.vault, hosts, stored)
         has_new_checks, disk_messages = disk_checks.store(

@@ -16,7 +16,6 @@ The vault is read only for a key that is not the recorded one, that lacks its ce
 
 from __future__ import annotations
 
-import json
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
@@ -28,7 +27,7 @@ from ....module_utils._base.playbook_names import PROVISION, ROTATE
 from ....module_utils._base.remedy_rows import offer
 from ..._ansible.managed_host import ManagedHost
 from ..._state.ledger import holdings, location_notes, records
-from ..._state.ledger.commands import format_command, format_rotation_option, format_variables
+from ..._state.ledger.commands import format_rotation_option
 from ..._state.log import event_log
 from ..._state.vault.contract import Vault
 from . import lost_keys
@@ -97,15 +96,10 @@ class Displacement:
         """Return how to recover the lost key under the name of an old key, so that no other key has to make way."""
         if not self.revisions:
             return ""
-        by_name = KeyLocation.parse(self.location.kind.locate_by_name(self.location.text) or self.location.text)
-        items = [{"key_id": self.lost_id, "key": by_name.locate_predecessor(self.lost_id)}]
-        owner = lost_keys.get_last_owner(self.revisions, host.name)
-        variables = {"keyops_host": host.name, "keyops_reason": "lost", "keyops_key_owner": owner}
-        request = offer("request it with", "recover", **variables, keyops_request_keys=json.dumps(items))
-        command = format_command(
-            host.inventory, "request", format_variables({**variables, "keyops_request_keys": items})
+        request = lost_keys.offer_request_as_predecessor(
+            host.name, host.inventory, self.location, self.lost_id, self.revisions
         )
-        return f" The lost key is archived. To decrypt its data, {request}: {command}"
+        return f" The lost key is archived. To decrypt its data, {request}"
 
 
 def find(host: ManagedHost, found: Sequence[FoundKey], recorded: Mapping[str, str]) -> dict[str, Displacement]:

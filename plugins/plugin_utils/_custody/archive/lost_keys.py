@@ -388,6 +388,18 @@ def offer_request(text: str, host: str, keys: Sequence[str], owner: str | None, 
     return offer(text, "recover", **variables)
 
 
+def offer_request_as_predecessor(
+    host: str, inventory: Sequence[str], location: KeyLocation, key_id: str, revisions: Sequence[Record]
+) -> str:
+    """Return the advice to request a location's key under the name of an old key, so that no key has to make way."""
+    by_name = KeyLocation.parse(location.kind.locate_by_name(location.text) or location.text)
+    items = [{"key_id": key_id, "key": by_name.locate_predecessor(key_id)}]
+    variables = {"keyops_host": host, "keyops_reason": "lost", "keyops_key_owner": get_last_owner(revisions, host)}
+    request = offer("request it with", "recover", **variables, keyops_request_keys=json.dumps(items))
+    command = format_command(inventory, "request", format_variables({**variables, "keyops_request_keys": items}))
+    return f"{request}: {command}"
+
+
 def hide_template(owner: str) -> str:
     """Return an owner for a command, or a placeholder if Ansible would evaluate it: any archiver can store a name."""
     return "OWNER" if "{" in owner else owner

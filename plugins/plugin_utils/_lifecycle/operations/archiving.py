@@ -63,6 +63,7 @@ from ..._custody.archive import (
     lost_keys,
     matched_keys,
     new_archives,
+    overwritten_keys,
     portions,
     refusal_records,
     vault_guard,
@@ -343,6 +344,8 @@ def _write(job: Archiving, facts: _Facts, plan: TaskPlan, event_detail: str) -> 
     if plan.to_seal:
         event_log.require_not_migrated(host.required_vault)
     displaced, warnings = _compare_locations(host, plan.located, facts.in_vault, facts.expected)
+    if not job.owners:
+        warnings += _warn_of_overwritten(host, facts)
     if not facts.expected.on_host and not job.owners:
         warnings += replaced_hosts.list_warnings(host, plan.decisions)
     if host.check_mode:
@@ -474,6 +477,15 @@ def _compare_locations(
     warnings = [displacement.explain_loss(host) for displacement in displaced.values()]
     warnings += former_names.list_warnings(host, key_ids, expected.on_host.values())
     return displaced.keys(), warnings
+
+
+def _warn_of_overwritten(host: ManagedHost, facts: _Facts) -> list[str]:
+    """Return a warning for each declared key that an unknown key has overwritten. Matches have their own warning."""
+    declared = facts.keys.rows[: facts.keys.declared_count]
+    found = {row["key"]: row["key_id"] for row in declared if row["key_id"]}
+    present_ids = {row["key_id"] for row in facts.keys.rows}
+    gone = {location: key_id for location, key_id in facts.expected.in_task.items() if key_id not in present_ids}
+    return overwritten_keys.list_warnings(host, found, gone)
 
 
 def _record_locations(

@@ -47,7 +47,7 @@ from ..._ansible.failures import Failure
 from ..._ansible.host_reply import HostReply, add_warnings, explain_malformed_reply
 from ..._ansible.managed_host import KeyJob, ManagedHost, Placement
 from ..._ansible.outcomes import Outcome
-from ..._custody.archive import displaced_keys, layered_archives, lost_keys
+from ..._custody.archive import displaced_keys, layered_archives, lost_keys, overwritten_keys
 from ..._custody.membership import absence_recording
 from ..._state.ledger import replaced_keys, signing_register, standing
 from ..._state.ledger.commands import format_rotation_option
@@ -216,6 +216,7 @@ def _record_changes(
     _write_event(host, rows, expected)
     locations = generation_plans.plan_locations(job.items, rows, findings, expected.on_host)
     warnings = lost_keys.record_locations(host.required_vault, host.name, locations, expected)
+    warnings += overwritten_keys.give_up(host, generation_plans.select_accepted_losses(job.items, findings))
     removed = [row["key"] for row in rows if row["state"] == "absent"]
     return warnings + observed_keys.forget(host.vault, host.name, removed, _list_declared(job))
 

@@ -136,6 +136,13 @@ def plan_locations(
     return locations
 
 
+def select_accepted_losses(items: Iterable[protocol.KeyItem], findings: Findings) -> dict[str, str]:
+    """Return the ID of the present key at each location whose item gives up its former keys with ``lost: replace``."""
+    accepted = findings.accepted
+    locations = [item["key"] for item in items if item["lost"] == "replace"]
+    return {location: accepted[location] for location in locations if accepted.get(location)}
+
+
 def _frees_location(row: protocol.Row) -> bool:
     """Return whether a key's result entry shows that its path or URI is now empty or has a newly generated key.
 

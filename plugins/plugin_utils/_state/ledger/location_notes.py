@@ -27,6 +27,7 @@ from ....module_utils._base.errors import FormatError, VaultForbidden
 from ....module_utils._base.formats import canonical, paths, times
 from ....module_utils._base.formats.canonical import check_digest
 from ....module_utils._base.formats.record import Record
+from ....module_utils._base.locations import spellings
 from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._pki.disks.locations import is_disk
 from ....module_utils._pki.keys import reference
@@ -165,6 +166,16 @@ def find_keystore_keys(vault: Vault, host: str) -> set[str]:
     return {key_id for location, key_id in find_ever_expected(vault, host) if reference.is_pkcs12(location)}
 
 
+def read_histories(vault: Vault, hosts: Iterable[str]) -> dict[str, list[tuple[str, str]]]:
+    """Return, by host, the normalized location and the key ID of each entry in all its notes, oldest first."""
+    hosts_by_name = {_hash_host_name(host): host for host in hosts}
+    histories = {}
+    for name, notes in numbered.read(vault, paths.key_locations, hosts_by_name).items():
+        entries = [entry for content in notes for entry in _parse_note(content)]
+        histories[hosts_by_name[name]] = [(normalize(location), key_id) for location, key_id in entries]
+    return histories
+
+
 def has_notes(vault: Vault) -> bool:
     """Return whether the vault has location notes for all its archive records, including those of earlier releases."""
     return bool(vault.exists([_build_marker_path()]))
@@ -197,6 +208,25 @@ def record_changes(vault: Vault, host: str, keys: Mapping[str, str], previous: M
         last_note += 1
         if not vault.create({paths.key_locations(name, last_note): encode(last_note)}):
             last_note = numbered.add(vault, paths.key_locations, {name: encode}, start=last_note)[name]
+
+
+def record_release(vault: Vault, host: str, location: str, key_id: str) -> None:
+    """Record that a former key of a location is given up. Any other key that is expected there stays expected.
+
+    One note expects the former key again, frees the location, and expects the other key, so no kill separates these.
+
+    Raises:
+        VaultForbidden: The credential may not write this information.
+    """
+    locations = _read_locations(vault, [host])[host]
+    noted = spellings.match([location], locations.expected).get(location, location)
+    sequence = [key_id, ""]
+    expected_id = locations.expected.get(noted, key_id)
+    if expected_id != key_id:
+        sequence.append(expected_id)
+    entries = [{"place": noted, "key_id": entry_id} for entry_id in sequence]
+    encode = partial(_encode_note, host, times.format_time(times.now()), entries)
+    numbered.add(vault, paths.key_locations, {_hash_host_name(host): encode})
 
 
 def _summarize_if_due(vault: Vault, host: str, locations: _Locations) -> None:
@@ -367,14 +397,14 @@ def _build_note_encoders(host: str, keys: Mapping[str, str]) -> list[Callable[[i
     An encoder takes the object's sequence number and returns its bytes. There is always at least one.
     """
     entries = _build_entries(keys)
-    common = {"format": _FORMAT, "host": host, "created": times.format_time(times.now())}
-
-    def encode(chunk: list[dict[str, str]], number: int) -> bytes:
-        """Serialize one list of a host's key locations and key IDs, with its sequence number."""
-        return canonical.dumps({**common, "number": number, "keys": chunk})
-
+    encode = partial(_encode_note, host, times.format_time(times.now()))
     starts = range(0, max(len(entries), 1), _MAX_KEYS_PER_NOTE)
     return [partial(encode, entries[start : start + _MAX_KEYS_PER_NOTE]) for start in starts]
+
+
+def _encode_note(host: str, created: str, entries: list[dict[str, str]], number: int) -> bytes:
+    """Serialize one list of a host's key locations and key IDs, with its sequence number."""
+    return canonical.dumps({"format": _FORMAT, "host": host, "created": created, "number": number, "keys": entries})
 
 
 def _build_marker_path() -> str:

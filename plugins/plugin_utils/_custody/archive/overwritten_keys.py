@@ -1,0 +1,75 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Warn of a declared, archived key that an unknown key has overwritten (_state/ledger/overwrites.py), or give it up.
+
+The new key stays in use and is archived. The former key is recovered under the name of an old key, next to the new one.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Mapping, Sequence
+
+from ....module_utils._base.errors import VaultForbidden
+from ....module_utils._base.formats.names import escape_controls
+from ....module_utils._base.formats.record import Record
+from ....module_utils._base.locations.location import KeyLocation
+from ..._ansible.managed_host import ManagedHost
+from ..._state.ledger import overwrites, records
+from ..._state.ledger.overwrites import Overwrite
+from ..._state.log import event_log
+from . import lost_keys
+
+
+def list_warnings(host: ManagedHost, found: Mapping[str, str], gone: Mapping[str, str]) -> list[str]:
+    """Return a warning for each expected key that an unknown key has overwritten. Only a difference causes a read.
+
+    Args:
+        found: By declared location, the IDs of the host's keys.
+        gone: By declared location, the IDs of the keys that the vault expects and that the host lacks.
+    """
+    former_ids = {gone[key] for key in gone if key in found and not KeyLocation.parse(key).is_successor}
+    if not former_ids:
+        return []
+
+    vault = host.required_vault
+    overwritten = [key for key in overwrites.find(vault, {host.name: found})[host.name] if key.former_id in former_ids]
+    revisions = records.read_valid(vault, [key_id for key in overwritten for key_id in (key.former_id, key.new_id)])
+    if any(revisions[key.new_id] for key in overwritten):  # only an archived key can have been recovered
+        with contextlib.suppress(VaultForbidden):  # without the log, a recovery is warned of too
+            overwritten = overwrites.exclude_recoveries(overwritten, host.name, event_log.verify(vault).events)
+
+    warnings = []
+    for key in overwritten:
+        if revisions[key.former_id]:
+            remedy = offer_recovery(key, revisions[key.former_id], host.name, host.inventory)
+            warnings.append(escape_controls(f"{key.location}: {describe(key)} Its archive stays. {remedy}"))
+    return warnings
+
+
+def describe(overwrite: Overwrite) -> str:
+    """Return what has happened at the key's location."""
+    return f"the archived key {overwrite.former_id[:16]}... was overwritten by the key {overwrite.new_id[:16]}..."
+
+
+def offer_recovery(overwrite: Overwrite, revisions: Sequence[Record], host: str, inventory: Sequence[str]) -> str:
+    """Return the advice on an overwritten key, which ends in the command that requests it."""
+    location = KeyLocation.parse(overwrite.location)
+    request = lost_keys.offer_request_as_predecessor(host, inventory, location, overwrite.former_id, revisions)
+    return (
+        "If its data is not needed, set 'lost: replace' in its item for one run of the playbook provision. "
+        f"To get the former key back next to the new one, {request}"
+    )
+
+
+def give_up(host: ManagedHost, found: Mapping[str, str]) -> list[str]:
+    """Give up the overwritten keys of these locations, which have the keys in ``found``; return warnings."""
+    if not found:
+        return []
+    try:
+        overwrites.give_up(host.required_vault, host.name, found)
+    except VaultForbidden:
+        return [lost_keys.FORBIDDEN_WARNING]
+    return []

@@ -1,0 +1,117 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""An archived key that an unknown key has overwritten is reported until it is back or given up."""
+
+import json
+from pathlib import Path
+
+import pytest
+from cryptography.hazmat.primitives import serialization
+from cryptography.hazmat.primitives.asymmetric import rsa
+from simulation.player.runs import Run
+from simulation.remedies import registry
+
+pytestmark = pytest.mark.system
+WARNING = "was overwritten by"
+
+
+def succeed(simulation, playbook, **variables):
+    outcome = simulation.run(Run(playbook, variables))
+    assert outcome.succeeded, outcome.message
+    return outcome.screen
+
+
+def write_key(item):
+    key = rsa.generate_private_key(65537, 2048)
+    path = Path(item["key"])
+    path.touch(0o600)
+    path.write_bytes(
+        key.private_bytes(serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption())
+    )
+
+
+def archive_application_key(simulation):
+    host = simulation.world.add_host()
+    item = {
+        "key": str(host.keys_dir / "data.key"),
+        "usage": "key_transport",
+        "accept_declared_usage": True,
+        "regenerate": "never",
+    }
+    host.items["data"] = item
+    write_key(item)
+    succeed(simulation, "archive")
+    return item, simulation.state.find_key(item["key"]).key_id
+
+
+def audit(simulation):
+    simulation.run(Run("audit"))
+    (report,) = [content for path, content in simulation.state.files.items() if path.endswith("/audit.json")]
+    findings = json.loads(report)["findings"]
+    return [(row["id"], row["key_id"]) for row in findings if row["id"] in ("KL031", "KL055", "KL061", "KL064")]
+
+
+def test_overwritten_key_is_reported_until_it_is_recovered(simulation):
+    item, former_id = archive_application_key(simulation)
+    write_key(item)
+    new_content = Path(item["key"]).read_bytes()
+    assert audit(simulation) == [("KL064", former_id)]
+    assert WARNING in succeed(simulation, "archive")
+    assert WARNING not in succeed(simulation, "archive")
+    assert audit(simulation) == [("KL064", former_id)]
+
+    remedy = next(remedy for remedy in simulation.last.outcome.remedies if remedy["action"] == "recover")
+    registry.HANDLERS["recover"](simulation, remedy, Run("audit"))
+    assert simulation.last.outcome.succeeded, simulation.last.outcome.message
+    assert Path(item["key"]).read_bytes() == new_content
+    assert audit(simulation) == []
+    succeed(simulation, "archive")
+    assert audit(simulation) == []
+
+
+@pytest.mark.full
+def test_giving_up_the_former_key_keeps_the_new_one_expected(simulation):
+    item, _former_id = archive_application_key(simulation)
+    write_key(item)
+    assert WARNING in succeed(simulation, "provision")
+    new_id = simulation.state.find_key(item["key"]).key_id
+    item["lost"] = "replace"
+    succeed(simulation, "provision")
+    del item["lost"]
+    assert audit(simulation) == []
+    Path(item["key"]).unlink()
+    assert audit(simulation) == [("KL031", new_id)]
+
+
+@pytest.mark.full
+def test_rotation_warns_of_the_overwritten_key_and_does_not_hide_it(simulation):
+    item, former_id = archive_application_key(simulation)
+    write_key(item)
+    new_id = simulation.state.find_key(item["key"]).key_id
+    assert WARNING in succeed(simulation, "rotate", keyops_rotate_key_ids=[new_id])
+    assert audit(simulation) == [("KL064", former_id)]
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("change", ["rotation", "regenerate", "lost", "overwritten with lost"])
+def test_replacement_that_the_operator_asked_for_is_not_reported(simulation, change):
+    item, former_id = archive_application_key(simulation)
+    declared = dict(item)
+    if change == "rotation":
+        screen = succeed(simulation, "rotate", keyops_rotate_key_ids=[former_id])
+    else:
+        if change == "regenerate":
+            item.update(regenerate="full_idempotence", algorithm="rsa3072")
+        else:
+            item["lost"] = "replace"
+            Path(item["key"]).unlink()
+        if change == "overwritten with lost":
+            write_key(item)
+        screen = succeed(simulation, "provision")
+    item.clear()
+    item.update(declared)
+    assert simulation.state.find_key(item["key"]).key_id != former_id
+    assert WARNING not in screen
+    assert audit(simulation) == []
