@@ -12,6 +12,7 @@ from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import rsa
 from simulation.player.runs import Run
 from simulation.remedies import registry
+from simulation.services import OTHER_PASSPHRASE
 
 pytestmark = pytest.mark.system
 WARNING = "was overwritten by"
@@ -27,9 +28,8 @@ def write_key(item):
     key = rsa.generate_private_key(65537, 2048)
     path = Path(item["key"])
     path.touch(0o600)
-    path.write_bytes(
-        key.private_bytes(serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption())
-    )
+    encryption = serialization.BestAvailableEncryption(item["passphrase"].encode())
+    path.write_bytes(key.private_bytes(serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, encryption))
 
 
 def archive_application_key(simulation):
@@ -40,6 +40,7 @@ def archive_application_key(simulation):
         "accept_declared_usage": True,
         "regenerate": "never",
     }
+    item["passphrase"] = OTHER_PASSPHRASE  # so that the audit cannot read a recovered copy
     host.items["data"] = item
     write_key(item)
     succeed(simulation, "archive")
@@ -89,6 +90,7 @@ def test_giving_up_the_former_key_keeps_the_new_one_expected(simulation):
 def test_rotation_warns_of_the_overwritten_key_and_does_not_hide_it(simulation):
     item, former_id = archive_application_key(simulation)
     write_key(item)
+    succeed(simulation, "status")  # the simulation reads its hosts after each run
     new_id = simulation.state.find_key(item["key"]).key_id
     assert WARNING in succeed(simulation, "rotate", keyops_rotate_key_ids=[new_id])
     assert audit(simulation) == [("KL064", former_id)]

@@ -16,6 +16,7 @@ from ....module_utils._base.errors import VaultForbidden
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.formats.record import Record
 from ....module_utils._base.locations.location import KeyLocation
+from ....module_utils._base.playbook_names import PROVISION
 from ..._ansible.managed_host import ManagedHost
 from ..._state.ledger import overwrites, records
 from ..._state.ledger.overwrites import Overwrite
@@ -59,7 +60,7 @@ def offer_recovery(overwrite: Overwrite, revisions: Sequence[Record], host: str,
     location = KeyLocation.parse(overwrite.location)
     request = lost_keys.offer_request_as_predecessor(host, inventory, location, overwrite.former_id, revisions)
     return (
-        "If its data is not needed, set 'lost: replace' in its item for one run of the playbook provision. "
+        f"If its data is not needed, set 'lost: replace' in its item for one run of {PROVISION.name}. "
         f"To get the former key back next to the new one, {request}"
     )
 

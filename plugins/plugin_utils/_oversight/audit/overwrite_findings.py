@@ -13,11 +13,13 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from ....module_utils._base.errors import VaultForbidden
+from ....module_utils._base.locations.location import KeyLocation
 from ..._custody.archive import overwritten_keys
 from ..._items.declarations import Declaration
 from ..._state.ledger import overwrites, standing
 from ..._state.vault.contract import Vault
 from ..host_survey.survey import HostSurvey
+from ..status import key_sightings
 from . import finding_kinds
 from .fleet_facts import Finding, ObservedVault
 
@@ -60,6 +62,18 @@ def _must_keep_key(item: Declaration) -> bool:
     return bool(item) and item.is_present and item.options.get("lost") != "replace"
 
 
+def _find_returned(vault: Vault, observed: ObservedVault, host: str) -> set[str]:
+    """Return the keys that a host has recovered under the name of an old key, as the remedy advises.
+
+    The search does not identify such a file if it is encrypted, or outside the audited directories.
+    """
+    try:
+        recovered = key_sightings.find_recovered(vault, {host}, observed.events).get(host, {})
+    except VaultForbidden:  # the audit already notes that this credential may not read requests
+        return set()
+    return {key_id for location, key_id in recovered.items() if KeyLocation.parse(location).is_named_after(key_id)}
+
+
 def _find(
     vault: Vault,
     observed: ObservedVault,
@@ -71,7 +85,9 @@ def _find(
         wanted = [key for key in overwritten if key.former_id in wanted_ids]
         if not wanted or standing.read_host(vault, host).is_out_of_service:
             continue
-        for key in overwrites.exclude_recoveries(wanted, host, observed.events):
+        returned_ids = _find_returned(vault, observed, host)
+        missing = [key for key in wanted if key.former_id not in returned_ids]
+        for key in overwrites.exclude_recoveries(missing, host, observed.events):
             detail = overwritten_keys.describe(key)
             remedy = overwritten_keys.offer_recovery(key, observed.records[key.former_id], host, inventory)
             yield Finding(finding_kinds.KEY_OVERWRITTEN, host, key.location, key.former_id, detail, remedy=remedy)

@@ -4,8 +4,11 @@
 
 from __future__ import annotations
 
+from types import SimpleNamespace
+
 import pytest
 
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.operations import generation_plans
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import location_notes, overwrites
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.overwrites import Overwrite
 from ansible_collections.keyops.lifecycle.tests.unit.plugins.plugin_utils.memory_vault import MemoryVault
@@ -57,3 +60,24 @@ def test_giving_up_ends_the_report_and_keeps_the_present_key_expected(noted, exp
     history = location_notes.read_histories(vault, ["app1"])
     overwrites.give_up(vault, "app1", {KEY: THIRD})
     assert location_notes.read_histories(vault, ["app1"]) == history
+
+
+@pytest.mark.parametrize(
+    ("action", "outcome", "host", "is_reported"),
+    [
+        ("recover", "success", "app1", False),
+        ("recover", "refused", "app1", True),
+        ("recover", "success", "app2", True),
+        ("archive", "success", "app1", True),
+    ],
+)
+def test_key_that_was_recovered_to_the_host_is_not_unknown(action, outcome, host, is_reported):
+    event = SimpleNamespace(action=action, outcome=outcome, host=host, keys=[(SECOND, "")])
+    assert bool(overwrites.exclude_recoveries([Overwrite(KEY, FIRST, SECOND)], "app1", [event])) == is_reported
+
+
+def test_only_lost_replace_gives_up_the_former_keys_of_a_present_key():
+    items = [{"key": key, "lost": "replace"} for key in (KEY, "/removed", "/missing")]
+    items.append({"key": "/kept", "lost": "fail"})
+    findings = generation_plans.Findings({KEY: FIRST, "/removed": "", "/kept": SECOND})
+    assert generation_plans.select_accepted_losses(items, findings) == {KEY: FIRST}
