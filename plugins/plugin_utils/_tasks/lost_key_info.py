@@ -127,7 +127,8 @@ def _compare(task: ControllerTask[protocol.Options]) -> TaskResult:
         )
     pruned = set() if has_requested_locations else _find_pruned(task, states, matches)
     rows = [
-        _describe_match(row, pruned) if row["key"] in matches else row for row in _build_rows(task, states, expected)
+        _describe_match(row, pruned) if age_locations.get_file(row["key"]) in matches else row
+        for row in _build_rows(task, states, expected)
     ]
 
     unknown_host = None
