@@ -23,7 +23,7 @@ from typing import TypeVar
 
 from ....module_utils._base.errors import FormatError
 from ....module_utils._lifecycle.pkcs12 import pkcs12_keys
-from ....module_utils._pki.keys import certificate_signature
+from ....module_utils._pki.keys import certificate_signature, der
 from ....module_utils._pki.usage import certificate_reading, vouched_certificates
 from ..host_survey.survey import HostSurvey, ObservedCertificate, ObservedKey
 from . import finding_kinds, fleet_keys
@@ -42,6 +42,7 @@ def mark_certificates(hosts: Sequence[HostSurvey], vouched: Collection[str]) -> 
     listed: list[ObservedCertificate] = []
     for host in hosts:
         listed += [certificate for certificate in host.certificates if _is_listed(certificate, vouched)]
+    listed += _find_altered_copies(hosts, listed)
     objections = _find_issuing_keys(hosts, listed) | _find_combined_files(hosts, frozenset(listed))
 
     marked = {}
@@ -64,6 +65,34 @@ def _is_listed(certificate: ObservedCertificate, vouched: Collection[str]) -> bo
     except FormatError:
         return False
     return any(entry in vouched for entry in entries)
+
+
+def _find_altered_copies(
+    hosts: Sequence[HostSurvey], listed: Sequence[ObservedCertificate]
+) -> list[ObservedCertificate]:
+    """Return the certificates that differ from a listed one only outside their signed part.
+
+    Anyone can encode an ECDSA signature in a second valid way. That changes the fingerprint, but must freeze no key.
+    """
+    known = frozenset(listed)
+    key_ids = {certificate.key_id for certificate in known}
+    signed_parts = {_read_signed_part(certificate) for certificate in known} - {None}
+    copies = []
+    for host in hosts:
+        for certificate in host.certificates:
+            is_candidate = certificate.key_id in key_ids and certificate not in known
+            if is_candidate and _read_signed_part(certificate) in signed_parts:
+                copies.append(certificate)
+    return copies
+
+
+def _read_signed_part(certificate: ObservedCertificate) -> bytes | None:
+    """Return the DER of a certificate's tbsCertificate, or None if its content is missing or malformed."""
+    try:
+        fields = der.read_sequence(certificate.content)
+    except FormatError:
+        return None
+    return fields[0].whole if fields else None
 
 
 def _find_combined_files(hosts: Sequence[HostSurvey], listed: Collection[ObservedCertificate]) -> dict[str, str]:

@@ -177,6 +177,15 @@ def test_a_wrong_description_of_a_vouched_certificate_freezes_nothing(audit, vau
     assert not is_frozen(vault, key)
 
 
+def test_a_vouched_certificate_with_another_valid_signature_freezes_nothing(audit, vault, key, tmp_path):
+    builder = x509.CertificateBuilder(x509.Name([]), x509.Name([]), key.public_key(), 1, made.NOW, made.NOW)
+    listed, copy = builder.sign(key, hashes.SHA256()), builder.sign(key, hashes.SHA256())
+    assert fingerprint(listed) != fingerprint(copy)
+    host = scan(tmp_path, {"enc.crt": encode(listed), "copy.crt": encode(copy)})
+    assert list_failures(audit({"web1": host}, vouched_certificates=[fingerprint(listed)])) == []
+    assert not is_frozen(vault, key)
+
+
 def test_an_expired_vouched_certificate_does_not_fail_the_audit(audit, key, tmp_path):
     certificate = made.certificate(key, usage=None, days=1)
     host = scan(tmp_path, {"enc.key": encode_key(key), "enc.crt": encode(certificate)})
