@@ -18,6 +18,7 @@ from simulation.steps import agents
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys import file as key_file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys.containers import age
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._workflows.incidents import ending_keys
 
 ENCRYPTION = serialization.BestAvailableEncryption(PASSPHRASE.encode())
 
@@ -149,6 +150,29 @@ def test_all_identities_of_a_matched_age_file_return_with_the_items_mode(app, is
     assert [line for line in path.read_bytes().splitlines() if line.startswith(b"AGE-")] == identities[:2]
     assert path.stat().st_mode & 0o777 == 0o640
     assert "no longer on the host" not in app.run("archive").screen
+
+
+@pytest.mark.system
+@pytest.mark.parametrize("has_format", [True, False])
+def test_a_key_ends_with_its_host_only_if_its_keystore_is_its_home(app, pair, has_format, monkeypatch):
+    write_keystore(app, "enc-1.p12", pair)
+    if has_format:
+        app.item.update(format="PKCS12", alias="enc")
+    app.run("archive")
+    (app.directory / "enc-1.p12").unlink()
+    classify = ending_keys.classify
+    classified = []
+
+    def record_result(*arguments):
+        classified.append(classify(*arguments))
+        return classified[-1]
+
+    monkeypatch.setattr(ending_keys, "classify", record_result)
+
+    app.run("retire_host", **HOST, keyops_reason="a test")
+
+    assert bool(classified[-1]["host1"].ending) == has_format
+    assert bool(classified[-1]["host1"].outliving) != has_format
 
 
 def test_a_keystore_that_cannot_be_rebuilt_is_refused_only_with_its_format(app, pair):

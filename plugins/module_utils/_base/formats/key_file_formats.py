@@ -24,9 +24,14 @@ FOR_MATCHES = (DER, COMBINED, PKCS12)
 WITH_CERTIFICATE = (COMBINED, PKCS12)
 
 
+def read(item: Mapping[str, object]) -> str:
+    """Return the ``format`` of an item that no module has validated yet, in its standard spelling; or ""."""
+    return str(item.get("format") or "").lower()
+
+
 def check_declared(item: Mapping[str, object]) -> None:
     """Raise OptionError if an item that declares keys has a ``format`` or an ``alias`` that does not apply to it."""
-    if item.get("format") in FOR_MATCHES and item.get("match") is None:
+    if read(item) in FOR_MATCHES and item.get("match") is None:
         remedy = offer("give the directory as key, and the file's name as match", "correct")
         raise OptionError(f"format: {item['format']} applies only with match; {remedy}")
     check_alias(item)
@@ -36,7 +41,7 @@ def check_alias(item: Mapping[str, object]) -> None:
     """Raise OptionError if an item has an ``alias`` that cannot be written."""
     if item.get("alias") is None:
         return
-    if item.get("format") != PKCS12:
+    if read(item) != PKCS12:
         raise OptionError(
             f"alias: it applies only with format: pkcs12; {offer('set that, or leave it out', 'correct')}"
         )

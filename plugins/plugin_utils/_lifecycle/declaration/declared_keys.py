@@ -336,7 +336,7 @@ def _build_module_item(item: Declaration, module: str, consumed: set[str], defau
     # These three have another form in each module, or only select the item.
     for name in ("archive", "issuer", "request"):
         options.pop(name, None)
-    if module == "private_key_info" and options.get("format") in key_file_formats.FOR_MATCHES:
+    if module == "private_key_info" and key_file_formats.read(options) in key_file_formats.FOR_MATCHES:
         del options["format"]  # it recognizes these by their content
 
     if module == "csr":

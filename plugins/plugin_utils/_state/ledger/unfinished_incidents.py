@@ -24,7 +24,16 @@ from ....module_utils._base.errors import AlgorithmUnavailable
 from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._pki.keys import reference
 from ..vault.contract import Vault
-from . import certificate_standing, holders, holdings, key_movements, signing_register, standing, unexpired_certificates
+from . import (
+    certificate_standing,
+    holders,
+    holdings,
+    key_movements,
+    location_notes,
+    signing_register,
+    standing,
+    unexpired_certificates,
+)
 from .certificate_chains import Leaf
 from .entries import departures, person_notes
 from .key_evidence import Archives, KeyEvidence
@@ -194,8 +203,11 @@ def _find_own_keys(vault: Vault, archives: Archives, hosts: Collection[str]) -> 
     certificates = chain.from_iterable(holdings.find_certificates(vault, hosts).values())
     registrants = signing_register.read_claimed_hosts(vault, {certificate.key_id for certificate in certificates})
     host_by_key = {key_id: host for key_id, host in registrants.items() if host in hosts}
-    for record in chain.from_iterable(archives.values()):
-        if record.host in hosts and not reference.is_pkcs12(record.place):
+    own_records = [record for record in chain.from_iterable(archives.values()) if record.host in hosts]
+    with_keystores = {record.host for record in own_records if reference.is_pkcs12(record.place)}
+    keystore_keys = {host: location_notes.find_keystore_keys(vault, host) for host in with_keystores}
+    for record in own_records:
+        if not reference.is_pkcs12(record.place) or record.key_id in keystore_keys[record.host]:
             host_by_key[record.key_id] = record.host
     return host_by_key
 

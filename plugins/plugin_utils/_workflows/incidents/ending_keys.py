@@ -20,7 +20,7 @@ from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._pki.keys import reference
 from ..._ansible.hsm_keys import SharedKey
 from ..._custody.recoverability.survey import Survey
-from ..._state.ledger import ca_notes, holders, holdings, key_movements, standing
+from ..._state.ledger import ca_notes, holders, holdings, key_movements, location_notes, standing
 from ..._state.ledger.entries.key_notes import KnownCertificate
 from ..._state.ledger.key_evidence import KeyEvidence
 from ..._state.vault.contract import Vault
@@ -127,6 +127,8 @@ def _explain_outliving(
     vanished = key_ids.difference(host.present, movements.removed_in_retirement) if host.is_searched else set()
     vanished_cas = {known.key_id for known in certificates if known.key_id in vanished and ca_notes.is_ca(known.der)}
     imported = _find_imported(KeyEvidence(vault, key_ids - used_on_host - certified, survey.archives), host.name)
+    if imported:
+        imported -= location_notes.find_keystore_keys(vault, host.name)
 
     # Of several reasons for one key, the last is shown.
     key_ids_by_reason = {
