@@ -25,7 +25,6 @@ from ..._ansible import run_files, validation
 from ..._ansible.managed_host import ManagedHost
 from ..._ansible.outcomes import Outcome, build_error_row
 from ..._items.declarations import Declaration
-from ..._policy import policy_enforcement
 from .batch_connection import BatchConnection
 
 
@@ -121,6 +120,9 @@ def _read_change(item: Declaration) -> Change:
 
 def _find_policy_refusals(host: ManagedHost, items: Sequence[Declaration]) -> dict[str, ErrorRow]:
     """Return an error for each key whose file the policy does not allow to be decrypted, or to be encrypted."""
+    # Not at the top: it costs about 50 ms per run, and a play without old_passphrase does not need it.
+    from ..._policy import policy_enforcement
+
     errors = {}
     for item in items:
         is_encrypted = item.options.get("passphrase") is not None
