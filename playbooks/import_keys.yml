@@ -38,6 +38,7 @@
           {{ keyops_import_report | default('keyops-import-' ~ inventory_hostname ~ '.csv', true) }}
         recovery_groups: "{{ keyops_recovery_groups }}"
         minimum_threshold: "{{ keyops_minimum_threshold | default(omit) }}"
+        vouched_certificates: "{{ keyops_vouched_certificates | default(omit) }}"
         vault: "{{ lookup('keyops.lifecycle.vault', 'archiver') }}"
         policy: "{{ keyops_policy | default(omit) }}"
         state_dir: "{{ keyops_state_dir | default(omit) }}"

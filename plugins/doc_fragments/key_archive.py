@@ -152,6 +152,16 @@ options:
     type: list
     elements: path
     default: []
+  vouched_certificates:
+    description:
+      - SHA-256 fingerprints of self-signed certificates without a key usage, whose keys you know never to sign. The
+        entry V(encipherOnly) stands for all self-signed certificates of RSA keys with only that key usage.
+      - These certificates are archived with their keys, but ignored as evidence of usage. So such a key still needs
+        C(accept_declared_usage), and all other evidence still refuses it.
+    type: list
+    elements: raw
+    default: []
+    version_added: 1.7.0
   on_refusal:
     description:
       - V(fail) archives nothing when any key is refused, and reports every refusal.

@@ -37,6 +37,14 @@ options:
   report:
     description: Path of a CSV report on the controller, with one row per key. It is not written in check mode.
     type: path
+  vouched_certificates:
+    description:
+      - The certificates that are ignored as evidence of usage, as in M(keyops.lifecycle.key_archive).
+      - An import declares no usage, so other evidence must show that the key only decrypts.
+    type: list
+    elements: raw
+    default: []
+    version_added: 1.7.0
 extends_documentation_fragment:
   - keyops.lifecycle.options.policy
   - keyops.lifecycle.options.state
@@ -95,6 +103,7 @@ ARGUMENT_SPEC = {
     **option_specs.RECOVERY_GROUPS,
     **option_specs.STATE_DIR,
     **option_specs.POLICY,
+    **option_specs.VOUCHED_CERTIFICATES,
     "path": {"type": "path", "required": True},
     "list": {"type": "path", "required": True},
     "report": {"type": "path"},

@@ -84,6 +84,12 @@ options:
     description: Recovery groups with a smaller threshold are refused.
     type: int
     default: 2
+  vouched_certificates:
+    description: The certificates that are ignored as evidence of usage, as in M(keyops.lifecycle.key_archive).
+    type: list
+    elements: raw
+    default: []
+    version_added: 1.7.0
   on_refusal:
     description: What happens if a successor is not eligible for archiving, as in M(keyops.lifecycle.key_archive).
     type: str
@@ -230,6 +236,7 @@ ARGUMENT_SPEC = {
     "exports": {"type": "list", "elements": "dict", "default": []},
     "key_owner": {"type": "str", "no_log": False},
     "minimum_threshold": {"type": "int", "default": 2},
+    **option_specs.VOUCHED_CERTIFICATES,
     "on_refusal": {"type": "str", "choices": ["fail", "skip"], "default": "fail"},
     "certify_tasks": {"type": "str"},
     "notify_tasks": {"type": "str"},

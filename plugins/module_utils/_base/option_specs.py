@@ -334,8 +334,12 @@ NEW_KEYS: ArgumentSpec = {
     },
 }
 
+#: The option of every module that archives existing keys. An entry is raw, because YAML may have made it a number.
+VOUCHED_CERTIFICATES: ArgumentSpec = {"vouched_certificates": {"type": "list", "elements": "raw", "default": []}}
+
 #: The options that key_archive and provisioned_keys apply to all keys that they archive.
 _ARCHIVE_SETTINGS: ArgumentSpec = {
+    **VOUCHED_CERTIFICATES,
     "key_owner": {"type": "str", "required": True, "no_log": False},
     "predecessors": {"type": "bool", "default": False},
     "other_keys": {

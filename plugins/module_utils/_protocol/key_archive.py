@@ -52,6 +52,7 @@ class ArchiveSettings(RecoveryGroupOptions):
 
     key_owner: str
     on_refusal: str
+    vouched_certificates: list[object]
 
 
 class _InternalOptions(TypedDict, total=False):

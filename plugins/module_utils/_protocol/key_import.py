@@ -18,6 +18,7 @@ class Options(RecoveryGroupOptions, StateDirOptions, PolicyOptions):
     path: str
     list: str
     report: str | None
+    vouched_certificates: list[object]
 
 
 class _OptionalEvidence(TypedDict, total=False):

@@ -128,6 +128,8 @@ class ProvisionRequest(TypedDict, total=False):
     to_archive: list[str]
     #: The locations whose keys this task archives next with secret sharing. None is generated without its library.
     to_split: list[str]
+    #: By the path of each key file that this task archives next, its option ``accept_declared_usage``.
+    archived_files: dict[str, bool]
 
 
 class ProvisionReply(TypedDict, total=False):

@@ -38,6 +38,7 @@ class Options(DiskOptions, CriteriaOptions, StateDirOptions, PolicyOptions):
     key_owner: str | None
     minimum_threshold: int
     on_refusal: str
+    vouched_certificates: list[object]
     certify_tasks: str | None
     notify_tasks: str | None
     settling_time: float

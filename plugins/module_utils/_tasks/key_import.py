@@ -30,7 +30,7 @@ from .._lifecycle.archiving import (
 )
 from .._lifecycle.archiving.import_files import ImportSource
 from .._pki.keys import file as key_file
-from .._pki.usage import untrusted_files
+from .._pki.usage import untrusted_files, vouched_certificates
 from .._protocol import key_import as protocol
 from .._protocol.key_archive import FactsReply, ProveReply, RelayedKey, SealReply
 from . import key_archive
@@ -52,7 +52,7 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
 
     source = import_files.read_source(task.params["path"], task.params["list"])
     if task.step == protocol.PLAN.name:
-        return _plan_file_groups(source)
+        return _plan_file_groups(source, _read_vouched(task))
 
     batch = task.read_relay(protocol.FACTS)  # the relays of SEAL and PROVE extend it
     if source.state != batch["state"]:
@@ -64,12 +64,16 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
     return _seal_keys(task, source)
 
 
-def _plan_file_groups(source: ImportSource) -> FlowResult[protocol.PlanReply, None]:
+def _read_vouched(task: HostTask[protocol.Options]) -> frozenset[str]:
+    return vouched_certificates.parse(task.params["vouched_certificates"])
+
+
+def _plan_file_groups(source: ImportSource, vouched: frozenset[str]) -> FlowResult[protocol.PlanReply, None]:
     """Group the PKCS#12 files to import so that files with the same key are together, and report the groups.
 
     The report also names the files in the directory that the user's import list omits.
     """
-    groups, warnings = import_plan.build_groups(source)
+    groups, warnings = import_plan.build_groups(source, vouched)
     unlisted = [untrusted_files.format_path(name) for name in source.unlisted]
     relay = protocol.PlanReply(state=source.state, groups=groups, unlisted=unlisted)
     return FlowResult(False, [], relay=relay, warnings=[*source.warnings, *warnings])
@@ -84,7 +88,7 @@ def _gather_facts(task: HostTask[protocol.Options], source: ImportSource) -> Flo
     certificates: dict[str, list[str]] = {}
     heads: set[tuple[int, str]] = set()
     warnings: set[str] = set()
-    examine_chunk = partial(_examine_groups, source, state_dir)
+    examine_chunk = partial(_examine_groups, source, state_dir, _read_vouched(task))
     for chunk_rows, evidence, chunk_warnings in _process_in_parallel(examine_chunk, request["groups"]):
         rows.extend(chunk_rows)
         certificates.update(evidence["certificates"])
@@ -97,7 +101,7 @@ def _gather_facts(task: HostTask[protocol.Options], source: ImportSource) -> Flo
 
 
 def _examine_groups(
-    source: ImportSource, state_dir: str, groups: list[protocol.FileGroup]
+    source: ImportSource, state_dir: str, vouched: frozenset[str], groups: list[protocol.FileGroup]
 ) -> tuple[list[protocol.FactsRow], FactsReply, list[str]]:
     """Evaluate whether the keys in PKCS#12 files may be archived. Each of ``groups`` has files that share a key.
 
@@ -105,7 +109,7 @@ def _examine_groups(
         A description of each key and of each file without a key; the keys' certificates, with the number and digest of
         each log event that recorded an earlier archiving; and warnings.
     """
-    keys, files_without_keys, warnings = imported_keys.examine_groups(source, groups, state_dir)
+    keys, files_without_keys, warnings = imported_keys.examine_groups(source, groups, state_dir, vouched)
     rows: list[protocol.FactsRow] = []
     for key in keys:
         rows.append(_build_key_row(source, imported_keys.validate_private_key(key)))
@@ -126,9 +130,10 @@ def _seal_keys(task: HostTask[protocol.Options], source: ImportSource) -> FlowRe
     state_dir = receipt_files.choose_state_dir(task.params["state_dir"])
     request = task.read_relay(protocol.SEAL)
     challenges = request["challenges"]
+    vouched = _read_vouched(task)
 
     def seal_chunk(groups: list[protocol.FileGroup]) -> dict[str, RelayedKey]:
-        keys, _files_without_keys, _warnings = imported_keys.examine_groups(source, groups, state_dir)
+        keys, _files_without_keys, _warnings = imported_keys.examine_groups(source, groups, state_dir, vouched)
         sealed = {}
         for key in keys:
             key_id = key.key.facts.key_id

@@ -90,6 +90,7 @@ def _provision(
 
     specs = _complete_specs(specs, stores, request)
     found = _inspect(task.params["keys"], specs, stores, request, state_dir)  # 2
+    found = replace(found, keys=[_ask_archive_rules(task, spec, key, stores, request) for spec, key in found.keys])
     decisions = _decide(found, stores, request, state_dir)  # 3
 
     question = questions.ask_for_locations(decisions, found.receipts, found.namesakes, request)  # 4
@@ -126,6 +127,25 @@ def _complete_specs(specs: Sequence[KeySpec], stores: _Stores, request: protocol
     if "presealing" in request:
         specs = [replace(spec, presealing=request["presealing"]) for spec in specs]
     return specs
+
+
+def _ask_archive_rules(
+    task: HostTask[protocol.Options],
+    spec: KeySpec,
+    key: ExistingKey | None,
+    stores: _Stores,
+    request: protocol.ProvisionRequest,
+) -> tuple[KeySpec, ExistingKey | None]:
+    """Return a spec and its key. For another program's key that the task archives, add whether that is allowed."""
+    archived = request.get("archived_files", {})
+    if key is None or spec.key not in archived or not stores[spec.kind].list_protection_differences(spec, key):
+        return spec, key
+    # Imported here: the keys that this collection generates need no evidence.
+    from .._lifecycle.archiving import adopted_keys
+    from .._stores.openers.sealing import open_store as open_sealing_store
+
+    refusal = adopted_keys.find_refusal(task, spec, archived[spec.key], open_sealing_store)
+    return spec, replace(key, is_archivable=refusal is None, archive_refusal=refusal)
 
 
 def _inspect(

@@ -280,6 +280,7 @@ def _read_settings(task: _Task, obstacles: Obstacles) -> tuple[Settings, list[st
         minimum_threshold=params["minimum_threshold"],
         key_owner=task.host,
         on_refusal="fail",
+        vouched_certificates=[],
     )
     by_name = {entry.name: entry for entry in entries}
     settings = Settings(

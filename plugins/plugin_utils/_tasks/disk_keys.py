@@ -21,6 +21,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         minimum_threshold=params["minimum_threshold"],
         key_owner=params["key_owner"],
         on_refusal="fail",
+        vouched_certificates=[],
     )
     job = DiskEnrolment(task.describe_host(), params["disks"], settings, task.expected, task.read_disk_credential)
     return enrol(job).report()

@@ -149,6 +149,7 @@ def _import_batch(
         minimum_threshold=task.params["minimum_threshold"],
         key_owner="",
         on_refusal="skip",
+        vouched_certificates=task.params["vouched_certificates"],
     )
     items = [_build_key_item(key) for key in keys]
     sealer = _FileSealer(host.connection, state, groups)

@@ -186,7 +186,7 @@ def _build_job(task: _Task, connection: ProvisioningConnection, cas: DeclaredCas
         items["key_certificate"] = new_cas.items
         ca_obstacles = new_cas.obstacles
     may_declare = None if cas is None else cas.may_declare_key
-    settings = PassSettings(task.params, Placement(expected), ca_obstacles, _MISTAKES, may_declare)
+    settings = PassSettings(task.params, Placement(expected), ca_obstacles, _MISTAKES, may_declare, adopts_keys=True)
     return Provisioning(host, connection, items, settings)
 
 

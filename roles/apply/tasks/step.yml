@@ -15,6 +15,7 @@
         recovery_groups: "{{ keyops_recovery_groups }}"
         minimum_threshold: "{{ keyops_minimum_threshold }}"
         on_refusal: "{{ keyops_on_refusal }}"
+        vouched_certificates: "{{ keyops_vouched_certificates }}"
       provision:
         options:
           notifies: "{{ keyops_rotation_notify is defined }}"

@@ -12,6 +12,7 @@
     recovery_groups: "{{ lookup('ansible.builtin.vars', 'keyops_recovery_groups') if __keyops_to_archive else [] }}"
     minimum_threshold: "{{ keyops_minimum_threshold }}"
     on_refusal: "{{ keyops_on_refusal }}"
+    vouched_certificates: "{{ keyops_vouched_certificates }}"
     vault: "{{ lookup('keyops.lifecycle.vault', 'archiver') }}"
     policy: "{{ keyops_policy | default(omit) if __keyops_to_archive else omit }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"

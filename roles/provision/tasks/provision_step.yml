@@ -17,6 +17,7 @@
         recovery_groups: "{{ keyops_recovery_groups }}"
         minimum_threshold: "{{ keyops_minimum_threshold }}"
         on_refusal: "{{ keyops_on_refusal }}"
+        vouched_certificates: "{{ keyops_vouched_certificates }}"
       tokens: "{{ keyops_tokens }}"
       exports: >-
         {{ keyops_exports | keyops.lifecycle.exported_keys if keyops_exports | default([]) and keyops_remove_delivered | default(true) | bool else [] }}

@@ -22,6 +22,7 @@
         recovery_groups: "{{ keyops_recovery_groups }}"
         minimum_threshold: "{{ keyops_minimum_threshold }}"
         on_refusal: "{{ keyops_on_refusal }}"
+        vouched_certificates: "{{ keyops_vouched_certificates }}"
         certify_tasks: "{{ keyops_rotation_certify | default(omit) }}"
         notify_tasks: "{{ keyops_rotation_notify | default(omit) }}"
         settling_time: "{{ keyops_settling_time | default(omit) }}"

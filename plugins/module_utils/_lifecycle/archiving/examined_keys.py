@@ -23,6 +23,7 @@ from ..._base.host_task import HostTask
 from ..._base.model import KeyFacts, Receipt
 from ..._pki.keys import reference
 from ..._pki.usage import evidence_gathering as evidences
+from ..._pki.usage import vouched_certificates
 from ..._pki.usage.directory_certificates import Findings
 from ..._pki.usage.eligibility import check_archivable, check_declared_usage
 from ..._pki.usage.key_evidence import Evidence
@@ -106,7 +107,8 @@ def examine_existing_keys(
     opened_before: Iterable[str] = (),
 ) -> tuple[list[ExaminedKey], list[str]]:
     """Evaluate keys whose public facts were read, as ``examine_keys`` does."""
-    subjects = [_build_evidence_subject(item, facts) for item, facts in existing]
+    vouched = vouched_certificates.parse(task.params["vouched_certificates"])
+    subjects = [_build_evidence_subject(item, facts, vouched) for item, facts in existing]
     in_stores = stores.collect_certificates()
     # Each call has only some of the keys, and these files may belong to the others.
     findings = Findings(in_stores.certificates, opened=in_stores.opened.union(opened_before))
@@ -198,13 +200,19 @@ def _require_absolute_paths(option: str, paths: list[str]) -> None:
             raise OptionError(f"{option}: {path!r} is not an absolute path; begin it with /")
 
 
-def _build_evidence_subject(item: KeyItem, facts: KeyFacts) -> evidences.KeyToExamine:
+def _build_evidence_subject(item: KeyItem, facts: KeyFacts, vouched: frozenset[str]) -> evidences.KeyToExamine:
     """Bundle a key's path, ``usage`` option and configured certificates for the search for signs that it signs."""
     path = reference.find_file(item["key"])
     named = evidences.read_named_certificates(item["certificates"])
     own = certificate_files.read_key_certificates(item.get("certificate"), facts.key_id, None)
     return evidences.KeyToExamine(
-        facts, path, item["usage"], (*named, *own), item["accept_declared_usage"], matched_by=item.get("_matched_by")
+        facts,
+        path,
+        item["usage"],
+        (*named, *own),
+        item["accept_declared_usage"],
+        matched_by=item.get("_matched_by"),
+        vouched=vouched,
     )
 
 

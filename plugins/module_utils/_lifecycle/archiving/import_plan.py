@@ -18,7 +18,7 @@ from ..._base import process_pool
 from ..._base.errors import EvidenceNotReadable, OptionError
 from ..._base.formats import canonical
 from ..._pki.keys import identity
-from ..._pki.usage import directory_certificates
+from ..._pki.usage import directory_certificates, vouched_certificates
 from ..._pki.usage.key_evidence import CertificateFacts
 from ..._protocol.key_import import FileGroup
 from . import import_files
@@ -42,16 +42,21 @@ class _FileSummary:
         secret_ids: The IDs of the file's keys, which are equal for RSA keys that differ only in the exponent.
         own_certificate_digests: The digests of the file's certificates for these keys.
         other_certificates: The file's certificates for other keys.
+        own_certificates: Its certificates for its own keys. They are kept only if any certificate is vouched for.
     """
 
     line: int
     secret_ids: frozenset[str]
     own_certificate_digests: frozenset[str]
     other_certificates: tuple[CertificateFacts, ...]
+    own_certificates: tuple[CertificateFacts, ...] = ()
 
 
-def build_groups(source: ImportSource) -> tuple[list[FileGroup], list[str]]:
+def build_groups(source: ImportSource, vouched: frozenset[str]) -> tuple[list[FileGroup], list[str]]:
     """Group the PKCS#12 files to import so that files with a key in common are together.
+
+    Args:
+        vouched: The result of ``vouched_certificates.parse``.
 
     Returns:
         The groups, in the order of the CSV list of files; and warnings.
@@ -68,7 +73,8 @@ def build_groups(source: ImportSource) -> tuple[list[FileGroup], list[str]]:
     lines_by_secret_id: dict[str, list[int]] = {}
     for file in _summarize_files(source):
         _add_certificates(external_certificates, file.other_certificates)
-        files[file.line] = _FileSummary(file.line, file.secret_ids, file.own_certificate_digests, ())
+        kept = file.own_certificates if vouched else ()
+        files[file.line] = _FileSummary(file.line, file.secret_ids, file.own_certificate_digests, (), kept)
         for secret_id in file.secret_ids:
             lines_by_secret_id.setdefault(secret_id, []).append(file.line)
 
@@ -76,8 +82,32 @@ def build_groups(source: ImportSource) -> tuple[list[FileGroup], list[str]]:
         _build_file_group(members, external_certificates)
         for members in _group_by_shared_keys(files, lines_by_secret_id)
     ]
+    if vouched:
+        _add_issued_certificates(groups, files, external_certificates, vouched)
     warnings = [f"not examined for usage evidence: {text}" for text in findings.not_looked_at]
     return groups, warnings
+
+
+def _add_issued_certificates(
+    groups: list[FileGroup], files: dict[int, _FileSummary], external: _CertificateIndex, vouched: frozenset[str]
+) -> None:
+    """Add to the evidence of each group the certificates that its keys with vouched certificates have issued."""
+    # Imported lazily: it verifies signatures, which few imports need.
+    from ..._pki.usage import vouched_evidence
+
+    found = [certificate for by_der in external.values() for certificate in by_der.values()]
+    for file in files.values():
+        found += file.own_certificates
+    covered = [facts for facts in found if not vouched.isdisjoint(vouched_certificates.read_covering_entries(facts))]
+    if not covered:
+        return
+
+    candidates = vouched_evidence.list_issued_by_others(found)
+    for group in groups:
+        secret_ids = {secret_id for line in group["lines"] for secret_id in files[line].secret_ids}
+        issuers = [certificate for certificate in covered if certificate.secret_id in secret_ids]
+        for certificate in vouched_evidence.select_issued(issuers, candidates):
+            group.setdefault("evidence", []).append([certificate.source, canonical.encode_base64(certificate.der)])
 
 
 def _search_unlisted_files(source: ImportSource) -> directory_certificates.Findings:
@@ -135,14 +165,15 @@ def _summarize_files(source: ImportSource) -> Iterator[_FileSummary]:
 def _summarize_file(file: import_files.ListedFile) -> _FileSummary:
     """Return a PKCS#12 file's key identifiers, the digests of these keys' certificates, and its other certificates."""
     secret_ids = frozenset(identity.secret_id(key.facts.public_key) for key in file.keys)
-    own_digests = set()
+    own_certificates = []
     other_certificates = []
     for certificate in file.certificates:
         if certificate.secret_id in secret_ids:
-            own_digests.add(canonical.hash_bytes(certificate.der))
+            own_certificates.append(certificate)
         else:
             other_certificates.append(certificate)
-    return _FileSummary(file.line, secret_ids, frozenset(own_digests), tuple(other_certificates))
+    own_digests = frozenset(canonical.hash_bytes(certificate.der) for certificate in own_certificates)
+    return _FileSummary(file.line, secret_ids, own_digests, tuple(other_certificates), tuple(own_certificates))
 
 
 def _add_certificates(index: _CertificateIndex, certificates: Iterable[CertificateFacts]) -> None:

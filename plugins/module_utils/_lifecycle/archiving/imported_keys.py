@@ -29,6 +29,10 @@ from .examined_keys import ExaminedKey
 from .import_files import ImportSource, ListedFile
 
 _NO_CERTIFICATE = "no certificate shows what this key is for; put its certificate into the directory, and run again"
+_ONLY_VOUCHED_CERTIFICATES = (
+    "its certificates are vouched for, so none shows what this key is for, and an import declares no usage; list the "
+    "file in keyops_keys with its usage and accept_declared_usage: true, and run archive"
+)
 
 
 @dataclass(frozen=True)
@@ -44,13 +48,14 @@ class ImportedKey:
 
 
 def examine_groups(
-    source: ImportSource, groups: Sequence[FileGroup], state_dir: str
+    source: ImportSource, groups: Sequence[FileGroup], state_dir: str, vouched: frozenset[str] = frozenset()
 ) -> tuple[list[ImportedKey], list[ListedFile], list[str]]:
     """Decrypt the PKCS#12 files to import, and evaluate whether their keys may be archived.
 
     Args:
         groups: The files to read, grouped so that all copies of a key are together.
         state_dir: The host's directory with the receipts for keys that it has already archived.
+        vouched: The result of ``vouched_certificates.parse``.
 
     Returns:
         The keys, the files without a readable key, and warnings.
@@ -66,7 +71,7 @@ def examine_groups(
     for file in files:
         for key in file.keys:
             keys_with_files.append((file, key))
-            subjects.append(evidence_gathering.KeyToExamine(key.facts, source.get_path(file.line)))
+            subjects.append(evidence_gathering.KeyToExamine(key.facts, source.get_path(file.line), vouched=vouched))
             owners_by_line = owners_by_key_id.setdefault(key.facts.key_id, {})
             owners_by_line[file.line] = source.rows[file.line].owner
     gathered = evidence_gathering.gather(subjects, state_dir, findings=_collect_certificates(files, groups, subjects))
@@ -128,6 +133,8 @@ def _evaluate_key(key_reference: str, evidence: Evidence, receipt: Receipt | Non
         # The usual messages advise declaring a usage, which an import cannot do.
         refusal_class = type(examined.refusal)
         return replace(examined, refusal=refusal_class(_NO_CERTIFICATE))
+    if isinstance(examined.refusal, DeclaredUsageOnlyRefused) and not evidence.facts.allows_everything:
+        return replace(examined, refusal=DeclaredUsageOnlyRefused(_ONLY_VOUCHED_CERTIFICATES))
     return examined
 
 

@@ -76,6 +76,8 @@ class ExistingKey:
         signing_proof: A new signing key's proof of possession. Without it, the controller asks in one more call.
         details: Further members of the key's result row.
         handle: For the store's own use.
+        is_archivable: Whether the rules for archiving were asked about a key file, and accept its declared usage.
+        archive_refusal: Why they do not, if they were asked.
     """
 
     facts: KeyFacts
@@ -86,6 +88,8 @@ class ExistingKey:
     signing_proof: bytes | None = field(default=None, repr=False)
     details: StoreDetails = field(default_factory=StoreDetails, compare=False)
     handle: object = field(default=None, repr=False, compare=False)
+    is_archivable: bool = False
+    archive_refusal: str | None = None
 
     @property
     def required_file(self) -> safe_files.ExistingFile:

@@ -12,7 +12,8 @@ import enum
 from typing import Any
 
 from ..._base import algorithms
-from ..._base.errors import record_missing_library
+from ..._base.errors import FormatError, record_missing_library
+from ..._base.formats import x509_loading
 from . import identity
 
 try:
@@ -44,16 +45,21 @@ def is_signed_by(signed: Any, key: Any) -> bool:
 
 
 def is_issued_with(certificate: bytes, public_key: bytes) -> bool:
-    """Return whether the signature of a DER certificate matches a DER public key, also with a weak hash.
+    """Return whether ``verify_origin`` shows that a DER public key has signed a DER certificate."""
+    return verify_origin(certificate, public_key) is Verification.VALID
+
+
+def verify_origin(certificate: bytes, public_key: bytes) -> Verification:
+    """Check the signature of a DER certificate with a DER public key, also if its hash is weak.
 
     This tells which key an application has used. It is no reason to trust the certificate's content.
     """
     try:
-        signed = x509.load_der_x509_certificate(certificate)
+        signed = x509_loading.load_certificate(certificate)
         key = serialization.load_der_public_key(public_key)
-    except (ValueError, UnsupportedAlgorithm, x509.InvalidVersion):
-        return False
-    return verify(signed, key, min_digest_size=0) is Verification.VALID
+    except (FormatError, ValueError, UnsupportedAlgorithm):
+        return Verification.UNSUPPORTED
+    return verify(signed, key, min_digest_size=0)
 
 
 def verify_issuer(

@@ -18,7 +18,7 @@ import os
 import re
 import time
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 from ..._base import predictions
@@ -39,6 +39,7 @@ _NOT_DECRYPTED_REMEDY = (
     "The passphrase that is given for it does not decrypt it: correct that, or move the file to another directory."
 )
 _DIRECTORY_REMEDY = "Archive as root (become: true), or move the key to a directory of its own."
+_PEM_PRIVATE_KEY = b"PRIVATE KEY-----"
 #: The name that a rotation gives to an old file.
 _OLD_FILE_NAME = re.compile(r"\.([0-9a-f]{16})\Z")
 
@@ -193,6 +194,8 @@ class _Collector:
             problems.append(f"{source}: not looked at completely, it is over 1 MiB")
         pieces = list(self._extract_certificates(file))
         certificates = list(_parse_certificates(pieces, source, problems))
+        if _PEM_PRIVATE_KEY in file.content:
+            certificates = [replace(facts, is_in_key_file=True) for facts in certificates]
 
         self._certificates += certificates
         in_directory = self._der_by_directory.setdefault(file.directory, [])

@@ -19,7 +19,7 @@ list to usage.md.
  8. SigningCertificateRefused: a certificate or CSR for this key allows digitalSignature, nonRepudiation
     (contentCommitment), keyCertSign, cRLSign, or an undefined key usage bit.
  9. NoKeyUsageRefused: the key usage extension of a certificate or CSR is missing, empty or unreadable. An EFS-only
-    certificate is accepted.
+    certificate is accepted. A self-signed certificate without the extension is ignored if you vouch for it.
 10. ExtendedKeyUsageRefused: the extended key usage of a certificate or CSR is empty, or includes anyExtendedKeyUsage or
     a purpose other than encryption. ``clientAuth`` is accepted in a mail certificate whose key can only decrypt.
 11. UsageConflictRefused: a certificate or CSR allows the wrong kind of encryption for this key (key transport or key
@@ -38,7 +38,8 @@ list to usage.md.
 vault (``check_against_vault``). The rules for steps 9 and 10 are in usages.py.
 
 Each of steps 8 to 11 checks all of the key's certificates, named or found, before the next step begins. A named file
-may also contain a chain. Every rule is an allow-list: anything unknown is refused.
+may also contain a chain. Steps 8 to 11 and 14 ignore the certificates that the operator vouches for
+(vouched_evidence.py). Every rule is an allow-list: anything unknown is refused.
 
 Residual risk: a dishonest host can archive its own mislabelled key (docs/threat-model.md). The signing register and
 the fleet audit mitigate this.
@@ -88,14 +89,71 @@ def check_archivable(evidence: Evidence) -> str:
     _check_key_type(evidence)  # 1
     _check_not_ssh_key(evidence)  # 2, 3
     usage = _determine_usage(evidence)  # 4, 5, 6, 7
-    certificates = evidence.own_certificates
+    try:
+        _check_certificates(evidence, usage)  # 8 to 14
+    except (NoKeyUsageRefused, UsageConflictRefused) as refusal:
+        if evidence.may_need_vouching:
+            _refuse_despite_vouching(evidence, refusal)
+            refusal.args = (_explain_vouching(evidence, usage),)
+        raise
+    return usage
+
+
+def _check_certificates(evidence: Evidence, usage: str) -> None:
+    """Refuse a key unless its certificates and CSRs, or the lack of them, allow archiving it for ``usage``."""
+    certificates = _list_usage_evidence(evidence)
     _check_key_usages(certificates)  # 8, 9
     _check_extended_key_usages(certificates)  # 10
     _check_certificates_match_usage(certificates, usage)  # 11
     _check_named_files(evidence)  # 12
     _check_evidence_readable(evidence)  # 13
     _check_usage_confirmed(evidence, certificates)  # 14
-    return usage
+
+
+def _list_usage_evidence(evidence: Evidence) -> tuple[CertificateFacts, ...]:
+    """Return a key's certificates and CSRs, without those that are ignored because the operator vouches for them."""
+    if not evidence.may_need_vouching:
+        return evidence.own_certificates
+    # Imported lazily: it verifies signatures, which few tasks need.
+    from . import vouched_evidence
+
+    return tuple(facts for facts in evidence.own_certificates if not vouched_evidence.is_ignored(evidence, facts))
+
+
+def _refuse_despite_vouching(evidence: Evidence, refusal: ArchiveRefusal) -> None:
+    """Raise an error of the class of ``refusal`` if only the use of the key prevents vouching for its certificate."""
+    from . import vouched_evidence  # lazily, as above
+
+    for certificate in evidence.own_certificates:
+        obstacle = vouched_evidence.find_obstacle(evidence, certificate)
+        if obstacle:
+            raise type(refusal)(
+                f"{_describe_silence(certificate)} It cannot be vouched for: {obstacle}. A signing key is never "
+                "archived; generate a new key for encryption."
+            ) from refusal
+
+
+def _explain_vouching(evidence: Evidence, usage: str) -> str:
+    """Return the message for a key that step 9 or 11 has refused. It offers vouching only if that would help."""
+    from . import vouched_evidence  # lazily, as above
+
+    certificates = _list_usage_evidence(evidence)
+    vouchable = [facts for facts in certificates if vouched_evidence.choose_entry(facts)]
+    others = tuple(facts for facts in certificates if facts not in vouchable)
+    try:
+        _check_key_usages(others)
+        _check_extended_key_usages(others)
+        _check_certificates_match_usage(others, usage)
+        _check_usage_confirmed(replace(evidence, accept_declared_usage=True), others)
+    except ArchiveRefusal as remaining:
+        return str(remaining)
+    return f"{_describe_silence(vouchable[0])} {vouched_evidence.explain_vouching(evidence, vouchable)}"
+
+
+def _describe_silence(certificate: CertificateFacts) -> str:
+    """Return the sentence that says that a certificate does not show its key's usage."""
+    content = "allows only encipherOnly" if certificate.key_usage else "has no readable key usage"
+    return f"{_describe_certificate(certificate)} {content}, which does not show whether the key signs."
 
 
 def find_refusal_ignoring_stored_usage(evidence: Evidence) -> ArchiveRefusal | None:
@@ -339,11 +397,15 @@ def _check_usage_confirmed(evidence: Evidence, certificates: tuple[CertificateFa
     confirmed = (
         evidence.facts.bound_usage or evidence.receipt_usage or algorithms.find_only_usage(evidence.facts.algorithm)
     )
-    if not (confirmed or certificates or evidence.accept_declared_usage):
-        raise DeclaredUsageOnlyRefused(
-            f"{_describe_key(evidence)}: only the declared usage indicates that this key has never signed. Give a "
-            "certificate or CSR for it that allows encryption only, or vouch for it with accept_declared_usage: true."
-        )
+    if confirmed or certificates or evidence.accept_declared_usage:
+        return
+    remedy = "Give a certificate or CSR for it that allows encryption only, or vouch for it"
+    if evidence.own_certificates:
+        remedy = "A certificate in keyops_vouched_certificates does not confirm the usage. Vouch for the key too,"
+    raise DeclaredUsageOnlyRefused(
+        f"{_describe_key(evidence)}: only the declared usage indicates that this key has never signed. {remedy} "
+        "with accept_declared_usage: true."
+    )
 
 
 def _describe_certificate(certificate: CertificateFacts) -> str:

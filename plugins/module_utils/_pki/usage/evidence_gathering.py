@@ -41,6 +41,7 @@ class KeyToExamine:
         named: The certificates that the user names, from ``read_named_certificates``.
         accept_declared_usage: Whether the user vouches for the declared usage of a key that was not generated here.
         matched_by: The pattern that has matched the key, from ``KeyPattern.encode``.
+        vouched: The result of ``vouched_certificates.parse``; None if the task has no such option.
     """
 
     facts: KeyFacts
@@ -49,6 +50,7 @@ class KeyToExamine:
     named: tuple[CertificateFacts, ...] = ()
     accept_declared_usage: bool = False
     matched_by: str | None = None
+    vouched: frozenset[str] | None = None
 
 
 @dataclass(frozen=True)
@@ -126,7 +128,8 @@ def gather(
     ssh_keys = ssh.collect(ssh_paths, directories)
     ssh_directories = {directory for directory in directories if ssh.is_ssh_directory(directory, ssh_paths)}
 
-    by_secret = _group_by_key(nearby.certificates + distant.certificates + findings.certificates)
+    found = nearby.certificates + distant.certificates + findings.certificates
+    by_secret = _group_by_key(found)
     obstacles = nearby.unreadable + ssh_keys.unreadable
     problems += nearby.not_looked_at + distant.not_looked_at
     problems += ssh_keys.not_looked_at
@@ -142,12 +145,24 @@ def gather(
         not_readable = _select_unreadable(key_directories, obstacles)
         results.append(replace(evidence, ssh_uses=ssh_uses, not_readable=not_readable))
 
+    results = _add_vouching_obstacles(results, found)
     if any(subject.facts.algorithm == "x25519" for subject in subjects):
         # Imported lazily: most keys are of other types.
         from . import converted_keys
 
         results = converted_keys.add_originals(results, ssh_keys, ssh_paths, problems)
     return GatheredEvidence(tuple(results), receipts, tuple(dict.fromkeys(problems)))
+
+
+def _add_vouching_obstacles(all_evidence: list[Evidence], found: Sequence[CertificateFacts]) -> list[Evidence]:
+    """Return the evidence of each key, with whatever prevents vouching for its certificates."""
+    if not any(evidence.may_need_vouching for evidence in all_evidence):
+        return all_evidence
+    # Imported lazily: it verifies signatures, which few tasks need.
+    from . import vouched_evidence
+
+    named = [certificate for evidence in all_evidence for certificate in evidence.named]
+    return vouched_evidence.add_obstacles(all_evidence, [*found, *named])
 
 
 def _read_exported_digests(state_dir: str, problems: list[str]) -> Iterator[str]:
@@ -227,6 +242,7 @@ def _build_evidence(
         named=subject.named,
         nearby=tuple(certificate for certificate in found.values() if certificate.der not in named),
         accept_declared_usage=subject.accept_declared_usage,
+        vouched=subject.vouched,
     )
 
 

@@ -23,6 +23,7 @@ class CertificateFacts:
         key_usage: The RFC 5280 names of the set bits, such as ``keyEncipherment``, or None without the extension.
         extended_key_usage: Dotted OIDs, or None without the extension.
         is_authority: Whether basicConstraints has CA:TRUE or is unreadable.
+        is_in_key_file: Whether a search has found it in a file that also has a PEM private key.
     """
 
     source: str
@@ -33,6 +34,7 @@ class CertificateFacts:
     extended_key_usage: tuple[str, ...] | None
     der: bytes = field(repr=False)
     is_authority: bool = False
+    is_in_key_file: bool = field(default=False, compare=False)
 
     @property
     def has_challenge_password(self) -> bool:
@@ -88,6 +90,9 @@ class Evidence:
         not_readable: The unreadable items in the key's directory that may be certificates or CSRs.
         accept_declared_usage: Whether the user vouches for the declared usage of a key that was not generated here.
         converted_from: For an X25519 key, where the Ed25519 key with the same secret was found.
+        vouched: The entries of ``keyops_vouched_certificates``; None if the task has no such option.
+        issued: The certificates of other keys that this key has signed. Set only if ``may_need_vouching``.
+        in_key_files: The key's certificates that share a PEM file with a private key. Set under the same condition.
     """
 
     facts: KeyFacts
@@ -99,12 +104,22 @@ class Evidence:
     not_readable: tuple[UnreadableEvidence, ...] = ()
     accept_declared_usage: bool = False
     converted_from: tuple[str, ...] = ()
+    vouched: frozenset[str] | None = None
+    issued: tuple[CertificateFacts, ...] = ()
+    in_key_files: tuple[CertificateFacts, ...] = ()
 
     @property
     def own_certificates(self) -> tuple[CertificateFacts, ...]:
         """The certificates and CSRs for this key."""
         secret_id = identity.secret_id(self.facts.public_key)
         return tuple(certificate for certificate in self.named + self.nearby if certificate.secret_id == secret_id)
+
+    @property
+    def may_need_vouching(self) -> bool:
+        """Whether the task accepts vouched certificates, and the key has a certificate that might be one."""
+        if self.vouched is None:
+            return False
+        return any(certificate.key_usage in (None, ("encipherOnly",)) for certificate in self.own_certificates)
 
     @property
     def unreadable_message(self) -> str:

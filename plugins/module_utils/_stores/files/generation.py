@@ -107,10 +107,12 @@ class FileStorage(GeneratingStore):
             differences.append(f"its file is in the {existing.facts.container} format, not PKCS#8")
 
         if differences and spec.regenerate != "full_idempotence":
-            # Another program's key is accepted if its certificate confirms the declared usage.
-            objection = _find_certificate_objection(spec, existing)
+            # Another program's key is accepted if archiving or its certificate confirms the declared usage.
+            objection = None if existing.is_archivable else _find_certificate_objection(spec, existing)
             if objection:
                 differences.append(objection)
+                if existing.archive_refusal:
+                    differences.append(f"it cannot be archived: {existing.archive_refusal.rstrip('.')}")
             else:
                 differences = []
 

@@ -46,6 +46,7 @@ from ....module_utils._pki.disks.locations import is_disk
 from ....module_utils._pki.keys import possession
 from ....module_utils._pki.keys.identity import key_id_of_certificate
 from ....module_utils._pki.statements.codec import Head
+from ....module_utils._pki.usage import vouched_certificates
 from ....module_utils._protocol import key_archive as protocol
 from ....module_utils._protocol.challenge import Challenge
 from ....module_utils._protocol.common import ErrorRow, RecoveryGroupOptions
@@ -162,13 +163,14 @@ class _Decided:
     warnings: Sequence[str]
 
 
-def require_usable(host: ManagedHost, settings: RecoveryGroupOptions) -> None:
+def require_usable(host: ManagedHost, settings: protocol.ArchiveSettings) -> None:
     """Check the vault and the recovery groups first, so that no key is generated that could not be archived."""
     if host.vault is None:
         raise OptionError(
             "vault: is required, because there are keys to archive; for the embedded vault, set vault: {backend: "
             "sqlite, path: /path/to/vault.db} (keyops_vault in the roles)"
         )
+    vouched_certificates.parse(settings["vouched_certificates"])
     _record_absent_agents(host, settings)
     read_groups(settings)
 
@@ -222,7 +224,8 @@ def archive(job: Archiving, facts: _Reply | None = None) -> Archived:
 
 
 def _check_options(job: Archiving) -> None:
-    """Raise OptionError for an item or an owner that cannot be archived."""
+    """Raise OptionError for an item or an owner that cannot be archived, or an invalid vouched certificate."""
+    vouched_certificates.parse(job.settings["vouched_certificates"])
     for item in (*job.items, *job.patterns):
         key_file_formats.check_declared(item)
         age_options.check(item)

@@ -78,6 +78,7 @@ class Generation(KeyJob[protocol.KeyItem]):
         presealing: How the host seals the keys that it generates in memory.
         to_archive: The locations on tokens whose keys the task archives next.
         to_split: The locations whose keys the task archives next with secret sharing.
+        archived_files: By path, ``accept_declared_usage`` of the key files that are kept if they may be archived.
         roots: The roots among the keys; None if the task does not know their names.
     """
 
@@ -90,6 +91,7 @@ class Generation(KeyJob[protocol.KeyItem]):
     presealing: Presealing | None = field(default=None, repr=False)
     to_archive: Collection[str] = ()
     to_split: Collection[str] = ()
+    archived_files: Mapping[str, bool] = field(default_factory=dict)
     roots: undeclared_roots.DeclaredRoots | None = None
 
 
@@ -411,6 +413,8 @@ def _call_host(
         relay = {**relay, "to_archive": list(job.to_archive)}
     if job.to_split:
         relay = {**relay, "to_split": list(job.to_split)}
+    if job.archived_files:
+        relay = {**relay, "archived_files": dict(job.archived_files)}
     if job.derived is not None:
         relay = {**relay, "checked": _encode_derived(job, job.derived)}
     if host.vault is None:

@@ -72,6 +72,7 @@ class PassSettings:
         ca_obstacles: See ``Certification``.
         fatal_at_first: The errors that are fatal in step 1.
         may_declare: A test of what the inventory may declare, if the pass may generate a root.
+        adopts_keys: Whether step 1 accepts another program's key file on the evidence that step 2 accepts.
     """
 
     archiving: key_archive.ArchiveSettings = field(repr=False)
@@ -79,6 +80,7 @@ class PassSettings:
     ca_obstacles: Mapping[str, str] = field(default_factory=dict)
     fatal_at_first: ErrorClasses = HOST_WIDE
     may_declare: MayDeclare | None = field(default=None, repr=False)
+    adopts_keys: bool = False
 
 
 class ProvisioningPass:
@@ -196,11 +198,19 @@ class ProvisioningPass:
                 presealing=self._plan_presealing(items),
                 to_archive=self._list_token_keys_to_archive(),
                 to_split=to_split,
+                archived_files=self._list_adoptable_files(),
                 roots=roots,
             )
             return generation.generate(job)
 
         return isolation.run_isolated(Outcome, self._items["private_key"], generate, fatal)
+
+    def _list_adoptable_files(self) -> dict[str, bool]:
+        """Return, by path, ``accept_declared_usage`` of the PEM files and keystores that step 2 archives."""
+        if not self._settings.adopts_keys:
+            return {}
+        files = [item for item in self._items["key_archive"] if KeyLocation.of_item(item).file and not item["format"]]
+        return {item["key"]: item["accept_declared_usage"] for item in files}
 
     def _list_token_keys_to_archive(self) -> list[str]:
         """Return the locations on tokens at which a key that cannot be archived would fail step 2."""

@@ -105,6 +105,7 @@ class RotationItems:
             recovery_groups=cast(list[GroupOption], params["recovery_groups"]),
             minimum_threshold=params["minimum_threshold"],
             on_refusal=params["on_refusal"],
+            vouched_certificates=params["vouched_certificates"],
         )
 
     @cached_property

@@ -55,6 +55,7 @@ class RecordOptions(TypedDict, total=False):
     recovery_groups: list[Any] | None
     minimum_threshold: object
     on_refusal: str
+    vouched_certificates: object
 
 
 class ProvisionOptions(RecordOptions, total=False):

@@ -17,7 +17,7 @@ from ..._lifecycle.declaration.derived_items import build_waiting_item
 from ..errands import calls
 from .certification import WaitingCsr
 
-_RECORD_OPTIONS: Final = ("key_owner", "recovery_groups", "minimum_threshold", "on_refusal")
+_RECORD_OPTIONS: Final = ("key_owner", "recovery_groups", "minimum_threshold", "on_refusal", "vouched_certificates")
 
 
 def describe(declared: Sequence[Declaration], rows: Sequence[WaitingRow], issuer: object = None) -> list[WaitingCsr]:

@@ -15,6 +15,7 @@ from ....module_utils._base import option_specs
 from ....module_utils._base.algorithms import NONSIGNING
 from ....module_utils._base.errors import OptionError
 from ....module_utils._lifecycle.certification import own_files
+from ....module_utils._pki.usage import vouched_certificates
 from ....module_utils._protocol.common import RecoveryGroupOptions
 from ..._ansible import duty_logins, key_lists, unreadable_lists, validation
 from ..._ansible.variable_names import list_key_lists
@@ -46,6 +47,7 @@ _OTHER_VARIABLES = (
     "keyops_vault",
     "keyops_minimum_threshold",
     "keyops_strict",
+    vouched_certificates.VARIABLE,
     people_checks.COLUMNS,
     people_checks.DOMAINS,
     people_checks.KEYS,
@@ -124,6 +126,7 @@ class HostChecks:
             )
         host.findings.extend(self._run_once(self._check_vault, known["keyops_vault"]))
         host.findings.extend(self._run_once(_check_disks, known["keyops_disks"]))
+        host.findings.extend(self._run_once(_check_vouched_certificates, known[vouched_certificates.VARIABLE]))
         return host
 
     def _read_keys(self, variables: Mapping[str, Any], findings: Findings) -> object:
@@ -252,6 +255,16 @@ def _check_groups(groups: object, minimum: object, policy: object, usages: list[
             findings.warnings += policy_enforcement.check_recovery_groups(
                 policy, params["recovery_groups"], usages, parsed
             )
+    return findings
+
+
+def _check_vouched_certificates(entries: object) -> Findings:
+    findings = Findings()
+    if entries is not None:
+        with findings.collect(vouched_certificates.VARIABLE):
+            options = {"vouched_certificates": entries}
+            params, findings.warnings = validation.read(option_specs.VOUCHED_CERTIFICATES, options)
+            vouched_certificates.parse(params["vouched_certificates"])
     return findings
 
 

@@ -9,13 +9,16 @@ A row makes its files in a workshop and says what it expects: a class of refusal
 
 from __future__ import annotations
 
+import hashlib
 import json
 import os
+import ssl
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 import pytest
+import yaml
 from harness import post_quantum_support
 from key_files import converted_keys
 
@@ -28,6 +31,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.usage import
     eligibility,
     evidence_gathering,
     usages,
+    vouched_certificates,
+    vouched_evidence,
 )
 
 KT, KA = "key_transport", "key_agreement"
@@ -57,6 +62,7 @@ class Case:
     authorized_keys: tuple[Path, ...] = ()
     registered: bool = False
     frozen: str | None = None
+    vouched: frozenset[str] = frozenset()
 
 
 @dataclass(frozen=True)
@@ -70,7 +76,9 @@ def judge(workshop, case: Case) -> str:
     """The way that archiving goes."""
     facts = key_file.read_facts(case.key.read_bytes())
     named = evidence_gathering.read_named_certificates([str(path) for path in case.certificates])
-    subject = evidence_gathering.KeyToExamine(facts, str(case.key), case.usage, named, case.accept)
+    subject = evidence_gathering.KeyToExamine(
+        facts, str(case.key), case.usage, named, case.accept, vouched=case.vouched
+    )
     places = workshop.places(*case.authorized_keys)
     gathered = evidence_gathering.gather([subject], str(workshop.state), [str(path) for path in case.search], places)
     usage = eligibility.check_archivable(gathered.evidence[0])
@@ -752,3 +760,205 @@ def test_an_acceptable_certificate_does_not_hide_a_refused_one(workshop, extensi
 
     with pytest.raises(refusal, match=r"refused\.pem"):
         judge(workshop, Case(key, KA, certificates=(acceptable, refused)[::step]))
+
+
+# --- certificates that the operator vouches for -----------------------------------------------------------------------
+
+ENCIPHER_ONLY, CA = "keyUsage = critical, encipherOnly", "basicConstraints = critical, CA:TRUE"
+
+
+def sign_itself(workshop, key: Path, *extensions: str, name: str = "cert.pem", digest: str = "-sha256") -> Path:
+    path, settings = workshop.keys / name, workshop.folder / "own.cnf"
+    settings.write_text("\n".join(["[req]", "distinguished_name = name", "[name]", "[own]", *extensions, ""]))
+    content = ("-subj", "/CN=application", "-config", settings, "-extensions", "own")
+    workshop.run("openssl", "req", "-x509", "-new", "-key", key, *content, digest, "-out", path)
+    return path
+
+
+def read_fingerprint(certificate: Path) -> str:
+    return hashlib.sha256(ssl.PEM_cert_to_DER_cert(certificate.read_text())).hexdigest()
+
+
+def vouched(*extensions: str, then: Callable | None = None, algorithm: str = "rsa", **changes: object) -> Callable:
+    """A declared key whose self-signed certificate is listed. ``then`` gets both files, and adds further evidence."""
+
+    def make(workshop) -> Case:
+        key = workshop.key(algorithm)
+        certificate = sign_itself(workshop, key, *extensions)
+        entries = frozenset({read_fingerprint(certificate), "encipherOnly"})
+        if then:
+            then(workshop, key, certificate)
+        return replace(Case(key, KA if algorithm == "ec" else KT, accept=True, vouched=entries), **changes)
+
+    return make
+
+
+def issue_certificate(workshop, key: Path, certificate: Path, subject: str = "/CN=server") -> Path:
+    path, public_key = workshop.keys / "issued.pem", workshop.public_key(workshop.key("ec", "server.pem"))
+    content = ("-subj", subject, "-force_pubkey", public_key)
+    workshop.run("openssl", "x509", "-new", *content, "-CA", certificate, "-CAkey", key, "-out", path)
+    return path
+
+
+def append_to_key(workshop, key: Path, certificate: Path) -> None:
+    key.write_bytes(key.read_bytes() + certificate.read_bytes())
+
+
+def move_into_key(workshop, key: Path, certificate: Path) -> None:
+    append_to_key(workshop, key, certificate)
+    certificate.unlink()
+
+
+def combine_in_another_file(workshop, key: Path, certificate: Path) -> None:
+    (workshop.keys / "zz-combined.pem").write_bytes(key.read_bytes() + certificate.read_bytes())
+
+
+def combine_with_mark(workshop, key: Path, certificate: Path) -> None:
+    move_into_key(workshop, workshop.bind(key, KT), certificate)
+
+
+def add_second_silent(workshop, key: Path, certificate: Path) -> None:
+    sign_itself(workshop, key, CA, name="second.pem")
+
+
+def add_sibling(workshop, key: Path, certificate: Path) -> None:
+    """Shibboleth's other key has a certificate with the same subject."""
+    sign_itself(workshop, workshop.key("ec", "other.pem"), name="other-cert.pem")
+
+
+def add_public_ssh_key(workshop, key: Path, certificate: Path) -> None:
+    key.chmod(0o600)
+    key.with_suffix(".pub").write_bytes(workshop.run("ssh-keygen", "-y", "-f", key))
+
+
+def listed_from_ca(workshop) -> Case:
+    key = workshop.key("rsa")
+    return Case(key, KT, accept=True, vouched=frozenset({read_fingerprint(workshop.certificate(key))}))
+
+
+def listed_from_namesake_ca(workshop) -> Case:
+    """The certificate's issuer equals its subject, but another key has signed it."""
+    authority = workshop.key("rsa")
+    issued = issue_certificate(workshop, authority, sign_itself(workshop, authority, CA), "/CN=application")
+    return Case(workshop.keys / "server.pem", KA, accept=True, vouched=frozenset({read_fingerprint(issued)}))
+
+
+def listed_with_sha1(workshop) -> Case:
+    key = workshop.key("rsa")
+    certificate = sign_itself(workshop, key, digest="-sha1")
+    return Case(key, KT, accept=True, vouched=frozenset({read_fingerprint(certificate)}))
+
+
+NO_KEY_USAGE, CONFLICTING = "NoKeyUsageRefused", "UsageConflictRefused"
+VOUCHED = [
+    Row("silent", KT, vouched()),
+    Row("silent with CA:TRUE", KT, vouched(CA)),
+    Row("silent, EC", KA, vouched(algorithm="ec")),
+    Row("silent, SHA-1", KT, listed_with_sha1),
+    Row("another key with the same subject", KT, vouched(then=add_sibling)),
+    Row("encipherOnly", KT, vouched(ENCIPHER_ONLY, CA, vouched=frozenset({"encipherOnly"}))),
+    Row("encipherOnly in the key's file", KT, vouched(ENCIPHER_ONLY, then=move_into_key)),
+    Row("not listed", NO_KEY_USAGE, vouched(vouched=frozenset({"encipherOnly", "0" * 64}))),
+    Row("encipherOnly not listed", CONFLICTING, vouched(ENCIPHER_ONLY, vouched=frozenset())),
+    Row("encipherOnly, EC", CONFLICTING, vouched(ENCIPHER_ONLY, algorithm="ec")),
+    Row("keyAgreement, RSA", CONFLICTING, vouched(KU_EC)),
+    Row("usage not accepted", "DeclaredUsageOnlyRefused", vouched(accept=False)),
+    Row("encipherOnly, usage not accepted", "DeclaredUsageOnlyRefused", vouched(ENCIPHER_ONLY, accept=False)),
+    Row("no usage", "UnknownUsageRefused", vouched(usage=None)),
+    Row("declared for signing", "SigningUsageRefused", vouched(usage="signature")),
+    Row("signing bit", "SigningCertificateRefused", vouched(DUAL_USE)),
+    Row("encipherOnly and keyCertSign", "SigningCertificateRefused", vouched(f"{ENCIPHER_ONLY}, keyCertSign")),
+    Row("purpose TLS", NO_KEY_USAGE, vouched("extendedKeyUsage = serverAuth")),
+    Row("purpose mail", NO_KEY_USAGE, vouched("extendedKeyUsage = emailProtection")),
+    Row("empty purposes", NO_KEY_USAGE, vouched("extendedKeyUsage = DER:30:00")),
+    Row("unreadable purposes", NO_KEY_USAGE, vouched("extendedKeyUsage = DER:04:00")),
+    Row("application policies", NO_KEY_USAGE, vouched(ENCRYPTION_ONLY["EFS, both"][1])),
+    Row("encipherOnly with a purpose", CONFLICTING, vouched(ENCIPHER_ONLY, "extendedKeyUsage = emailProtection")),
+    Row("empty key usage", NO_KEY_USAGE, vouched("keyUsage = DER:03:01:00")),
+    Row("unreadable key usage", NO_KEY_USAGE, vouched("keyUsage = DER:30:03:01:01:ff")),
+    Row("issued by a CA", NO_KEY_USAGE, listed_from_ca),
+    Row("issued by a CA of the same name", NO_KEY_USAGE, listed_from_namesake_ca),
+    Row("second silent certificate", NO_KEY_USAGE, vouched(then=add_second_silent)),
+    Row("silent CSR", NO_KEY_USAGE, vouched(then=lambda workshop, key, _: workshop.request(key))),
+    Row("used for SSH", "SshUseRefused", vouched(then=add_public_ssh_key)),
+    Row("has issued a certificate", NO_KEY_USAGE, vouched(CA, then=issue_certificate)),
+    Row("encipherOnly, has issued one", CONFLICTING, vouched(ENCIPHER_ONLY, CA, then=issue_certificate)),
+    Row("only in the key's file", NO_KEY_USAGE, vouched(then=move_into_key)),
+    Row("also in the key's file", NO_KEY_USAGE, vouched(then=append_to_key)),
+    Row("with a copy of the key", NO_KEY_USAGE, vouched(then=combine_in_another_file)),
+    Row("in the file of a marked key", NO_KEY_USAGE, vouched(then=combine_with_mark)),
+    Row("marked for signing", "SigningUsageRefused", vouched(then=lambda shop, key, _: shop.bind(key, "signature"))),
+    Row(
+        "marked for all uses",
+        "DeclaredUsageOnlyRefused",
+        vouched(then=lambda workshop, key, _: workshop.mark(key, bytes.fromhex("03020490"))),
+    ),
+    Row("registered", "SigningRegisterRefused", vouched(registered=True)),
+    Row("frozen", "FrozenRefused", vouched(frozen="certified for signing")),
+]
+
+
+@pytest.mark.parametrize("row", VOUCHED, ids=lambda row: row.name)
+def test_vouching_removes_no_other_evidence(workshop, row: Row) -> None:
+    try:
+        outcome = judge(workshop, row.make(workshop))
+    except errors.ArchiveRefusal as error:
+        outcome = type(error).__name__
+    assert outcome == row.expected
+
+
+@pytest.mark.parametrize(("then", "expected"), [(combine_with_mark, True), (move_into_key, False)])
+def test_only_a_recovered_key_may_share_its_file_with_a_silent_certificate(workshop, then, expected):
+    case = vouched(then=then)(workshop)
+    subject = evidence_gathering.KeyToExamine(
+        key_file.read_facts(case.key.read_bytes()), str(case.key), KT, vouched=case.vouched
+    )
+    (evidence,) = evidence_gathering.gather([subject], str(workshop.state), [], workshop.places()).evidence
+    evidence = replace(evidence, receipt_usage=KT)
+    assert vouched_evidence.is_ignored(evidence, evidence.own_certificates[0]) is expected
+
+
+def read_refusal(workshop, case: Case) -> str:
+    with pytest.raises(errors.ArchiveRefusal) as refused:
+        judge(workshop, case)
+    return str(refused.value)
+
+
+@pytest.mark.parametrize(
+    "make", [vouched(), vouched(ENCIPHER_ONLY), vouched(then=add_second_silent)], ids=["silent", "encipherOnly", "two"]
+)
+def test_the_line_in_the_refusal_admits_the_key_and_keeps_other_entries(workshop, make):
+    case = replace(make(workshop), vouched=frozenset({"1" * 64}))
+    message = read_refusal(workshop, case)
+    assert read_fingerprint(workshop.keys / "cert.pem") in message
+    assert "only decrypts and never signs" in message
+
+    printed = json.dumps(message)[:-1]
+    variables = yaml.safe_load(printed[printed.index("keyops_vouched_certificates:") :])
+    entries = vouched_certificates.parse(variables["keyops_vouched_certificates"])
+    assert entries > case.vouched
+    assert judge(workshop, replace(case, vouched=entries)) == KT
+
+
+def test_a_long_list_is_not_repeated_in_the_refusal(workshop):
+    message = read_refusal(workshop, vouched(vouched=frozenset(str(digit) * 64 for digit in range(10)))(workshop))
+    assert message.endswith(f"for all hosts: '{read_fingerprint(workshop.keys / 'cert.pem')}'")
+
+
+@pytest.mark.parametrize(
+    "make",
+    [
+        vouched(CA, then=issue_certificate),
+        vouched(then=move_into_key),
+        vouched(then=lambda workshop, key, _: workshop.request(key)),
+        vouched("extendedKeyUsage = serverAuth"),
+        listed_from_ca,
+    ],
+    ids=["CA", "key file", "CSR", "purpose", "issued"],
+)
+def test_vouching_is_not_offered_where_it_would_not_help(workshop, make):
+    assert "keyops_vouched_certificates" not in read_refusal(workshop, replace(make(workshop), vouched=frozenset()))
+
+
+def test_a_task_without_the_option_does_not_offer_vouching(workshop):
+    assert "vouch" not in read_refusal(workshop, vouched(vouched=None)(workshop)).partition("cert.pem")[2]

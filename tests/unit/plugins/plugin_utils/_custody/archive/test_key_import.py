@@ -13,8 +13,10 @@ from pathlib import Path
 
 import pytest
 from cryptography import x509
+from cryptography.hazmat.primitives import hashes, serialization
 from key_files import old_archive
 from key_files.old_archive import DUAL_USE, ENCRYPTS, SIGNS, certify, generate_key
+from key_files.silent_certificates import issue_silent
 from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base import errors
@@ -293,3 +295,22 @@ def test_a_file_that_changes_during_the_run_stops_it(office: Office) -> None:
     with pytest.raises(errors.StateError):
         office.run()
     assert office.owners() == {}
+
+
+def test_a_vouched_certificate_is_no_evidence_for_or_against_an_imported_key(office: Office) -> None:
+    keys = {name: generate_key() for name in ("alone", "certified", "issuer", "issued")}
+    loaded = {name: serialization.load_pem_private_key(key.pem, None) for name, key in keys.items()}
+    silent = {name: issue_silent(key) for name, key in loaded.items()}
+    silent["issued"] = issue_silent(loaded["issued"], loaded["issuer"])
+    for name, key in keys.items():
+        office.archive.add(f"{name}.p12", key, silent[name].public_bytes(serialization.Encoding.PEM), owner="anna")
+    for name in ("certified", "issuer"):
+        (office.archive.directory / f"{name}.crt").write_bytes(certify(keys[name], ENCRYPTS))
+
+    office.run(vouched_certificates=[certificate.fingerprint(hashes.SHA256()).hex() for certificate in silent.values()])
+    rows = {row["file"]: " ".join(row.values()) for row in old_archive.read_report(office.report)}
+    assert len(office.owners()) == 1
+    assert "Refused" not in rows["certified.p12"]
+    assert "list the file in keyops_keys" in rows["alone.p12"]
+    assert "the key has issued" in rows["issuer.p12"]
+    assert "has no readable key usage" in rows["issued.p12"]

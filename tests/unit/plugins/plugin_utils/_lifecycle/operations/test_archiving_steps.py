@@ -89,7 +89,7 @@ def build_settings(groups, **group_options):
         {**group, "agents": [{**agent_defaults, **agent} for agent in group["agents"]], **group_options}
         for group in groups
     ]
-    return {"recovery_groups": options, "minimum_threshold": 2}
+    return {"recovery_groups": options, "minimum_threshold": 2, "vouched_certificates": []}
 
 
 def read_agents(scene):
@@ -164,7 +164,9 @@ def test_keys_to_archive_need_a_vault(scene):
 
 def test_keys_to_archive_need_a_recovery_group(vault):
     with pytest.raises(errors.RecoveryGroupError):
-        archiving.require_usable(describe_host(vault), {"recovery_groups": None, "minimum_threshold": 2})
+        archiving.require_usable(
+            describe_host(vault), {"recovery_groups": None, "minimum_threshold": 2, "vouched_certificates": []}
+        )
 
 
 def test_lost_agents_are_recorded_although_no_key_can_be_generated_without_them(scene, vault):

@@ -1,0 +1,90 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The playbooks archive and recover an application's key whose self-signed certificate states no usage."""
+
+from __future__ import annotations
+
+import pytest
+from cryptography.hazmat.primitives import hashes
+from cryptography.hazmat.primitives.asymmetric import ec
+from cryptography.hazmat.primitives.serialization import Encoding
+from key_files.silent_certificates import issue_silent
+from simulation.applications import Application
+
+
+@pytest.fixture
+def app(simulation) -> Application:
+    """An application with a listed key in ``enc.pem``, and its certificate in ``cert.pem``."""
+    application = Application(simulation)
+    key = ec.generate_private_key(ec.SECP256R1())
+    del application.item["match"]
+    application.item["key"] = str(application.write("enc.pem", key))
+    certificate = issue_silent(key)
+    (application.directory / "cert.pem").write_bytes(certificate.public_bytes(Encoding.PEM))
+    application.fingerprint = certificate.fingerprint(hashes.SHA256()).hex()
+    application.vouching = {"keyops_vouched_certificates": [application.fingerprint]}
+    return application
+
+
+@pytest.mark.system
+@pytest.mark.parametrize("playbook", ["archive", "provision", "apply"])
+def test_the_key_is_archived_only_after_its_certificate_is_listed(app, playbook):
+    before = app.read_files()
+    refused = app.run(playbook, succeeds=False)
+    assert f"keyops_vouched_certificates: ['{app.fingerprint}']" in refused.message
+
+    app.run(playbook, **app.vouching)
+    app.run("rotate", **app.vouching)
+    assert app.list_archived() == ["enc.pem"]
+    assert app.read_files() == before
+
+
+@pytest.mark.system
+@pytest.mark.parametrize("playbook", ["archive", "provision"])
+def test_the_declared_usage_must_still_be_accepted(app, playbook):
+    del app.item["accept_declared_usage"]
+    assert "accept_declared_usage: true" in app.run(playbook, succeeds=False, **app.vouching).message
+
+
+def test_provision_archives_a_key_without_certificate_if_its_usage_is_accepted(app):
+    (app.directory / "cert.pem").unlink()
+    before = app.read_files()
+    app.run("provision")
+    assert app.list_archived() == ["enc.pem"]
+    assert app.read_files() == before
+
+
+def test_provision_generates_no_key_if_the_list_is_invalid(app):
+    (app.directory / "enc.pem").unlink()
+    outcome = app.run("provision", succeeds=False, keyops_vouched_certificates=["cert.pem"])
+    assert "entry 1 of keyops_vouched_certificates" in outcome.message
+    assert list(app.read_files()) == ["cert.pem"]
+
+
+@pytest.mark.system
+def test_recovery_restores_the_certificate_unchanged(app):
+    app.item["certificate"] = str(app.directory / "cert.pem")
+    before = app.read_files()
+    app.run("archive", **app.vouching)
+    for name in before:
+        (app.directory / name).unlink()
+
+    app.recover()
+    assert app.read_files()["cert.pem"] == before["cert.pem"]
+    app.run("provision", **app.vouching)
+    app.run("status", **app.vouching)
+
+
+@pytest.mark.system
+def test_a_key_that_is_recovered_into_one_file_with_its_certificate_is_not_refused(app):
+    app.item.update(key=str(app.directory), match="enc.pem", format="combined")
+    before = app.read_files()
+    app.run("archive", **app.vouching)
+    for name in before:
+        (app.directory / name).unlink()
+
+    app.recover(keyops_request_places=[str(app.directory / "enc.pem")])
+    assert before["cert.pem"] in app.read_files()["enc.pem"]
+    app.run("archive", **app.vouching)
