@@ -18,7 +18,8 @@ description:
   - A key that is recovered to a token is unwrapped inside the token and tested there with a challenge. By default it is
     sensitive and not extractable.
   - All keys are decrypted before the first is written. A file that holds a different key is never overwritten.
-  - If a key cannot be decrypted, the other keys are recovered, and then the task fails and names that key.
+  - If a key cannot be decrypted or written, the other keys are recovered, and then the task fails and names that key.
+    The recovery request and its approvals remain valid for that key.
   - Once all requested keys are recovered, the ephemeral key of the recovery request is removed.
   - Each key is recovered with all its archived certificates, because mail messages and EFS files identify the
     certificate rather than the key.

@@ -17,6 +17,7 @@ description:
     key.
   - RV(request_id) commits to the entire request, including the ephemeral key. Give it and the name of the key owner to
     the agents out of band, for example by telephone, in a ticket or in person. They verify both.
+  - If a destination file cannot take its key now, the task warns, and still creates the request.
   - A second run with the same options returns the pending request instead of creating a new one.
 options:
   keys:

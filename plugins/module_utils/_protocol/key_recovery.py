@@ -66,6 +66,12 @@ class DiskKeys(TypedDict):
     disk_key_ids: list[str]
 
 
+class CloseRequest(DiskKeys):
+    """Which keys the pending request must not record as recovered, even if they are at their locations."""
+
+    refused_ids: list[str]
+
+
 class ChainSources(TypedDict):
     """Where the host may find the issuers of a recovered certificate."""
 
@@ -85,6 +91,8 @@ class _OptionalRequest(TypedDict, total=False):
     predecessors: dict[str, list[str]]
     #: For the keys on tokens whose archives have other recovery groups.
     presealing: Presealing
+    #: By key ID, why the controller has found the options of its item invalid.
+    invalid: dict[str, str]
 
 
 class RecoverRequest(KeysRequest, DiskKeys, _OptionalRequest):
@@ -130,4 +138,4 @@ class Row(TypedDict):
 
 
 RECOVER: Step[RecoverRequest, RecoverReply, Row] = Step("recover")
-CLOSE: Step[DiskKeys, None, None] = Step("close")
+CLOSE: Step[CloseRequest, None, None] = Step("close")

@@ -8,6 +8,7 @@ from __future__ import annotations
 from typing import TypedDict
 
 from .common import PolicyOptions, StateDirOptions
+from .key_recovery import KeyItem as RecoveredItem
 from .step import Step
 
 
@@ -66,6 +67,17 @@ class PostQuantumKeyPair(TypedDict):
     public: str
 
 
+class Destination(TypedDict):
+    """Where key_recovery would write a requested key."""
+
+    #: Its item of key_recovery, without passphrase and PIN.
+    item: RecoveredItem
+    has_passphrase: bool
+    is_disk_key: bool
+    #: Its newest archived certificate in base64, if it has one.
+    certificates: list[str]
+
+
 class CreateRequest(TypedDict):
     """The controller's input for a new recovery request."""
 
@@ -73,9 +85,15 @@ class CreateRequest(TypedDict):
     post_quantum_key: PostQuantumKeyPair | None
     #: By key ID, the algorithm of each requested key.
     algorithms: dict[str, str]
+    destinations: list[Destination]
 
 
-class CreateReply(TypedDict):
+class _OptionalReply(TypedDict, total=False):
+    #: By key ID, why a destination cannot take its key now.
+    problems: dict[str, str]
+
+
+class CreateReply(_OptionalReply):
     """The signed recovery request, and who signs it."""
 
     envelope: str  # base64; empty if the request is only predicted

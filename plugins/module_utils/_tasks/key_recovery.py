@@ -6,7 +6,7 @@
 Step ``recover``:
 
 1. A key that is already intact at its location is left alone; the others are recovered. A damaged key is not
-   overwritten.
+   overwritten. A destination that cannot take its key is reported in its row, and does not stop the others.
 2. The recovery request is the host's own copy. It must have the requested ID, and must not have expired. With ``into``,
    the task must list every requested key, so that a controller or vault cannot omit one unnoticed.
 3. For each key, m approvals of one group verify, and their shares decrypt the sealed key to exactly this key ID.
@@ -14,6 +14,7 @@ Step ``recover``:
    cannot be decrypted is reported in its row, and does not stop the others.
 5. The receipts are written, then the keys with their usage, then the certificate files (recovered_certificates.py).
    Wherever a run is interrupted, the next one continues. A disk key gets no receipt, so its file is never expected.
+   A file that cannot be written does not stop the other keys either.
 
 Step ``close`` follows when the controller has written the event. It records the recovered keys in the pending request.
 When all keys are recovered, it removes the ephemeral key. It also removes the ephemeral keys of expired requests.
@@ -35,11 +36,17 @@ from .._base.host_task import AnyFlowResult, FlowResult, HostTask
 from .._base.locations.batches import StoreContext, group_by_kind
 from .._base.locations.location import KINDS, KeyLocation
 from .._base.model import Receipt
-from .._custody.release import approved_keys, pending_requests
+from .._custody.release import approved_keys, archived_certificates, pending_requests
 from .._lifecycle.certification import certificate_files
 from .._lifecycle.certification.store import WantedCertificate
 from .._lifecycle.key_access import key_file_facts
-from .._lifecycle.recovery import expected_locations, in_memory_recovery, recovered_certificates, withheld_destinations
+from .._lifecycle.recovery import (
+    destinations,
+    expected_locations,
+    in_memory_recovery,
+    recovered_certificates,
+    withheld_destinations,
+)
 from .._lifecycle.recovery.disk_key_files import DiskKeyFiles
 from .._lifecycle.recovery.recovered_chains import ChainFinder
 from .._lifecycle.recovery.store import InstallingStore, KeyToInstall
@@ -73,7 +80,7 @@ class RecoveryPlan:
     Attributes:
         to_write: The keys that this run has decrypted.
         present_ids: The IDs of the keys that the host has afterwards.
-        refused: The error for each key that cannot be decrypted.
+        refused: The error for each key that cannot be decrypted or written.
     """
 
     to_write: list[_KeyTarget]
@@ -95,23 +102,21 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
         return in_memory_recovery.export_post_quantum_key(state_dir, request_id, task.read_relay(LAYER_KEY))
 
     items = _list_items(task)
-    for item in items:
-        _check_options(item)
     in_memory_recovery.require_matching_request(pending_requests.find(state_dir, request_id), task.params)
     new_directory = recovered_certificates.find_missing_directory(task.params["into"])
     _require_unique(items)
-    if task.params.get("_creates_directories") and not task.check_mode:
-        _create_directories(items)
-    if task.params.get("_listed_patterns") and not task.check_mode:
-        _create_pattern_directories(items, task.params.get("_listed_patterns") or ())
 
     with contextlib.ExitStack() as stack:
-        stores = _open_stores(task, state_dir, stack)
-        targets = [_inspect_target(item, stores[item["key_id"]], new_directory) for item in items]  # 1
         if task.step == protocol.CLOSE.name:
+            refused_ids = task.read_relay(protocol.CLOSE)["refused_ids"]
+            items = [item for item in items if item["key_id"] not in refused_ids]
+            targets, refused = _inspect_targets(task, items, state_dir, new_directory, stack)
+            if refused:  # a destination has changed since the step recover
+                raise next(iter(refused.values()))
             _close_request(state_dir, request_id, targets)
             return FlowResult(False, [])
-        return _recover(task, state_dir, targets, new_directory)
+        targets, refused = _inspect_targets(task, items, state_dir, new_directory, stack)  # 1
+        return _recover(task, state_dir, targets, refused, new_directory)
 
 
 def _list_items(task: HostTask[protocol.Options]) -> list[protocol.KeyItem]:
@@ -122,57 +127,63 @@ def _list_items(task: HostTask[protocol.Options]) -> list[protocol.KeyItem]:
     return task.params["keys"] or []
 
 
-def _check_options(item: protocol.KeyItem) -> None:
-    """Raise OptionError if a key has an option that does not apply to its store."""
-    capabilities = KeyLocation.of_item(item).capabilities
-    applies = {
-        "passphrase": capabilities.unlocked_by == "passphrase",
-        "owner": capabilities.has_permissions,
-        "group": capabilities.has_permissions,
-        "format": capabilities.has_permissions,
-        "alias": capabilities.has_permissions,
-        "pin": capabilities.unlocked_by == "pin",
-        "extractable": capabilities.wraps_keys,
-        "unwrap": capabilities.enforces_key_attributes,
-        "certificate_on_token": capabilities.holds_certificates,
-    }
-    for option, is_applicable in applies.items():
-        if item.get(option) and not is_applicable:
-            raise OptionError(f"{option}: it does not apply to {item['key']}; leave it out")
-
-
-def _create_directories(items: Sequence[protocol.KeyItem]) -> None:
-    """Create the missing directories of these keys' files, as on a reinstalled host."""
+def _inspect_targets(
+    task: HostTask[protocol.Options],
+    items: Sequence[protocol.KeyItem],
+    state_dir: str,
+    new_directory: str,
+    stack: contextlib.ExitStack,
+) -> tuple[list[_KeyTarget], dict[str, KeyopsError]]:
+    """Return the destinations that have their keys or can take them, and the error of each other one by key ID."""
+    invalid = task.read_relay(protocol.RECOVER).get("invalid", {})
+    refused: dict[str, KeyopsError] = {}
     for item in items:
+        with destinations.refuse_on_error([item], refused):
+            if item["key_id"] in invalid:
+                raise OptionError(invalid[item["key_id"]])
+            destinations.check_options(item)
+            if not task.check_mode:
+                _create_directories(task.params, item)
+
+    stores = _open_stores(task, [item for item in items if item["key_id"] not in refused], state_dir, stack, refused)
+    targets = []
+    for item in items:
+        if item["key_id"] in stores:
+            with destinations.refuse_on_error([item], refused):
+                targets.append(_inspect_target(item, stores[item["key_id"]], new_directory))
+    return targets, refused
+
+
+def _create_directories(params: protocol.Options, item: protocol.KeyItem) -> None:
+    """Create those missing directories of a key's files that the role asks for, as on a reinstalled host."""
+    if params.get("_creates_directories"):
         for path in (KeyLocation.of_item(item).file, item["certificate"]):
             if path:
                 safe_files.create_missing_parents(path)
-
-
-def _create_pattern_directories(items: Sequence[protocol.KeyItem], encoded_patterns: Sequence[str]) -> None:
-    """Create the missing directory of each pattern with a slash that covers one of these keys.
-
-    Writing a key creates only the innermost directory, which for such a pattern is the subdirectory.
-    """
-    # Imported here: few hosts have a pattern.
-    from .._pki.keys.key_patterns import KeyPattern
-
-    for pattern in map(KeyPattern.parse, encoded_patterns):
-        if pattern.subdirectory_names and any(pattern.covers(item["key"]) for item in items):
-            safe_directories.create_if_missing(pattern.directory)
+    pattern_directory = destinations.find_missing_pattern_directory(item, params.get("_listed_patterns") or ())
+    if pattern_directory:
+        safe_directories.create_if_missing(pattern_directory)
 
 
 def _open_stores(
-    task: HostTask[protocol.Options], state_dir: str, stack: contextlib.ExitStack
+    task: HostTask[protocol.Options],
+    items: Sequence[protocol.KeyItem],
+    state_dir: str,
+    stack: contextlib.ExitStack,
+    refused: dict[str, KeyopsError],
 ) -> dict[str, InstallingStore]:
-    """Open the destinations of the task's keys, and return them by key ID."""
-    disk_key_ids = task.read_relay(protocol.CLOSE)["disk_key_ids"]  # the relay of RECOVER extends it
-    stores: dict[str, InstallingStore] = dict.fromkeys(disk_key_ids, DiskKeyFiles())
-    stores.update(withheld_destinations.open_all(_list_items(task)))
-    other_items = [item for item in _list_items(task) if item["key_id"] not in stores]
-    for kind, items in group_by_kind(other_items, lambda item: KeyLocation.of_item(item).kind).items():
-        store = open_store(kind, StoreContext(items, state_dir, task.check_mode, stack))
-        stores.update({item["key_id"]: store for item in items})
+    """Open the destinations of these keys, and return them by key ID. Add those that fail to ``refused``."""
+    disk_key_ids = task.read_relay(protocol.RECOVER)["disk_key_ids"]  # the relay of CLOSE has them too
+    disk_files = DiskKeyFiles()
+    stores: dict[str, InstallingStore] = {
+        item["key_id"]: disk_files for item in items if item["key_id"] in disk_key_ids
+    }
+    stores.update(withheld_destinations.open_all(items))
+    other_items = [item for item in items if item["key_id"] not in stores]
+    for kind, group in group_by_kind(other_items, lambda item: KeyLocation.of_item(item).kind).items():
+        with destinations.refuse_on_error(group, refused):
+            store = open_store(kind, StoreContext(group, state_dir, task.check_mode, stack))
+            stores.update({item["key_id"]: store for item in group})
     return stores
 
 
@@ -184,31 +195,65 @@ def _inspect_target(item: protocol.KeyItem, store: InstallingStore, new_director
 
 
 def _recover(
-    task: HostTask[protocol.Options], state_dir: str, targets: list[_KeyTarget], new_directory: str
+    task: HostTask[protocol.Options],
+    state_dir: str,
+    targets: list[_KeyTarget],
+    refused: dict[str, KeyopsError],
+    new_directory: str,
 ) -> FlowResult[protocol.RecoverReply, protocol.Row]:
     """Decrypt the archived keys that are missing, write them with their certificates, and report on each key.
 
-    The host also gets receipts that the keys are archived. ``new_directory`` is a target directory to create, or empty.
+    The host also gets receipts that the keys are archived.
+
+    Args:
+        refused: By key ID, the error of each key that is not among the targets. Each stage adds its own.
+        new_directory: A target directory to create, or an empty string.
     """
-    relay = task.read_relay(protocol.RECOVER)
-    key_ids = [target.key_id for target in targets]
-    records = {key_id: in_memory_recovery.parse_records(relay["keys"][key_id]["records"], key_id) for key_id in key_ids}
-    chains = ChainFinder(relay.get("chain_sources"), state_dir)
-    certificates = recovered_certificates.plan_files(_list_items(task), records, new_directory, chains)
+    items = _list_items(task)
+    recovered_certificates.require_distinct_files(items)
+    chains = ChainFinder(task.read_relay(protocol.RECOVER).get("chain_sources"), state_dir)
+    certificates = _plan_certificates(task, targets, new_directory, chains, refused)
+    targets = [target for target in targets if target.key_id not in refused]
 
     resealed_ids = _list_keys_to_seal_again(task, state_dir)
     missing = [target for target in targets if not target.present or target.key_id in resealed_ids]
-    recovered, refused = _decrypt_missing_keys(state_dir, task, missing)  # 2 to 4
+    recovered, undecrypted = _decrypt_missing_keys(state_dir, task, missing)  # 2 to 4
+    refused.update(undecrypted)
     plan = plan_recovery(targets, recovered, refused, certificates)
 
-    warnings = [] if task.check_mode else _write(task, state_dir, plan, new_directory, chains)  # 5
+    warnings: list[str] = []
+    if not task.check_mode:
+        warnings, written = _write(task, state_dir, plan, new_directory, refused)  # 5
+        plan = plan_recovery(targets, written, refused, certificates)
+        written_keys = {target.key_id: target.options["key"] for target in plan.to_write}
+        warnings += recovered_certificates.list_missing_chains(plan.certificates, written_keys, chains)
     unclosed = in_memory_recovery.list_unrecorded_keys(state_dir, task.params["request_id"], plan.present_ids)
-    rows = [_finish_key(target, plan, warnings) for target in targets]
+    stores = {target.key_id: target.store for target in targets}
+    rows = [_finish_key(item, stores, plan, warnings) for item in items]
 
     changed = any(row["changed"] for row in rows)
     diff = _build_diff(plan.to_write) + recovered_certificates.build_diff(plan.certificates)
     reply = _build_reply(task, state_dir, targets, plan.present_ids, unclosed)
     return FlowResult(changed, rows, diff=diff, relay=reply, warnings=warnings + chains.warnings)
+
+
+def _plan_certificates(
+    task: HostTask[protocol.Options],
+    targets: Sequence[_KeyTarget],
+    new_directory: str,
+    chains: ChainFinder,
+    refused: dict[str, KeyopsError],
+) -> dict[str, recovered_certificates.CertificatePlan]:
+    """Return each key's certificate files by key ID. Add the keys whose files cannot be written to ``refused``."""
+    relayed_keys = task.read_relay(protocol.RECOVER)["keys"]
+    plans = {}
+    for target in targets:
+        key_id = target.key_id
+        records = in_memory_recovery.parse_records(relayed_keys[key_id]["records"], key_id)
+        archived = archived_certificates.list_for_key(records, key_id)
+        with destinations.refuse_on_error([target.options], refused):
+            plans[key_id] = recovered_certificates.plan_files(target.options, archived, new_directory, chains)
+    return plans
 
 
 def plan_recovery(
@@ -217,44 +262,61 @@ def plan_recovery(
     refused: Mapping[str, KeyopsError],
     certificates: Mapping[str, recovered_certificates.CertificatePlan],
 ) -> RecoveryPlan:
-    """Decide what to write. A key that is refused gets no certificate file.
+    """Decide what to write. A key that is refused gets no certificate file, and need not be among the targets.
 
     Raises:
         KeyopsError: Every key is refused. This is the error of the first.
     """
-    if refused and len(refused) == len(targets):
+    present_ids = {target.key_id for target in targets}.difference(refused)
+    if refused and not present_ids:
         raise next(iter(refused.values()))
     no_certificates = {key_id: recovered_certificates.CertificatePlan() for key_id in refused}
     return RecoveryPlan(
         to_write=[target for target in targets if target.key_id in recovered],
-        present_ids={target.key_id for target in targets}.difference(refused),
+        present_ids=present_ids,
         recovered=recovered,
-        refused=refused,
+        refused=dict(refused),
         certificates={**certificates, **no_certificates},
     )
 
 
 def _write(
-    task: HostTask[protocol.Options], state_dir: str, plan: RecoveryPlan, new_directory: str, chains: ChainFinder
-) -> list[str]:
-    """Write the receipts, then the keys, and then the certificate files; return warnings."""
+    task: HostTask[protocol.Options],
+    state_dir: str,
+    plan: RecoveryPlan,
+    new_directory: str,
+    refused: dict[str, KeyopsError],
+) -> tuple[list[str], dict[str, approved_keys.RecoveredKey]]:
+    """Write the receipts, then the keys, and then the certificate files. Add the keys that fail to ``refused``.
+
+    Returns:
+        The warnings, and the written keys by key ID.
+    """
     relay = task.read_relay(protocol.RECOVER)
     expected = [target for target in plan.to_write if target.key_id not in relay["disk_key_ids"]]
     receipts = [_build_receipt(plan.recovered[target.key_id], relay["head"]) for target in expected]
     _write_receipts(task, state_dir, receipts, [_get_location(target.options) for target in expected])
     if new_directory:
-        safe_files.create_private_directory(new_directory)
-    warnings = _install(plan.to_write, plan.recovered, plan.certificates, relay)
-    recovered_certificates.write(plan.certificates)
-    written_keys = {target.key_id: target.options["key"] for target in plan.to_write}
-    return warnings + recovered_certificates.list_missing_chains(plan.certificates, written_keys, chains)
+        inside = [target.options for target in plan.to_write if os.path.dirname(target.path) == new_directory]
+        with destinations.refuse_on_error(inside, refused):
+            safe_files.create_private_directory(new_directory)
+
+    warnings = _install([target for target in plan.to_write if target.key_id not in refused], plan, relay, refused)
+    written = {key_id: key for key_id, key in plan.recovered.items() if key_id not in refused}
+    for item in _list_items(task):
+        if item["key_id"] not in refused:
+            with destinations.refuse_on_error([item], refused):
+                recovered_certificates.write(plan.certificates[item["key_id"]])
+    return warnings, written
 
 
-def _finish_key(target: _KeyTarget, plan: RecoveryPlan, warnings: list[str]) -> protocol.Row:
+def _finish_key(
+    item: protocol.KeyItem, stores: Mapping[str, InstallingStore], plan: RecoveryPlan, warnings: list[str]
+) -> protocol.Row:
     """Give the store of a present key its certificate, and return the key's row. This may add to ``warnings``."""
-    key_id = target.key_id
-    row = _build_row(target, plan.recovered.get(key_id), plan.certificates[key_id], plan.refused.get(key_id))
-    if key_id in plan.present_ids and _store_certificate(target, plan.certificates[key_id], warnings):
+    key_id = item["key_id"]
+    row = _build_row(item, plan.recovered.get(key_id), plan.certificates[key_id], plan.refused.get(key_id))
+    if key_id in plan.present_ids and _store_certificate(item, stores[key_id], plan.certificates[key_id], warnings):
         row["changed"] = True
     return row
 
@@ -290,47 +352,46 @@ def _list_keys_to_seal_again(task: HostTask[protocol.Options], state_dir: str) -
 
 
 def _install(
-    targets: list[_KeyTarget],
-    recovered: Mapping[str, approved_keys.RecoveredKey],
-    certificates: Mapping[str, recovered_certificates.CertificatePlan],
-    relay: protocol.RecoverRequest,
+    targets: list[_KeyTarget], plan: RecoveryPlan, relay: protocol.RecoverRequest, refused: dict[str, KeyopsError]
 ) -> list[str]:
-    """Hand each store its recovered keys, and return the warnings."""
+    """Hand each store its recovered keys, file by file, and return the warnings. Add failed keys to ``refused``."""
     # The stores that refuse most often come last, so that the other keys are back by then.
     ordered = sorted(targets, key=lambda target: -KINDS.index(KeyLocation.of_item(target.options).kind))
-    keys_by_store: dict[InstallingStore, list[KeyToInstall]] = {}
+    batches: dict[tuple[InstallingStore, str], list[KeyToInstall]] = {}
     for target in ordered:
         key_id = target.key_id
         key = KeyToInstall(
             target.options,
-            recovered[key_id],
-            certificates[key_id].bundled,
+            plan.recovered[key_id],
+            plan.certificates[key_id].bundled,
             is_in_use=key_id in relay["in_use"],
             predecessors=tuple(relay.get("predecessors", {}).get(key_id, ())),
             presealing=relay.get("presealing"),
         )
-        keys_by_store.setdefault(target.store, []).append(key)
+        batches.setdefault((target.store, target.path), []).append(key)
 
     warnings = []
-    for store, keys in keys_by_store.items():
-        warnings += store.install(keys)
+    for (store, _path), keys in batches.items():
+        with destinations.refuse_on_error([key.item for key in keys], refused):
+            warnings += store.install(keys)
     return warnings
 
 
-def _store_certificate(target: _KeyTarget, plan: recovered_certificates.CertificatePlan, warnings: list[str]) -> bool:
+def _store_certificate(
+    item: protocol.KeyItem, store: InstallingStore, plan: recovered_certificates.CertificatePlan, warnings: list[str]
+) -> bool:
     """Give a store that holds certificates the one in the key's file, or else the newest archived one."""
-    item = target.options
     location = KeyLocation.of_item(item)
     if not location.capabilities.holds_certificates or location.is_successor:
         return False
-    in_file = certificate_files.read_key_certificates(item.get("certificate"), target.key_id, None)
+    in_file = certificate_files.read_key_certificates(item.get("certificate"), item["key_id"], None)
     ders = [*(certificate.der for certificate in in_file), *plan.archived]
     is_required = bool(item.get("certificate_on_token"))
     if not ders:
         if is_required:
             warnings.append(f"{item['key']}: certificate_on_token: there is no certificate of this key to store")
         return False
-    return target.store.install_certificate(target.key_id, WantedCertificate(ders[0], is_required), warnings)
+    return store.install_certificate(item["key_id"], WantedCertificate(ders[0], is_required), warnings)
 
 
 def _write_receipts(
@@ -429,15 +490,15 @@ def _close_request(state_dir: str, request_id: str, targets: list[_KeyTarget]) -
 
 
 def _build_row(
-    target: _KeyTarget,
+    item: protocol.KeyItem,
     recovered: approved_keys.RecoveredKey | None,
     certificates: recovered_certificates.CertificatePlan,
     error: KeyopsError | None,
 ) -> protocol.Row:
     """Return one key's entry in the module's ``results``; ``recovered`` is None unless this run recovered it."""
     row: protocol.Row = {
-        "key": target.options["key"],
-        "key_id": target.key_id,
+        "key": item["key"],
+        "key_id": item["key_id"],
         "certificates": certificates.digests,
         "changed": recovered is not None or bool(certificates.files),
         "refusal": None,

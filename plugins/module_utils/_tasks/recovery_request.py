@@ -9,6 +9,7 @@
    host. If keys go into a token, the token generates a second one (request_key.py). An ephemeral ML-KEM key comes
    from the controller, because this host may lack ML-KEM. It is stored here, because the controller may be gone by the
    time of the recovery.
+4. Check the destinations as key_recovery does, and report those that cannot take their keys now.
 """
 
 from __future__ import annotations
@@ -20,10 +21,19 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from .._base import portability, predictions, receipt_files
-from .._base.errors import AlgorithmUnavailable, FormatError, KeyNotFound, OptionError, record_missing_library
+from .._base.errors import (
+    AlgorithmUnavailable,
+    FormatError,
+    KeyExists,
+    KeyNotFound,
+    KeyopsError,
+    OptionError,
+    WrongPassphrase,
+    record_missing_library,
+)
 from .._base.formats import canonical, periods, times
 from .._base.formats.record import check_id
-from .._base.fs import safe_files
+from .._base.fs import safe_directories, safe_files
 from .._base.host_task import FlowResult, HostTask
 from .._base.locations.batches import StoreContext, group_by_kind
 from .._base.locations.location import KeyLocation
@@ -31,13 +41,16 @@ from .._custody.release import pending_requests
 from .._custody.sealing.agent_certificate import check_can_sign, read_certificate
 from .._lifecycle.key_access import personal_keys
 from .._lifecycle.key_access.key_files import choose_lock_directory
+from .._lifecycle.recovery import destinations, recovered_certificates
+from .._lifecycle.recovery.disk_key_files import DiskKeyFiles
+from .._lifecycle.recovery.recovered_chains import ChainFinder
 from .._lifecycle.recovery.store import UnwrappingStore
 from .._pki.keys import availability, pem, post_quantum, reference
 from .._pki.keys.identity import key_id_of_certificate, key_id_of_private_key
 from .._pki.statements import request_statement as requests
 from .._pki.statements.request_statement import RecoveryRequest
 from .._protocol import recovery_request as protocol
-from .._stores.openers.installation import open_destination
+from .._stores.openers.installation import open_destination, open_store
 
 try:
     from cryptography.hazmat.primitives import serialization
@@ -51,11 +64,60 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.CreateReply, pr
     state_dir = receipt_files.choose_state_dir(task.params["state_dir"])
     _check_algorithms(task)
     try:
-        return _create_or_reuse_request(task, state_dir)
+        result = _create_or_reuse_request(task, state_dir)
     except KeyNotFound as error:  # in check mode, an earlier task may only have predicted the requester's key
         predictions.raise_unless_check_mode(error)
         _build_unsigned_request(task.params, task.read_relay(protocol.CREATE)["host"], b"")  # validates the options
-        return _build_result(None, "", True, state_dir, [])
+        result = _build_result(None, "", True, state_dir, [])
+    problems = _find_destination_problems(task, state_dir)  # 4
+    if problems and result.relay is not None:
+        result.relay["problems"] = problems
+    return result
+
+
+def _find_destination_problems(task: HostTask[protocol.Options], state_dir: str) -> dict[str, str]:
+    """Return, by key ID, the error with which key_recovery would refuse each destination now."""
+    chains = ChainFinder(None, state_dir)
+    problems = {}
+    for destination in task.read_relay(protocol.CREATE).get("destinations", []):
+        try:
+            new_directory = _predict_new_directory(task.params, destination)
+            _check_key_file(destination, state_dir, new_directory)
+            certificates = tuple(map(canonical.decode_base64, destination["certificates"]))
+            recovered_certificates.plan_files(destination["item"], certificates, new_directory, chains)
+        except KeyopsError as error:
+            problems[destination["item"]["key_id"]] = str(error)
+    return problems
+
+
+def _predict_new_directory(params: protocol.Options, destination: protocol.Destination) -> str:
+    """Return a key's directory if key_recovery creates it together with that of its pattern, or an empty string."""
+    item = destination["item"]
+    pattern_directory = destinations.find_missing_pattern_directory(item, params.get("_listed_patterns") or ())
+    if pattern_directory is None:
+        return ""
+    safe_directories.check_writable(pattern_directory)
+    return os.path.dirname(item["key"])
+
+
+def _check_key_file(destination: protocol.Destination, state_dir: str, new_directory: str) -> None:
+    """Raise an error unless a destination that is a file has its key, or can take it."""
+    item = destination["item"].copy()
+    location = KeyLocation.of_item(item)
+    if location.file is None:  # _open_destinations has checked it
+        return
+    if destination["has_passphrase"]:  # a format may require one, and the controller has checked the real one
+        item["passphrase"] = secrets.token_hex(16)
+    with contextlib.ExitStack() as stack:
+        context = StoreContext([item], state_dir, True, stack)
+        store = DiskKeyFiles() if destination["is_disk_key"] else open_store(location.kind, context)
+        try:
+            store.is_installed(item, new_directory)
+        except WrongPassphrase as error:
+            raise KeyExists(
+                f"{location.file} already holds an encrypted key, which is not overwritten. Unless it is the "
+                "requested key, move the file away"
+            ) from error
 
 
 def _check_algorithms(task: HostTask[protocol.Options]) -> None:

@@ -67,6 +67,7 @@ class ControllerTask(Generic[OptionsT_co, VaultT_co]):
         read_disk_credential: Evaluates the passphrase or key file of a device in the play's ``keyops_disks``.
         find_chain_files: Returns the host's declared files that may have CA certificates; None outside a play.
         list_declared_keys: Returns some options of the keys that the host should have; nothing outside a role.
+        read_default_issuer: Returns ``keyops_issuer`` with its members unevaluated, or None.
         explain_unreadable_lists: Returns why a role's list is missing from those keys; None if they are complete.
         transport: Ansible's connection type; ``local`` is this machine.
         show: Displays a line to the user immediately, while the task continues.
@@ -98,6 +99,7 @@ class ControllerTask(Generic[OptionsT_co, VaultT_co]):
     read_disk_credential: Callable[[str], Mapping[str, object]] = field(default=lambda _device: {}, repr=False)
     find_chain_files: Callable[[], ChainFiles] | None = field(default=None, repr=False)
     list_declared_keys: Callable[[Collection[str]], list[Declaration]] = field(default=lambda _options: [], repr=False)
+    read_default_issuer: Callable[[], object] = field(default=lambda: None, repr=False)
     explain_unreadable_lists: Callable[[], str | None] = field(default=lambda: None, repr=False)
     transport: str = ""
     show: Callable[[str], None] = field(default=_show_nothing, repr=False)

@@ -392,6 +392,7 @@ class LifecycleAction(ModuleRunner):
             read_disk_credential=lambda device: DiskVariable(self._templar, self._variables).read_credential(device),
             find_chain_files=partial(self._find_chain_files, host),
             list_declared_keys=self._list_declared_keys,
+            read_default_issuer=self._read_default_issuer,
             explain_unreadable_lists=cache(self._explain_unreadable_lists),
             transport=self._transport,
             show=self._show,
@@ -418,6 +419,9 @@ class LifecycleAction(ModuleRunner):
         from . import role_keys
 
         return role_keys.list_items(self._templar, self._variables, options)
+
+    def _read_default_issuer(self) -> object:
+        return VariableScope(self._templar, self._variables).read("keyops_issuer")
 
     def _explain_unreadable_lists(self) -> str | None:
         if variable_names.KEYS_OF_ROLE not in self._variables:  # the user's own task names its keys

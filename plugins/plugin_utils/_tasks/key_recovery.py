@@ -22,14 +22,13 @@ from typing import TypeVar
 from ...module_utils._base.errors import KeyopsError, OptionError, QuorumNotReached
 from ...module_utils._base.formats import canonical, key_file_formats
 from ...module_utils._base.locations.location import KeyLocation
-from ...module_utils._base.remedy_rows import COLLECT_REPLIES, offer
+from ...module_utils._base.remedy_rows import COLLECT_REPLIES
 from ...module_utils._lifecycle.certification import certificate_files
 from ...module_utils._protocol import data_recovery
 from ...module_utils._protocol import key_recovery as protocol
 from ...module_utils._protocol.approvals import LAYER_KEY, LayerKeyRequest, RelayedKey
 from ...module_utils._protocol.common import LogHead, Presealing, TaskResult
 from ...module_utils._protocol.key_storage import UNKNOWN_FILE, KeyFileFacts
-from ...module_utils._stores.age import item_options as age_options
 from .._ansible import controller_paths
 from .._ansible.controller_task import ControllerTask
 from .._ansible.failures import Failure
@@ -40,6 +39,7 @@ from .._custody.approvals import (
     disk_requests,
     layered_approvals,
     other_owners,
+    recovery_destinations,
     request_files,
     stored_requests,
     vault_contents,
@@ -68,6 +68,7 @@ class _RequestedKeys:
 
     Attributes:
         disk_keys: The disk keys among them, by key ID.
+        invalid: By key ID, why a key cannot be written with the options of its item.
     """
 
     request_id: str
@@ -75,6 +76,7 @@ class _RequestedKeys:
     head: LogHead
     contents: VaultContents = field(repr=False)
     disk_keys: Mapping[str, disk_requests.DiskKey]
+    invalid: Mapping[str, str]
 
     @property
     def disk_items(self) -> list[protocol.KeyItem]:
@@ -83,8 +85,9 @@ class _RequestedKeys:
 
     @property
     def other_items(self) -> list[protocol.KeyItem]:
-        """The items of the keys that are no disk keys."""
-        return [item for item in self.items if item["key_id"] not in self.disk_keys]
+        """The valid items of the keys that are no disk keys."""
+        excluded = {*self.disk_keys, *self.invalid}
+        return [item for item in self.items if item["key_id"] not in excluded]
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
@@ -156,14 +159,21 @@ def _withhold_unlisted(
 def _read_requested_keys(
     task: ControllerTask[protocol.Options], request_id: str, items: Sequence[protocol.KeyItem]
 ) -> _RequestedKeys:
-    """Read what the vault has for the keys; raise OptionError if a disk key's destination is no plain file."""
+    """Read what the vault has for the keys, and set their ``format``; raise OptionError if all items are invalid."""
     head = event_log.read_head(task.vault)
     contents = vault_contents.read(task.vault, request_id, [item["key_id"] for item in items], for_agent=None)
     disk_keys = disk_requests.find_disk_keys(contents.revisions)
-    keys = _RequestedKeys(request_id, items, LogHead(number=head.number, digest=head.digest), contents, disk_keys)
-    for item in keys.disk_items:
-        disk_requests.require_plain_file(disk_keys[item["key_id"]], item)
-    return keys
+    invalid = {}
+    for item in items:
+        key_id = item["key_id"]
+        try:
+            recovery_destinations.prepare(item, records.list_valid(contents.revisions[key_id]), disk_keys.get(key_id))
+        except OptionError as error:
+            invalid[key_id] = str(error)
+    if invalid and len(invalid) == len(items):
+        raise OptionError("; ".join(invalid.values()))
+    log_head = LogHead(number=head.number, digest=head.digest)
+    return _RequestedKeys(request_id, items, log_head, contents, disk_keys, invalid)
 
 
 def _build_relay(
@@ -172,8 +182,10 @@ def _build_relay(
     """Return all that the host needs to recover the keys, and warnings about the optional parts that are missing."""
     items = keys.other_items
     relayed_keys = remove_post_quantum_layers(task, keys.contents.keys)
-    in_use = _prepare_identities(task, items, keys.contents)
+    in_use = _list_identities_in_use(task, items, keys.contents)
     relay = protocol.RecoverRequest(head=keys.head, keys=relayed_keys, in_use=in_use, disk_key_ids=list(keys.disk_keys))
+    if keys.invalid:
+        relay["invalid"] = dict(keys.invalid)
     chain_warnings: list[str] = []
     if any(item["certificate"] or item["format"] in key_file_formats.WITH_CERTIFICATE for item in items):
         relay["chain_sources"] = _list_chain_sources(task, chain_warnings)
@@ -194,8 +206,10 @@ def _close_request(task: ControllerTask[protocol.Options], keys: _RequestedKeys,
     """Note the recovered disk keys for their rotation, and have the host record the recovered keys in its request."""
     recovered_disk_ids = keys.disk_keys.keys() & reply.relay["unclosed"]
     released_disk_keys.add_note(task.vault, recovered_disk_ids, released_disk_keys.RequestNote(keys.request_id))
+    refused_ids = [row["key_id"] for row in reply.results if row.get("refusal")]
+    relay = protocol.CloseRequest(disk_key_ids=list(keys.disk_keys), refused_ids=refused_ids)
     # The ephemeral key is removed last. After an interruption the request stays pending, and the next run logs it.
-    task.call(protocol.CLOSE, protocol.DiskKeys(disk_key_ids=list(keys.disk_keys)), keys=keys.items)
+    task.call(protocol.CLOSE, relay, keys=keys.items)
 
 
 def _warn_of_keys(task: ControllerTask[protocol.Options], keys: _RequestedKeys, reply: _Reply) -> list[str]:
@@ -373,21 +387,14 @@ def _complete_file_facts(file: KeyFileFacts, item: protocol.KeyItem) -> KeyFileF
     return KeyFileFacts(mode=mode, owner=owner, group=group, encrypted=encrypted)
 
 
-def _prepare_identities(
+def _list_identities_in_use(
     task: ControllerTask[protocol.Options], items: Sequence[protocol.KeyItem], contents: VaultContents
 ) -> list[str]:
-    """Set the ``format`` of the items for age identities, and return the IDs of those that were in use."""
+    """Return the IDs of the age identities among these keys that were in use."""
     in_use = []
     for item in items:
         revisions = records.list_valid(contents.revisions[item["key_id"]])
-        item["format"] = age_identities.choose_format(item, revisions)
-        if item["format"] != "age":  # a released option, with rules of its own
-            continue
-        age_options.check(item)
-        if revisions and revisions[-1].algorithm != "x25519":
-            remedy = offer("recover it to a file of its own", "correct")
-            raise OptionError(f"keys: {item['key']}: key {item['key_id'][:16]}... is not an age identity; {remedy}")
-        if age_identities.is_in_use(task.vault, task.host, item, revisions):
+        if item["format"] == "age" and age_identities.is_in_use(task.vault, task.host, item, revisions):
             in_use.append(item["key_id"])
     return in_use
 
@@ -583,7 +590,8 @@ def _require_all_recovered(
     if not refusals:
         return
 
-    reasons = "; ".join(str(refusal["message"]) for refusal in refusals)
+    # The keys of one store that cannot be opened have the same message.
+    reasons = "; ".join(dict.fromkeys(str(refusal["message"]) for refusal in refusals))
     message = f"{len(refusals)} of {len(rows)} keys were not recovered (any others were): {reasons}"
     with task.log.refusals_recorded("recover", key_ids):
         raise HostFailed({**result, "failed": True, "msg": message, "error_class": refusals[0]["class"]})

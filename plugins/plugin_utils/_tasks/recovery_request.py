@@ -7,7 +7,8 @@
 1. Read the keys' records and freezes. Without ``keys`` or ``disk``, these are all of the owner's archived keys,
    except disk keys.
 2. Decide which of them can be requested.
-3. Have the host create and sign the request. A destination that violates the policy causes only a warning.
+3. Have the host create and sign the request. A destination that violates the policy, or that cannot take its key yet,
+   causes only a warning.
 4. Compare the returned request with the order, and compute its ID, from which the code is derived.
 5. Write the event, the request, and the letters, or the files for agents who cannot reach the vault.
 """
@@ -18,7 +19,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import cast
 
-from ...module_utils._base.errors import FrozenRefused, ObjectNotFound, OptionError, RecordMismatch
+from ...module_utils._base.errors import FrozenRefused, KeyopsError, ObjectNotFound, OptionError, RecordMismatch
 from ...module_utils._base.formats import canonical, paths
 from ...module_utils._base.formats.owners import suggest_similar_name
 from ...module_utils._base.locations.location import KeyLocation
@@ -33,7 +34,8 @@ from .._custody.approvals import disk_requests, layered_approvals, request_files
 from .._custody.approvals.vault_contents import describe_problems, explain_freeze
 from .._custody.archive import key_history, short_ids
 from .._custody.archive.key_history import KeyHistory, collect_owners
-from .._lifecycle.declaration import unlisted_keys
+from .._items import key_schema
+from .._lifecycle.declaration import declared_keys, own_requests, requested_destinations, unlisted_keys
 from .._oversight.status import activity
 from .._state.ledger import (
     alarms,
@@ -104,13 +106,18 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         requested = {key_id: archived.revisions[key_id] for key_id in key_ids}
         post_quantum_pair, layer_warnings = layered_approvals.generate_request_key(task.vault, requested)
         algorithms = _list_algorithms(requested, disk_keys)
-        relay = protocol.CreateRequest(host=task.host, post_quantum_key=post_quantum_pair, algorithms=algorithms)
+        declared, declaration_warnings = _read_declared_items(task)
+        forecast = requested_destinations.predict(_describe_keys(items, requested, disk_keys), task.host, declared)
+        relay = protocol.CreateRequest(
+            host=task.host, post_quantum_key=post_quantum_pair, algorithms=algorithms, destinations=forecast.to_inspect
+        )
         reply = task.call(protocol.CREATE, relay, keys=items, key_owner=selection.key_owner)  # 3
         request = _verify_returned_request(task, items, selection.key_owner, reply.relay["envelope"])  # 4
         stored_requests.require_unbanned_requester(task.vault, reply.relay["signer_id"], task.params["signing_key"])
 
     policy_warnings, violations = _compare_with_policy(task.policy, items, requested)
     warnings = [*reply.warnings, *layer_warnings, *selection.warnings, *policy_warnings]
+    warnings += declaration_warnings + requested_destinations.list_warnings(forecast, reply.relay.get("problems", {}))
     warnings += _warn_of_unextractable_keys(items, request)
     unlisted_warnings = _warn_of_unlisted_keys(task, items, disk_keys, reply.relay["user"])
     warnings += unlisted_warnings
@@ -183,6 +190,31 @@ def _list_algorithms(requested: RevisionsByKey, disk_keys: Iterable[disk_request
     for disk_key in disk_keys:  # any host can recover one, even if FIPS mode refuses its curve
         algorithms.pop(disk_key.key_id, None)
     return algorithms
+
+
+def _read_declared_items(task: ControllerTask[protocol.Options]) -> tuple[own_requests.Items | None, list[str]]:
+    """Return the items that the role would recover keys with, or None; and warnings: no item blocks a request."""
+    if task.params.get("_listed_keys") is None:
+        return None, []
+    try:
+        declared = task.list_declared_keys(key_schema.OPTIONS)
+        items = declared_keys.select(declared, "key_recovery", task.read_default_issuer(), False, task.warn)
+    except KeyopsError as error:
+        return None, [f"the destinations were checked without the options of their items: {error}"]
+    return own_requests.Items([*items, *(item.options for item in declared if item.pattern)]), []
+
+
+def _describe_keys(
+    items: Iterable[protocol.KeyItem], requested: RevisionsByKey, disk_keys: Iterable[disk_requests.DiskKey]
+) -> list[requested_destinations.RequestedKey]:
+    """Return each requested key with its destination and its archive record."""
+    disk_keys_by_id = {key.key_id: key for key in disk_keys}
+    keys = []
+    for item in items:
+        key_id = item["key_id"]
+        revisions = records.list_valid(requested[key_id])
+        keys.append(requested_destinations.RequestedKey(key_id, item["key"], revisions, disk_keys_by_id.get(key_id)))
+    return keys
 
 
 def _describe_request(

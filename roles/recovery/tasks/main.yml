@@ -24,6 +24,8 @@
     path: "{{ item }}"
     state: directory
     mode: u+rwx
+  # One directory must not block the keys of the others. The request and the recovery name each key that cannot be written.
+  failed_when: false
   loop: "{{ __keyops_known.lost | map(attribute='key') | select('match', '/') | map('dirname') | unique }}"
 
 - name: Request all lost keys

@@ -17,7 +17,6 @@ from dataclasses import dataclass, field, replace
 
 from ..._base.errors import FileError, FormatError, OptionError
 from ..._base.formats import canonical
-from ..._base.formats.record import Record
 from ..._base.fs import file_owners, safe_files
 from ..._custody.release import archived_certificates
 from ..._pki.keys import pem
@@ -81,32 +80,22 @@ def check_target(path: str, options: KeyItem, new_directory: str) -> None:
         safe_files.check_target(path, options["owner"], options["group"])
 
 
-def plan_files(
-    items: Sequence[KeyItem], records: Mapping[str, Sequence[Record]], new_directory: str, chains: ChainFinder
-) -> dict[str, CertificatePlan]:
-    """Return each recovered key's archived certificates and the certificate files to write, by key ID.
+def plan_files(item: KeyItem, archived: tuple[bytes, ...], new_directory: str, chains: ChainFinder) -> CertificatePlan:
+    """Return one key's archived certificates, and the certificate files to write.
 
     Args:
-        items: The items of the option ``keys``.
-        records: The valid revisions of each key's archive record, by key ID.
+        item: The key's item of the option ``keys``.
+        archived: The DER certificates in the key's archive records, newest first.
         new_directory: A directory that will be created later, or an empty string.
 
     Raises:
-        OptionError: A file is named twice, or a path is not absolute.
+        OptionError: A path is not absolute.
         FileError: A file cannot be written, or contains something other than its key's certificates.
     """
-    bundled_ids = {item["key_id"] for item in items if recovered_files.includes_certificate(item)}
-    items = [_drop_bundled_certificate(item) for item in items]
-    _require_distinct_files(items)
-
-    by_key_id = {}
-    for item in items:
-        key_id = item["key_id"]
-        plan = _plan_files_for_key(item, records.get(key_id, ()), new_directory, chains)
-        if key_id in bundled_ids and plan.archived:
-            plan = replace(plan, bundled=tuple(chains.complete(plan.archived[0])))
-        by_key_id[key_id] = plan
-    return by_key_id
+    plan = _plan_separate_files(_drop_bundled_certificate(item), archived, new_directory, chains)
+    if recovered_files.includes_certificate(item) and archived:
+        return replace(plan, bundled=tuple(chains.complete(archived[0])))
+    return plan
 
 
 def _drop_bundled_certificate(item: KeyItem) -> KeyItem:
@@ -116,11 +105,11 @@ def _drop_bundled_certificate(item: KeyItem) -> KeyItem:
     return item
 
 
-def _require_distinct_files(items: Sequence[KeyItem]) -> None:
+def require_distinct_files(items: Sequence[KeyItem]) -> None:
     """Raise OptionError if a certificate file is named twice, or is also a key file."""
     certificate_paths: list[str] = []
     for item in items:
-        certificate_paths.extend(_find_paths(item).values())
+        certificate_paths.extend(_find_paths(_drop_bundled_certificate(item)).values())
     key_locations = {item["key"] for item in items}
 
     distinct = key_locations.union(certificate_paths)
@@ -136,11 +125,10 @@ def _find_paths(item: KeyItem) -> dict[str, str]:
     return {option: path for option, path in paths.items() if path}
 
 
-def _plan_files_for_key(
-    item: KeyItem, records: Sequence[Record], new_directory: str, chains: ChainFinder
+def _plan_separate_files(
+    item: KeyItem, archived: tuple[bytes, ...], new_directory: str, chains: ChainFinder
 ) -> CertificatePlan:
     """Return one key's archived certificates, and the certificate files that must be created or extended."""
-    archived = archived_certificates.list_for_key(records, item["key_id"])
     for option, path in _find_paths(item).items():
         if not os.path.isabs(path):
             raise OptionError(f"{option}: {path!r} is not an absolute path; begin it with /")
@@ -245,12 +233,10 @@ def build_diff(certificates: Mapping[str, CertificatePlan]) -> list[Diff]:
     return diffs
 
 
-def write(certificates: Mapping[str, CertificatePlan]) -> None:
-    """Write the planned certificate files, each atomically."""
-    new_files = []
-    existing_files = []
-    for key_certificates in certificates.values():
-        for new_file, existing_file in key_certificates.files:
-            new_files.append(new_file)
-            existing_files.append(existing_file)
+def write(plan: CertificatePlan) -> None:
+    """Write the planned certificate files of one key, each atomically."""
+    if not plan.files:
+        return
+    new_files = [new_file for new_file, _existing_file in plan.files]
+    existing_files = [existing_file for _new_file, existing_file in plan.files]
     safe_files.replace_all(new_files, existing_files)

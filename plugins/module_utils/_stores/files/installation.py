@@ -37,7 +37,8 @@ class FileTargets(InstallingStore):
             remedy = offer("give another path", "correct")
             raise KeyExists(
                 f"{path} holds another key ({existing.key_id[:16]}...), which is not overwritten; {remedy}. "
-                "With the playbook recover, set keyops_recover_into: {folder: DIRECTORY}"
+                "With the playbook recover, set keyops_recover_into: {folder: DIRECTORY}. If the recovery request "
+                "names this path, move the file away instead, or request the key to another path"
             )
         return True
 
@@ -89,4 +90,4 @@ def _validate_existing_key(path: str, passphrase: str | None) -> KeyFacts | None
     except (WrongPassphrase, AlgorithmUnavailable):
         raise
     except KeyUnreadable as error:
-        raise KeyUnreadable(f"{error}. Nothing was written; move the file away and run again") from error
+        raise KeyUnreadable(f"{error}. The file is not overwritten; move the file away and run again") from error

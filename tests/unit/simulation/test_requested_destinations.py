@@ -1,0 +1,113 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The playbook request checks each destination with the options of its item, and recover writes what it can."""
+
+import shutil
+from pathlib import Path
+
+import pytest
+from plays import story
+from simulation.player import playbooks
+from simulation.player.runs import Run
+from simulation.steps import agents
+
+pytestmark = pytest.mark.system
+
+HOST = {"keyops_host": "host1"}
+REQUEST = {**HOST, "keyops_reason": "a test"}
+
+
+def play(simulation, playbook, variables, keys):
+    """Run a playbook with these items in the host's inventory."""
+    site = simulation.world.build_site()
+    site.hosts["host1"].update(keyops_keys=keys, keyops_strict=True)
+    return playbooks.play(site, Run(playbook, variables))
+
+
+def create_certified_key(directory, name):
+    """Create a key and its certificate with openssl, and return their paths."""
+    key, certificate = directory / f"{name}.key", directory / f"{name}.crt"
+    story.openssl(
+        *("req", "-x509", "-newkey", "rsa:2048", "-nodes", "-keyout", key, "-out", certificate, "-subj", f"/CN={name}"),
+        *("-addext", "keyUsage=keyEncipherment", "-addext", "basicConstraints=CA:FALSE"),
+    )
+    return key, certificate
+
+
+@pytest.fixture
+def directory(simulation):
+    """The key directory of a new host."""
+    path = Path(simulation.world.add_host("backup").items["backup"]["key"]).parent
+    path.mkdir(parents=True, exist_ok=True)
+    return path
+
+
+def test_a_missing_owner_is_reported_early_and_blocks_no_other_key(simulation, directory):
+    paths = [directory / "first.key", directory / "second.key"]
+    items = [{"key": str(path), "usage": "key_agreement"} for path in paths]
+    assert play(simulation, "provision", {}, items).succeeded
+    for path in paths:
+        path.unlink()
+    with_missing_owner = [{**items[0], "owner": "no-such-account"}, items[1]]
+
+    requested = play(simulation, "request", REQUEST, with_missing_owner)
+    assert requested.succeeded, requested.message
+    assert f"cannot be recovered to {paths[0]} yet" in requested.screen
+    assert f"cannot be recovered to {paths[1]}" not in requested.screen
+    agents.exchange_letters(simulation, rounds=1)
+
+    recovered = play(simulation, "recover", HOST, with_missing_owner)
+    assert not recovered.succeeded and str(paths[0]) in recovered.message
+    assert [path.exists() for path in paths] == [False, True]
+
+    assert play(simulation, "recover", HOST, items).succeeded
+    assert paths[0].exists()
+
+
+@pytest.mark.parametrize("has_file", [True, False])
+def test_request_names_the_certificates_that_will_not_be_written(simulation, directory, has_file):
+    key, certificate = create_certified_key(directory, "invoices")
+    item = {"key": str(key), "usage": "key_transport"}
+    assert play(simulation, "archive", {}, [{**item, "certificate": str(certificate)}]).succeeded
+    fingerprint = story.openssl("x509", "-in", certificate, "-noout", "-fingerprint", "-sha256").decode()
+    key.unlink()
+    certificate.unlink()
+
+    requested = play(simulation, "request", REQUEST, [{**item, "certificate": str(certificate)} if has_file else item])
+
+    assert requested.succeeded, requested.message
+    assert (fingerprint.split("=")[1].strip().replace(":", "").lower() in requested.screen) != has_file
+
+
+def test_request_accepts_the_missing_directories_of_a_pattern(simulation, directory):
+    subdirectory = directory / "exports" / "key-1"
+    subdirectory.mkdir(parents=True)
+    key, _certificate = create_certified_key(subdirectory, "enc")
+    item = {"key": str(subdirectory.parent), "match": "key-*/enc.key", "usage": "key_transport"}
+    assert play(simulation, "archive", {}, [item]).succeeded
+    shutil.rmtree(subdirectory.parent)
+
+    requested = play(simulation, "request", {**REQUEST, "keyops_request_places": str(key)}, [item])
+
+    assert requested.succeeded, requested.message
+    assert "cannot be recovered" not in requested.screen
+
+
+def test_a_keystore_is_requested_only_with_a_format(simulation, directory):
+    key, certificate = create_certified_key(directory, "invoices")
+    keystore = directory / "enc-1.p12"
+    story.openssl("pkcs12", "-export", "-inkey", key, "-in", certificate, "-passout", "pass:changeit", "-out", keystore)
+    key.unlink()
+    item = {"key": str(directory), "match": "enc-*.p12", "usage": "key_transport", "passphrase": "changeit"}
+    assert play(simulation, "archive", {}, [item]).succeeded
+    keystore.unlink()
+    selection = {**REQUEST, "keyops_request_places": str(keystore)}
+
+    refused = play(simulation, "request", selection, [item])
+    requested = play(simulation, "request", selection, [{**item, "format": "pkcs12"}])
+
+    assert not refused.succeeded and "format: pkcs12" in refused.message
+    assert requested.succeeded, requested.message
+    assert "cannot be recovered" not in requested.screen and "will not be written" not in requested.screen
