@@ -4,7 +4,8 @@
 
 """Real programs generate keys, and decrypt data with the recovered files, which nothing converts.
 
-The items come from the table in docs/how-to/schedule-archival.md.
+The items come from the table in docs/how-to/schedule-archival.md. For Bacula, Sealed Secrets and Java's
+``getEncoded()``, OpenSSL creates files like those of the program.
 """
 
 from __future__ import annotations
@@ -256,6 +257,34 @@ def test_xmlsec_decrypts_with_the_recovered_key_of_shibboleth(site: Site, shib_k
     decrypted = run("xmlsec1", "--decrypt", "--privkey-pem", f"{key},{certificate}", "-", stdin=encrypted)
     assert decrypted.decode() == SECRET
     assert certificate.read_bytes() == original_certificate
+
+
+def test_a_key_like_that_of_java_returns_as_der(site: Site) -> None:
+    item = site.read_item("Java's `getEncoded()`")
+    key = Path(item["key"], "enc-2026.der")
+    story.openssl("pkcs8", "-topk8", "-nocrypt", "-outform", "DER", "-out", key, stdin=story.openssl("genrsa", 2048))
+    encrypted = story.openssl("pkeyutl", "-encrypt", "-inkey", key, stdin=SECRET.encode())
+
+    site.declare([item], vouched=[])
+    site.archive_delete_and_recover(key)
+
+    story.openssl("pkcs8", "-nocrypt", "-inform", "DER", "-in", key)
+    assert story.openssl("pkeyutl", "-decrypt", "-inkey", key, stdin=encrypted).decode() == SECRET
+
+
+def test_a_key_like_that_of_sealed_secrets_is_recovered(site: Site) -> None:
+    item = site.read_item("Sealed Secrets")
+    key = Path(item["key"], "key-x7k2p/tls.key")
+    key.parent.mkdir()
+    story.openssl("genrsa", "-traditional", "-out", key, 2048)
+    extensions = ["-addext", "keyUsage=critical,encipherOnly", "-addext", "basicConstraints=critical,CA:TRUE"]
+    story.openssl("req", "-x509", "-key", key, "-subj", "/", *extensions, "-out", key.with_suffix(".crt"))
+    encrypted = story.openssl("pkeyutl", "-encrypt", "-inkey", key, stdin=SECRET.encode())
+
+    site.declare([item], vouched=[], keyops_vouched_certificates=["encipherOnly"])
+    site.archive_delete_and_recover(key)
+
+    assert story.openssl("pkeyutl", "-decrypt", "-inkey", key, stdin=encrypted).decode() == SECRET
 
 
 def test_a_pattern_for_both_keys_of_shibboleth_does_not_archive_the_signing_key(site: Site, shib_keygen: Path) -> None:
