@@ -302,8 +302,8 @@ def test_a_pattern_for_both_keys_of_shibboleth_does_not_archive_the_signing_key(
     assert "NoKeyUsageRefused" in output
 
 
-@pytest.mark.parametrize("is_matched", [False, True], ids=["listed", "matched"])
-def test_the_key_of_a_bacula_client_is_refused_although_its_certificate_is_listed(site: Site, is_matched: bool) -> None:
+@pytest.mark.parametrize("layout", ["listed", "matched", "second-certificate-file"])
+def test_the_key_of_a_bacula_client_is_refused_although_its_certificate_is_listed(site: Site, layout: str) -> None:
     master = site.read_item("Bacula or Bareos master")
     master_certificate = Path(master["certificate"])
     generate_bacula_key(Path(master["key"]), master_certificate)
@@ -313,8 +313,10 @@ def test_the_key_of_a_bacula_client_is_refused_although_its_certificate_is_liste
     key_pair.touch(0o600)
     key_pair.write_bytes(b"".join(part.read_bytes() for part in parts))
     client = {"key": str(key_pair), "usage": "key_transport", "accept_declared_usage": True}
-    if is_matched:
+    if layout == "matched":
         client.update(key=str(key_pair.parent), match="fd-*.pem", format="combined")
+    if layout == "second-certificate-file":
+        client["certificate"] = str(parts[1].rename(key_pair.with_suffix(".cert")))
 
     vouched = [master_certificate.read_bytes(), key_pair.read_bytes()]
     site.declare([master, client], vouched, keyops_on_refusal="skip")
