@@ -62,7 +62,7 @@ def encode_public_key(key):
 
 def certify(public_key, days_left=30):
     """Return a DER certificate without extensions."""
-    name = x509.Name.from_rfc4514_string("CN=keyops test")
+    name = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, "keyops test")])
     expiry = datetime.datetime.now(datetime.timezone.utc) + datetime.timedelta(days=days_left)
     builder = x509.CertificateBuilder(name, name, public_key, x509.random_serial_number())
     builder = builder.not_valid_before(expiry - datetime.timedelta(days=365)).not_valid_after(expiry)

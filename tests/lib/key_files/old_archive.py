@@ -65,12 +65,14 @@ def generate_key(bits: int = 2048) -> Key:
     return Key(pem, openssl("pkey", "-pubout", "-outform", "DER", stdin=pem))
 
 
-def certify(key: Key, bits: tuple[str, ...] = ENCRYPTS, *names: x509.GeneralName, subject: str = "CN=Someone") -> bytes:
+def certify(key: Key, bits: tuple[str, ...] = ENCRYPTS, *names: x509.GeneralName, subject: str | None = None) -> bytes:
     """Return an expired certificate in PEM with these keyUsage bits, like most certificates in a legacy archive."""
     start = datetime.datetime(2015, 1, 1, tzinfo=datetime.timezone.utc)
     public_key = serialization.load_der_public_key(key.public_key)
-    issuer = x509.Name.from_rfc4514_string("CN=Old CA")
-    subject_name = x509.Name.from_rfc4514_string(subject)
+    issuer = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, "Old CA")])
+    subject_name = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, "Someone")])
+    if subject is not None:  # the hosts' oldest cryptography cannot parse a name
+        subject_name = x509.Name.from_rfc4514_string(subject)
     expiry = start.replace(year=2017)
     usage_flags = {bit: bit in bits for bit in _KEY_USAGE_BITS}
 

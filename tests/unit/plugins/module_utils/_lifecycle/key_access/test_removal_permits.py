@@ -56,7 +56,7 @@ class Key:
 
     def certify(self, is_ca=False):
         """Write a self-signed certificate, and return its path. Lacking a key usage, it allows encryption."""
-        name = x509.Name.from_rfc4514_string("CN=test")
+        name = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, "test")])
         now = datetime.datetime.now(datetime.timezone.utc)
         end = now + datetime.timedelta(days=1)
         builder = x509.CertificateBuilder(name, name, self._private_key.public_key(), 1, now, end)
