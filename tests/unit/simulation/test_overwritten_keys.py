@@ -34,12 +34,7 @@ def write_key(item):
 
 def archive_application_key(simulation):
     host = simulation.world.add_host()
-    item = {
-        "key": str(host.keys_dir / "data.key"),
-        "usage": "key_transport",
-        "accept_declared_usage": True,
-        "regenerate": "never",
-    }
+    item = {"key": str(host.keys_dir / "data.key"), "usage": "key_transport", "accept_declared_usage": True}
     item["passphrase"] = OTHER_PASSPHRASE  # so that the audit cannot read a recovered copy
     host.items["data"] = item
     write_key(item)
