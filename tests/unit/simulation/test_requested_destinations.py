@@ -66,6 +66,29 @@ def test_a_missing_owner_is_reported_early_and_blocks_no_other_key(simulation, d
     assert paths[0].exists()
 
 
+def test_a_directory_that_cannot_be_recreated_fails_only_its_key(simulation, directory):
+    paths = [directory / "blocked" / "keys" / "first.key", directory / "free" / "second.key"]
+    items = [{"key": str(path), "usage": "key_agreement"} for path in paths]
+    assert play(simulation, "provision", {}, items).succeeded
+    obstacle = directory / "blocked"
+    shutil.rmtree(obstacle)
+    shutil.rmtree(paths[1].parent)
+    obstacle.write_text("a file in place of the directory")
+
+    play(simulation, "restore_host", REQUEST, items)
+    agents.exchange_letters(simulation, rounds=1)
+    restored = play(simulation, "restore_host", REQUEST, items)
+
+    assert not restored.succeeded
+    assert str(obstacle) in restored.message and "not a directory" in restored.message.lower(), restored.message
+    assert str(paths[1]) not in restored.message
+    assert [path.exists() for path in paths] == [False, True]
+
+    obstacle.unlink()
+    assert play(simulation, "restore_host", REQUEST, items).succeeded
+    assert paths[0].exists()
+
+
 @pytest.mark.parametrize("has_file", [True, False])
 def test_request_names_the_certificates_that_will_not_be_written(simulation, directory, has_file):
     key, certificate = create_certified_key(directory, "invoices")

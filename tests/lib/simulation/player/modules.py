@@ -241,7 +241,10 @@ def _create_directory(call: Call) -> dict:
     assert call.options["state"] == "directory"
     is_missing = not os.path.isdir(call.options["path"])
     if is_missing and not call.check_mode:
-        os.makedirs(call.options["path"])
+        try:
+            os.makedirs(call.options["path"])
+        except OSError as error:
+            return {"failed": True, "msg": str(error)}
     return {"changed": is_missing}
 
 
