@@ -11,3 +11,6 @@ bugfixes:
     ``format: pkcs12``. Without that option, ``archive`` warns.
   - >-
     A listed keystore whose ``certificate`` is its own path is now recovered as a keystore, and is reported as lost if it is missing.
+    The audit then fails with KL031, as for any other listed key. If the keystore was removed on purpose, remove its item from ``keyops_keys``.
+  - >-
+    ``retire_host`` and ``private_key`` print a remedy that works when they refuse to remove a PKCS#12 keystore with a decryption key.

@@ -6,6 +6,8 @@
 
 from __future__ import annotations
 
+import shutil
+
 import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives import serialization
@@ -173,6 +175,39 @@ def test_a_key_ends_with_its_host_only_if_its_keystore_is_its_home(app, pair, ha
 
     assert bool(classified[-1]["host1"].ending) == has_format
     assert bool(classified[-1]["host1"].outliving) != has_format
+
+
+@pytest.mark.system
+@pytest.mark.parametrize("declared_by", ["match", "format", "certificate"])
+def test_a_host_is_retired_after_its_keystore_is_moved_away(app, pair, declared_by, tmp_path):
+    path = write_keystore(app, "enc-1.p12", pair)
+    if declared_by == "format":
+        app.item.update(format="pkcs12", alias="enc")
+    if declared_by == "certificate":
+        del app.item["match"]
+        app.item.update(key=str(path), certificate=str(path))
+    app.run("archive")
+
+    refused = app.run("retire_host", succeeds=False, **HOST, keyops_reason="a test")
+    assert str(path) in refused.message and "move the file away" in refused.message
+
+    shutil.move(path, tmp_path)
+    app.run("retire_host", **HOST, keyops_reason="a test")
+
+
+@pytest.mark.system
+def test_a_missing_keystore_that_is_its_own_certificate_is_lost_only_while_it_is_listed(app, pair):
+    path = write_keystore(app, "app.p12", pair)
+    del app.item["match"]
+    app.item.update(key=str(path), certificate=str(path))
+    app.run("archive")
+    path.unlink()
+
+    assert "KL031" in app.run("audit", succeeds=False).message
+
+    app.item = {"key": str(app.write("other.pem")), "usage": "key_agreement", "accept_declared_usage": True}
+    for playbook in ("archive", "status", "audit"):
+        app.run(playbook)
 
 
 def test_a_keystore_that_cannot_be_rebuilt_is_refused_only_with_its_format(app, pair):

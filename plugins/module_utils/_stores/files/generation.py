@@ -315,6 +315,12 @@ def _check_keystore(decision: PlannedAction) -> None:
     if not _is_keystore(decision):
         return
 
+    if spec.usage in NONSIGNING and decision.action == "remove":
+        remedy = offer("move the file away", "move_file", path=spec.path)
+        raise OptionError(
+            f"{spec.key}: a PKCS#12 keystore with a key of the usage {spec.usage} is never removed. Make sure that "
+            f"the playbook archive has archived the key; then {remedy}, and run this again"
+        )
     if spec.usage in NONSIGNING:
         raise OptionError(
             f"{spec.key}: a key of the usage {spec.usage} cannot be kept in a PKCS#12 keystore. Keep it in a PEM file "
