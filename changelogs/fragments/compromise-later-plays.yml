@@ -1,5 +1,5 @@
 ---
 bugfixes:
   - >-
-    compromise - a playbook that imports ``compromise`` runs its later plays on the fleet again, as in 1.5.0, if the only work left is a ``crl_file``
-    or an encrypted file whose key has no item. The run still fails, and later plays on localhost are skipped.
+    compromise - a playbook of 1.5.0 that imports ``compromise`` runs its later plays on the fleet again. This applies if the only work left is a
+    ``crl_file``, or an encrypted file whose key has no item. The run still fails, and later plays on localhost are skipped.

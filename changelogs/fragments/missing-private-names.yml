@@ -1,5 +1,5 @@
 ---
 minor_changes:
   - >-
-    all modules - if a future release of ansible-core lacks an internal function that the collection uses, only the task that needs it fails, with
-    ``AnsibleNotKnown`` and the name of the function. Where the task can do without it and secrets stay protected, the task continues.
+    all modules - a future release of ansible-core may lack an internal function that the collection uses. Only a task that needs the function then fails,
+    with ``AnsibleNotKnown`` and the function's name. A task continues if it can work and protect its secrets without the function.

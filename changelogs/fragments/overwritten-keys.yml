@@ -1,6 +1,6 @@
 ---
 minor_changes:
   - >-
-    archive, audit - if an unknown key has overwritten a declared, archived key, the run that archives the new key warns, and the audit reports the
-    former key as KL064 (``low``). Both print the ``request`` command that recovers the former key next to the new one. One run of ``provision`` with
-    ``lost: replace`` gives the former key up.
+    archive, audit - if an unknown key has overwritten a declared, archived key, the run that archives the new key warns, and the audit reports the former key
+    as KL064 (``low``). The warning and the finding show the ``request`` command that recovers the former key next to the new key. If you no longer need the
+    former key, run ``provision`` once with ``lost: replace``.

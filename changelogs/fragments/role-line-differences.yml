@@ -1,12 +1,14 @@
 ---
 minor_changes:
   - >-
-    provision, rotate - a role's own call now warns if the collection's playbooks would read the role's line (``keyops_keys__NAME``) differently: because
-    of a fact, a lookup with a relative path, or a secret that only the play has. The names of a certificate may still use facts.
+    provision, rotate - a call from your own role now warns if the collection's playbooks would read other values from the role's list of keys
+    (``keyops_keys__NAME``). The cause can be a fact, a lookup with a relative path, or a secret that only your play has. The names of a certificate may still
+    use facts.
 bugfixes:
   - >-
-    playbooks - a role's passphrase or PIN is no longer taken from a file in the installed collection, where the lookup ``password`` invented a new one for
-    a relative path. Only that key fails, also in ``recover``. The same applies to a key if the file with its secret is not found.
+    playbooks - if a role's list of keys read a passphrase or PIN with the lookup ``password`` and a relative path, the lookup generated a new secret inside
+    the installed collection. The playbooks, including ``recover``, now fail for that key, and process the other keys. A key also fails if the file with its
+    secret is not found.
   - >-
-    validate, key_export - the warning about password files in the installed collection advised moving them into the project, which could overwrite the
-    real passphrase. It now advises keeping an existing file.
+    validate, key_export - the warning about password files in the installed collection advised moving them into the project, which could overwrite the real
+    passphrase. It now advises keeping an existing file.

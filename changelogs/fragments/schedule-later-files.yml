@@ -1,5 +1,6 @@
 ---
 bugfixes:
-  - schedule - a play of 1.5.0 that deploys the files of the recovery agents after the role works again. The role warns and installs
-    the job, and does the same for a missing role that declares keys. It still refuses the job if the path is relative and the job
-    has no ``directory``.
+  - >-
+    schedule role - a play of 1.5.0 works again if it runs the role first, and deploys the files of the recovery agents later. If those files are missing, or
+    a role that declares keys is missing, the role ``schedule`` warns and installs the job. It still refuses the job if the missing path is relative and the
+    job has no ``directory``.
