@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """Adapt the Markdown pages in a copy of the repository to Sphinx.
 
-README.md becomes the landing page and gets the navigation. A link to a directory leads to its README.md, which is
-generated if there is none. Links to other files become downloads, which MyST handles by itself.
+README.md becomes the landing page and gets the navigation, whose groups of reference pages are those of docs/README.md.
+A link to a directory leads to its README.md, which is generated if there is none. Links to other files become
+downloads, which MyST handles by itself.
 """
 
 from __future__ import annotations
@@ -65,6 +66,20 @@ def adapt_generated_pages(root: Path) -> None:
         page.write_text(text)
 
 
+def render_navigation(index: str) -> str:
+    """Return the sidebar, with one section for each group of reference pages in the text of docs/README.md."""
+    reference = index.split("\n## Reference\n")[1].split("\n## ")[0]
+    sections = []
+    for group in reference.split("\n| **")[1:]:
+        title, rows = group.split("**", 1)
+        pages = [f"docs/{page}" for page in re.findall(r"\]\((reference/[\w-]+)\.md\)", rows)]
+        if "docs/reference/modules" in pages:
+            pages.append("Options and variables <collection/index>")
+        sections.append("\n".join(["```{toctree}", f':caption: "Reference: {title}"', ":hidden:", "", *pages, "```"]))
+    template = Path(__file__).with_name("navigation.md.in").read_text()
+    return template.replace("@REFERENCE@", "\n\n".join(sections))
+
+
 def append(page: Path, text: str) -> None:
     page.write_text(page.read_text() + text)
 
@@ -75,7 +90,7 @@ def main(root: Path) -> None:
     link_plugins(root)
     adapt_generated_pages(root)
     append(index_page(root / "docs" / "adr"), "\n```{toctree}\n:hidden:\n:glob:\n\n*\n```\n")
-    append(root / "README.md", Path(__file__).with_name("navigation.md.in").read_text())
+    append(root / "README.md", render_navigation((root / "docs" / "README.md").read_text()))
     (root / "README.md").rename(root / "index.md")
     # These are reached by links only.
     for page in root.rglob("README.md"):
