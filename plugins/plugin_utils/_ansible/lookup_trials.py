@@ -55,7 +55,8 @@ class Trial(DataLoader):  # type: ignore[misc]  # Ansible has no types
                 the tasks of other hosts then wait.
         """
         self.__dict__.update(vars(ansible_internals.get_loader(variables)))
-        self.set_basedir(directory)
+        if directory is not None:
+            self.set_basedir(directory)
         self._templar_class = type(templar)
         self._host_variables = variables
         self._reads_passwords = reads_passwords

@@ -44,6 +44,7 @@ HOSTS_WITH_WORK = Row("mail2", "every host that has keyops_", "mail2,mail1", onl
 TABLE = {
     "adopt": ANY_HOSTS,
     "agents": CONTROLLER,
+    "apply": HOSTS_WITH_WORK,
     "approve": CONTROLLER,
     "approve_decision": CONTROLLER,
     "archive": HOSTS_WITH_WORK,
