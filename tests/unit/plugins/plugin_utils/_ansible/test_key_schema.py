@@ -36,6 +36,7 @@ VALUES = {
 NOT_FROM_ITEM = {
     "csr": {"mode": "request", "owner": "request", "group": "request"},
     "private_key": {"certificate_authority": "purpose"},
+    "key_archive": {"_matched_by": "match"},
     "key_rotation": {"acme": "issuer"},
     "key_recovery": {"key_id": "the vault"},
     "recovery_request": {"key_id": "the vault"},

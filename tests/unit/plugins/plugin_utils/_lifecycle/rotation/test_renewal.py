@@ -392,9 +392,9 @@ def test_another_passphrase_is_refused_with_the_way_to_change_one(site):
     encrypted = site.item("www", passphrase="first example phrase")
     plain = site.item("api")
     site.provision(encrypted, plain)
-    for item in (encrypted, plain):
+    for item, remedy in ((encrypted, "as old_passphrase"), (plain, "old_passphrase: ''")):
         item["passphrase"] = "second example phrase"
-        with pytest.raises(KeyopsError, match="as old_passphrase") as refusal:
+        with pytest.raises(KeyopsError, match=remedy) as refusal:
             site.provision(item)
         assert "partial_idempotence" not in str(refusal.value)  # it would keep the key
     assert "as old_passphrase" in site.rotate(encrypted)["msg"]

@@ -246,7 +246,8 @@ class AuditorsVault(MemoryVault):
         return super()._create(objects)
 
     def _read(self, paths):
-        self._check(paths, ("records/", "requests/", "approvals/", "lifts/", "events/", "signing/", "freezes/"))
+        readable = ("records/", "places/", "requests/", "approvals/", "lifts/", "events/", "signing/", "freezes/")
+        self._check(paths, readable)
         return super()._read(paths)
 
     def _destroy(self, paths):
