@@ -4,6 +4,7 @@
 
 """The playbook request checks each destination with the options of its item, and recover writes what it can."""
 
+import hashlib
 import shutil
 from pathlib import Path
 
@@ -31,7 +32,7 @@ def create_certified_key(directory, name):
     key, certificate = directory / f"{name}.key", directory / f"{name}.crt"
     story.openssl(
         *("req", "-x509", "-newkey", "rsa:2048", "-nodes", "-keyout", key, "-out", certificate, "-subj", f"/CN={name}"),
-        *("-addext", "keyUsage=keyEncipherment", "-addext", "basicConstraints=CA:FALSE"),
+        *("-addext", "keyUsage=keyEncipherment", "-addext", "basicConstraints=CA:FALSE", "-days", "3650"),
     )
     return key, certificate
 
@@ -102,6 +103,46 @@ def test_request_names_the_certificates_that_will_not_be_written(simulation, dir
 
     assert requested.succeeded, requested.message
     assert (fingerprint.split("=")[1].strip().replace(":", "").lower() in requested.screen) != has_file
+
+
+def test_request_names_both_ways_to_the_certificate_of_a_key_without_an_item(simulation, directory):
+    key, certificate = create_certified_key(directory, "invoices")
+    item = {"key": str(key), "certificate": str(certificate), "usage": "key_transport"}
+    assert play(simulation, "archive", {}, [item]).succeeded
+    key.unlink()
+
+    requested = play(simulation, "request", {**REQUEST, "keyops_request_places": str(key)}, [])
+
+    assert requested.succeeded, requested.message
+    assert "but no known item" in requested.screen and "will not be written" not in requested.screen
+
+
+@pytest.mark.parametrize("is_listed", [True, False])
+def test_an_overwritten_key_returns_with_its_certificate_and_without_warnings(simulation, directory, is_listed):
+    key, certificate = create_certified_key(directory, "invoices")
+    item = {"key": str(key), "certificate": str(certificate), "usage": "key_transport"}
+    assert play(simulation, "archive", {}, [item]).succeeded
+    former_certificate = certificate.read_bytes()
+    public_key = story.openssl("pkey", "-in", key, "-pubout", "-outform", "DER")
+    former_id = hashlib.sha256(public_key).hexdigest()
+    create_certified_key(directory, "invoices")
+    new_certificate = certificate.read_bytes()
+    assert "was overwritten by" in play(simulation, "archive", {}, [item]).screen
+    items = [item] if is_listed else [{"key": str(directory / "other.key"), "usage": "key_agreement"}]
+    selection = [{"key_id": former_id, "key": f"{key}.{former_id[:16]}"}]
+
+    requested = play(simulation, "request", {**REQUEST, "keyops_request_keys": selection}, items)
+    assert requested.succeeded and "archived certificates" not in requested.screen
+    agents.exchange_letters(simulation, rounds=1)
+    recovered = play(simulation, "recover", HOST, items)
+
+    assert recovered.succeeded, recovered.message
+    stem = certificate if is_listed else f"{key}.crt"
+    assert Path(f"{stem}.{former_id[:16]}").read_bytes() == former_certificate
+    assert certificate.read_bytes() == new_certificate
+    for playbook in ("archive", "rotate"):
+        later = play(simulation, playbook, {}, [item])
+        assert later.succeeded and "no record that a rotation" not in later.screen, later.screen
 
 
 def test_request_accepts_the_missing_directories_of_a_pattern(simulation, directory):

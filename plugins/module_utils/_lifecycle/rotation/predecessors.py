@@ -3,8 +3,9 @@
 
 """Describe the predecessors of a rotated key, and assess whether each may have encrypted data.
 
-A key that no rotation on this host has recorded as replaced (replaced_keys.py) is reported and left alone. On a
-shared HSM, the controller looks for another host's rotation (plugin_utils/_lifecycle/rotation/inherited_keys.py).
+A key that no rotation on this host has recorded as replaced (replaced_keys.py) is left alone. It is reported
+unless it is an overwritten key that has been recovered. On a shared HSM, the controller looks for another host's
+rotation (plugin_utils/_lifecycle/rotation/inherited_keys.py).
 """
 
 from __future__ import annotations
@@ -48,7 +49,8 @@ def build_rows(
         removal = None if sealed_key else inspect_removal(old, rotation.item, state_dir)
         is_ca = removal is not None and removal.is_ca
         # The host of a shared HSM may have joined later, and the controller names a CA's key.
-        if replaced is None and needs_record and not rotation.item["shared_hsm"] and not is_ca:
+        lacks_record = replaced is None and needs_record and not rotation.item["shared_hsm"] and not is_ca
+        if lacks_record and not (sealed_key and _was_overwritten(old, rotation.location, state_dir)):
             warnings.append(
                 f"{old.location}: this host has no record that a rotation replaced it, so it is kept. {HOW_TO_REMOVE}"
             )
@@ -68,6 +70,12 @@ def build_rows(
         )
         rows.append(row)
     return rows
+
+
+def _was_overwritten(old: StoredKey, location: str, state_dir: str) -> bool:
+    """Return whether an old key's receipt still names the location of the key in use. A rotation would change that."""
+    receipt = receipt_files.read_receipt(state_dir, old.facts.key_id)
+    return receipt is not None and receipt.place == receipt_files.normalize_location(location)
 
 
 def _warn_of_hidden_ca_key(item: KeyItem, key_id: str) -> list[str]:

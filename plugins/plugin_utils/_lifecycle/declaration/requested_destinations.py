@@ -29,6 +29,7 @@ from ....module_utils._protocol.key_recovery import KeyItem
 from ....module_utils._protocol.recovery_request import Destination
 from ..._custody.approvals import recovery_destinations
 from ..._custody.approvals.disk_requests import DiskKey
+from . import derived_items
 from .own_requests import Items
 
 #: How many keys or certificates one warning names.
@@ -58,12 +59,14 @@ class Forecast:
         locations: The destination of each key that has one, by key ID.
         problems: Why a key would not be written, by key ID.
         omitted: By key ID, the DER certificates of each key that would get none.
+        unlisted: The same for the keys without a known item, which a role's play may have.
     """
 
     to_inspect: list[Destination] = field(default_factory=list)
     locations: dict[str, str] = field(default_factory=dict)
     problems: dict[str, str] = field(default_factory=dict)
     omitted: dict[str, tuple[bytes, ...]] = field(default_factory=dict, repr=False)
+    unlisted: dict[str, tuple[bytes, ...]] = field(default_factory=dict, repr=False)
 
 
 def predict(keys: Iterable[RequestedKey], host: str, declared: Items | None) -> Forecast:
@@ -94,8 +97,16 @@ def predict(keys: Iterable[RequestedKey], host: str, declared: Items | None) -> 
         certificates = archived_certificates.list_for_key(key.revisions, key.key_id)
         forecast.to_inspect.append(_describe_for_host(item, key, certificates))
         if declared and certificates and not _gets_certificate(item):
-            forecast.omitted[key.key_id] = certificates
+            _note_omission(forecast, item, certificates, declared)
     return forecast
+
+
+def _note_omission(forecast: Forecast, item: KeyItem, certificates: tuple[bytes, ...], declared: Items) -> None:
+    """Add the certificates for which a key's options have no file, unless recover chooses a file itself."""
+    if declared.find_owning(item["key"]):
+        forecast.omitted[item["key_id"]] = certificates
+    elif not derived_items.locate_unlisted_certificate(item["key"], item["key_id"]):
+        forecast.unlisted[item["key_id"]] = certificates
 
 
 def _find_former_location(key: RequestedKey, host: str, declared: Items | None) -> str | None:
@@ -172,14 +183,26 @@ def list_warnings(forecast: Forecast, host_problems: Mapping[str, str]) -> list[
         for key_id, location in forecast.locations.items()
         if key_id in problems
     ]
-    omissions = [
-        f"{forecast.locations[key_id]} (SHA-256 {join_first(list(map(canonical.hash_bytes, ders)), _MAX_NAMED)})"
-        for key_id, ders in forecast.omitted.items()
-    ]
-    if omissions:
+    if forecast.omitted:
         warnings.append(
-            f"the archived certificates of these keys will not be written: {join_first(omissions, _MAX_NAMED)}. To "
-            "get them, set certificate in the key's item, or format: combined in an item with match. Or give the key "
-            "with certificates_path in keyops_recover_keys. This request remains valid"
+            f"the archived certificates of these keys will not be written: {_name_keys(forecast, forecast.omitted)}. "
+            "To get them, set certificate in the key's item, or format: combined in an item with match. Or give the "
+            "key with certificates_path in keyops_recover_keys. This request remains valid"
+        )
+    if forecast.unlisted:
+        warnings.append(
+            f"these keys have archived certificates, but no known item: {_name_keys(forecast, forecast.unlisted)}. A "
+            "play with keyops_apply_recover restores a key's certificate if its item in that play has certificate. "
+            "The playbook recover does so only if you declare the key with certificate, or give it with "
+            "certificates_path in keyops_recover_keys. This request remains valid"
         )
     return [escape_controls(warning) for warning in warnings]
+
+
+def _name_keys(forecast: Forecast, certificates: Mapping[str, Sequence[bytes]]) -> str:
+    """Return the destinations of these keys, each with the fingerprints of its DER certificates."""
+    names = [
+        f"{forecast.locations[key_id]} (SHA-256 {join_first(list(map(canonical.hash_bytes, ders)), _MAX_NAMED)})"
+        for key_id, ders in certificates.items()
+    ]
+    return join_first(names, _MAX_NAMED)

@@ -131,16 +131,37 @@ def test_an_agent_s_keys_are_opened_by_what_protects_them() -> None:
 
 
 @pytest.mark.parametrize(
-    "location", ["/keys/mail.key.next", "/keys/mail.key.0123456789abcdef", "/old/keys_mail.key.next"]
+    ("location", "files"),
+    [
+        ("/keys/mail.key.next", {}),
+        ("/old/keys_mail.key.next", {}),
+        ("/keys/mail.key.0123456789abcdef", {"certificate": "/keys/mail.pem.0123456789abcdef"}),
+        ("/old/keys_mail.key.0123456789abcdef", {"certificate": "/old/keys_mail.pem.0123456789abcdef"}),
+    ],
 )
-def test_a_recovered_successor_or_predecessor_is_protected_like_its_key(location: str) -> None:
+def test_a_recovered_successor_or_predecessor_is_protected_like_its_key(location: str, files: dict) -> None:
     protection = {"passphrase": "secret", "mode": "0640", "group": "mail"}
     keys = [{"key": "/keys/mail.key", "certificate": "/keys/mail.pem", **protection}]
     rows = [{"key_id": "a", "requested_place": location}, {"key_id": "b", "requested_place": "/keys/other.key.next"}]
     assert recovery_places(rows, keys, "host") == [
-        {"key_id": "a", "key": location, **protection},
+        {"key_id": "a", "key": location, **protection, **files},
         {"key_id": "b", "key": "/keys/other.key.next"},
     ]
+
+
+@pytest.mark.parametrize(
+    ("keys", "archived", "expected"),
+    [
+        ([], ["PEM"], "/a.key.crt.0123456789abcdef"),
+        ([], [], None),
+        ([{"key": "/a.key"}], ["PEM"], None),
+        ([{"key": "/a.key", "certificate": "/a.key"}], ["PEM"], "/a.key.crt.0123456789abcdef"),
+    ],
+)
+def test_a_predecessor_without_a_separate_certificate_path(keys: list, archived: list, expected: str | None) -> None:
+    row = {"key_id": "0123456789abcdef" * 4, "requested_place": "/a.key.0123456789abcdef", "certificates": archived}
+    (item,) = recovery_places([row], keys, "host")
+    assert item.get("certificate") == expected
 
 
 @pytest.mark.parametrize(("listed", "requested"), [("/keys//a.key", "/keys/a.key"), ("/keys/a.key", "/keys/./a.key")])

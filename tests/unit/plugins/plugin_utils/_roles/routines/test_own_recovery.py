@@ -45,7 +45,10 @@ def test_the_key_of_another_list_has_no_item(location):
     ("location", "options"),
     [
         (KEY, {"key": KEY, "passphrase": "of a", "owner": "shop", "certificate": "/keys/a.pem"}),
-        (f"{KEY}.0123456789abcdef", {"passphrase": "of a", "owner": "shop"}),
+        (
+            f"{KEY}.0123456789abcdef",
+            {"passphrase": "of a", "owner": "shop", "certificate": "/keys/a.pem.0123456789abcdef"},
+        ),
         ("/keys/app/1.key", {"passphrase": "of the pattern"}),
     ],
 )
