@@ -182,3 +182,29 @@ def test_the_playbook_recovers_a_key_of_the_inventory_and_needs_the_restorers_lo
 
     assert re.search(r"mail\.key \w+: recovered", team.project.run("apply", *RECOVER).require_success())
     assert key.exists()
+
+
+def test_an_overwritten_key_returns_with_its_certificate(team):
+    key, certificate = team.project.keys / "data.key", team.project.keys / "data.pem"
+    item = {"key": str(key), "certificate": str(certificate), "usage": "key_transport"}
+    call = {"ansible.builtin.include_role": {"name": "keyops.lifecycle.apply"}, "vars": {"keyops_keys": [item]}}
+    team.project.write("roles/site/tasks/main.yml", [call])
+    certificates = []
+    for _setup in range(2):
+        story.openssl(
+            *("req", "-x509", "-newkey", "rsa:2048", "-nodes", "-keyout", key, "-out", certificate, "-subj", "/CN=app"),
+            *("-addext", "keyUsage=keyEncipherment", "-addext", "basicConstraints=CA:FALSE", "-days", "3650"),
+        )
+        certificates.append(certificate.read_bytes())
+        printed = team.play(sites=["shop"]).require_success()
+    command = re.findall(r"keyops\.lifecycle\.request((?: -e (?:'[^']*'|\S+))+)", printed)[-1]
+    requested = team.project.run("request", *shlex.split(command)).require_success()
+    for agent in team.agents:
+        agent.approve(team.vault, re.search(r"Request ID: (\w+)", requested)[1], "web1")
+
+    team.play(*RECOVER, sites=["shop"]).require_success()
+
+    (former,) = team.project.keys.glob("data.pem.*")
+    assert [former.read_bytes(), certificate.read_bytes()] == certificates
+    later = team.play(sites=["shop"]).require_success()
+    assert "changed=0" in later and "no record that a rotation" not in later
