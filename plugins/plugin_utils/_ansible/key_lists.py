@@ -129,6 +129,22 @@ def read_all(templar: Any, variables: Mapping[str, Any]) -> Mapping[str, Any]:
     return {**joined, KEYS: list(items.values())}
 
 
+def list_passed_over(templar: Any, variables: Mapping[str, Any]) -> list[dict[str, object]]:
+    """Return ``key`` and ``match`` of the inventory's items, if a caller has passed its own list in their place.
+
+    Return none on an error, which the playbooks that work on those items report.
+    """
+    if not is_set_by_caller(variables):
+        return []
+    inventory = ansible_internals.read_inventory_variables(variables)
+    helpers = written_values.list_reached([variables[KEYS]], variables)
+    try:
+        lists = collect(templar, {**variables, KEYS: inventory.get(KEYS, [])}, left_out=helpers)
+        return VariableScope(templar, join(templar, lists)).read_items(KEYS, ("key", "match"))
+    except OptionError:
+        return []
+
+
 def open_scope(templar: Any, variables: Mapping[str, Any]) -> VariableScope:
     """Return the scope of ``read_all``, or raise OptionError."""
     return VariableScope(templar, read_all(templar, variables))

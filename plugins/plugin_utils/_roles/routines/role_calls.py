@@ -18,6 +18,7 @@ from ..._ansible import (
     applied_items,
     ca_inventory,
     declared_cas,
+    key_lists,
     late_warnings,
     role_drift,
     role_files,
@@ -50,7 +51,10 @@ def check(run: Run, declared: Sequence[Declaration]) -> None:
 
 
 def check_for_apply(run: Run, declared: Sequence[Declaration], disks: object, default_issuer: object) -> None:
-    """Do as ``check`` does, but refuse an item that differs from an earlier call's. Note what this call manages."""
+    """Do as ``check`` does, but refuse an item that differs from an earlier call's.
+
+    Note what this call or the inventory declares, so that no call reports it as undeclared.
+    """
 
     def check_once() -> None:
         play = run.play
@@ -61,7 +65,8 @@ def check_for_apply(run: Run, declared: Sequence[Declaration], disks: object, de
             applied_items.add(play.host, caller, declared, default_issuer)
         items = disks if isinstance(disks, list) else []  # the modules refuse anything else
         devices = [str(item["device"]) for item in items if isinstance(item, Mapping) and "device" in item]
-        late_warnings.note_declared(play.host, declared, devices)
+        listed = [Declaration(item) for item in key_lists.list_passed_over(play.templar, play.variables)]
+        late_warnings.note_declared(play.host, [*declared, *listed], devices)
 
     run.remember(check_once)
 

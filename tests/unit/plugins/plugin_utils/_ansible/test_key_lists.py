@@ -556,3 +556,25 @@ def test_only_an_unrelated_group_hides_a_list_by_accident(project, groups, is_hi
     warnings = hidden_lists.GroupLists().list_warnings(Run(project).read_variables())
 
     assert ["of the group web hides that of the group mail" in text for text in warnings] == [True] * is_hidden
+
+
+@pytest.mark.parametrize("has_line", [True, False])
+def test_a_caller_with_its_own_list_passes_over_the_inventorys_items(project, has_line):
+    if not has_line:
+        project.hosts["web1"] = {}
+    project.hosts["web1"].update(keyops_keys=[{"key": "{{ base }}", "match": "*/id", "passphrase": "{{ unset }}"}])
+    project.variables["base"] = "/srv/app"
+    run = Run(project)
+
+    items = key_lists.list_passed_over(run.templar, run.read_variables(keyops_keys=[WWW]))
+
+    of_role = [{"key": TLS["key"]}, {"key": ORDERS["key"]}] if has_line else []
+    assert items == [{"key": "/srv/app", "match": "*/id"}, *of_role]
+    assert key_lists.list_passed_over(run.templar, run.read_variables()) == []
+
+
+def test_an_inventory_that_cannot_be_evaluated_does_not_stop_a_caller(project):
+    project.hosts["web1"]["keyops_keys"] = [{"key": "{{ unset }}"}]
+    run = Run(project)
+
+    assert key_lists.list_passed_over(run.templar, run.read_variables(keyops_keys=[WWW])) == []
