@@ -233,3 +233,12 @@ def test_a_keystore_that_cannot_be_rebuilt_is_refused_only_with_its_format(app, 
 def test_a_format_that_does_not_apply_is_refused(app, options, message):
     app.item.update(options)
     assert message in app.run("archive", succeeds=False).output
+
+
+def test_overwritten_identities_of_a_match_are_no_finding(app):
+    app.item["format"] = "age"
+    for _ in range(2):
+        write(app, "enc-1.txt", b"".join(generate_identity().splitlines()[-1] + b"\n" for _ in range(2)))
+        app.run("archive")
+
+    assert "KL031" not in app.run("audit").screen

@@ -161,8 +161,9 @@ def _find_moved_keys(
 
 def _describe_presence(host: HostSurvey, absent: Sequence[str]) -> Presence:
     found = {key.path: key.key_id or "" for key in host.keys if key.is_named}
+    # An application may prune or overwrite the keys that a pattern matches.
     identity_files: dict[str, set[str]] = {
-        key.path: set() for key in host.keys if key.declared and key.container == AGE
+        key.path: set() for key in host.keys if key.declared and key.container == AGE and not key.is_match
     }
     for key_ids in identity_files.values():
         key_ids.update(key.key_id for key in host.keys if key.key_id)
