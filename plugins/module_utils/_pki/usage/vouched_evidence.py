@@ -121,8 +121,12 @@ def explain_vouching(evidence: Evidence, certificates: Sequence[CertificateFacts
     subject = "this key"
     if ENCIPHER_ONLY in missing:
         subject = f"each RSA key with a self-signed certificate for only {ENCIPHER_ONLY}"
+    fingerprint = vouched_certificates.read_traits(certificates[0]).fingerprint
+    unmatched = ""
+    if set(listed) - {ENCIPHER_ONLY} and fingerprint not in listed:
+        unmatched = "None of the listed entries matches it; if you meant one for it, remove that entry. "
     return (
-        f"Its SHA-256 fingerprint is {vouched_certificates.read_traits(certificates[0]).fingerprint}. Keep the "
+        f"Its SHA-256 fingerprint is {fingerprint}. {unmatched}Keep the "
         f"certificate as it is. If you can vouch that {subject} only decrypts and never signs or authenticates, "
         f"declare the key with accept_declared_usage: true, and {change}"
     )

@@ -940,6 +940,12 @@ def test_the_line_in_the_refusal_admits_the_key_and_keeps_other_entries(workshop
     assert judge(workshop, replace(case, vouched=entries)) == KT
 
 
+@pytest.mark.parametrize("entries", [(), ("1" * 64,)])
+def test_the_refusal_says_that_no_listed_fingerprint_matches(workshop, entries):
+    message = read_refusal(workshop, vouched(vouched=frozenset(entries))(workshop))
+    assert ("None of the listed entries matches it" in message) == bool(entries)
+
+
 def test_a_long_list_is_not_repeated_in_the_refusal(workshop):
     message = read_refusal(workshop, vouched(vouched=frozenset(str(digit) * 64 for digit in range(10)))(workshop))
     assert message.endswith(f"for all hosts: '{read_fingerprint(workshop.keys / 'cert.pem')}'")
