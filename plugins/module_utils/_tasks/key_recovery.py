@@ -156,13 +156,16 @@ def _inspect_targets(
 
 def _create_directories(params: protocol.Options, item: protocol.KeyItem) -> None:
     """Create those missing directories of a key's files that the role asks for, as on a reinstalled host."""
+    patterns = params.get("_listed_patterns") or ()
     if params.get("_creates_directories"):
+        if destinations.is_match(item, patterns):
+            destinations.create_match_directories(item, patterns, safe_directories.list_missing_parents(item["key"]))
         for path in (KeyLocation.of_item(item).file, item["certificate"]):
             if path:
                 safe_files.create_missing_parents(path)
-    pattern_directory = destinations.find_missing_pattern_directory(item, params.get("_listed_patterns") or ())
+    pattern_directory = destinations.find_missing_pattern_directory(item, patterns)
     if pattern_directory:
-        safe_directories.create_if_missing(pattern_directory)
+        destinations.create_match_directories(item, patterns, [pattern_directory])
 
 
 def _open_stores(
@@ -300,6 +303,11 @@ def _write(
         inside = [target.options for target in plan.to_write if os.path.dirname(target.path) == new_directory]
         with destinations.refuse_on_error(inside, refused):
             safe_files.create_private_directory(new_directory)
+    patterns = task.params.get("_listed_patterns") or ()
+    for target in plan.to_write:
+        if target.key_id not in refused and destinations.is_match(target.options, patterns):
+            with destinations.refuse_on_error([target.options], refused):
+                destinations.create_match_directories(target.options, patterns, [os.path.dirname(target.path)])
 
     warnings = _install([target for target in plan.to_write if target.key_id not in refused], plan, relay, refused)
     written = {key_id: key for key_id, key in plan.recovered.items() if key_id not in refused}

@@ -18,6 +18,7 @@ from faults.outside import key_id
 from plays import story
 from simulation.applications import HOST, Application
 from simulation.services import PASSPHRASE
+from simulation.steps import agents
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _vault_match
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import StateError
@@ -354,3 +355,26 @@ def test_a_run_that_is_cut_off_keeps_its_portions_and_their_locations(app, monke
     first.unlink()
     assert f"no longer on the host: {first}" in app.run("archive").screen
     assert app.list_archived() == ["enc-01.pem", "enc-02.pem"]
+
+
+@pytest.mark.parametrize("removed", ["key-01", ""], ids=["subdirectory", "directory"])
+@pytest.mark.parametrize("playbook", ["recover", "apply"])
+def test_only_the_new_directories_of_a_match_get_its_owner(app, removed, playbook, monkeypatch):
+    app.item.update(match="key-*/enc.pem", owner=str(os.geteuid()), group=str(os.getegid()))
+    path = app.write("key-01/enc.pem")
+    app.run("archive")
+    shutil.rmtree(app.directory / removed)
+    app.run("request", **HOST, keyops_reason="a test", keyops_request_places=str(path))
+    agents.exchange_letters(app.simulation, rounds=1)
+    owners = {}
+    fchown = os.fchown
+
+    def record_owner(descriptor, *ids):
+        owners[os.fstat(descriptor).st_ino] = ids
+        fchown(descriptor, *ids)
+
+    monkeypatch.setattr(os, "fchown", record_owner)
+    app.run(playbook, **(HOST if playbook == "recover" else {"keyops_apply_recover": True}))
+
+    assert owners[path.parent.stat().st_ino] == (os.geteuid(), os.getegid())
+    assert (app.directory.stat().st_ino in owners) == (not removed)

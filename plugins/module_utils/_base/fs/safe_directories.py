@@ -283,6 +283,12 @@ def create_if_missing(path: str) -> None:
         _create_directory(os.path.dirname(path), os.path.basename(path), 0o711)
 
 
+def create_for_owner(path: str, uid: int, gid: int) -> None:
+    """Do as ``create_if_missing`` does, and give a directory that this call creates to an owner and a group."""
+    if not os.path.lexists(path):
+        _create_directory(os.path.dirname(path), os.path.basename(path), 0o711, (uid, gid))
+
+
 def list_missing_parents(file: str) -> list[str]:
     """Return the directories to create for a new key's file, from the outermost to the innermost.
 
@@ -325,7 +331,7 @@ def create_with_parents(path: str, mode: int) -> None:
         raise FileError(f"{path}: the directory belongs to another user; use another directory")
 
 
-def _create_directory(parent: str, name: str, mode: int) -> None:
+def _create_directory(parent: str, name: str, mode: int, owner_ids: tuple[int, int] | None = None) -> None:
     """Create one directory durably, regardless of the umask."""
     with open_directory(parent, for_writing=True) as directory:
         try:
@@ -335,6 +341,9 @@ def _create_directory(parent: str, name: str, mode: int) -> None:
                 created = os.open(name, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW, dir_fd=directory)
                 with closing(created):
                     _undo_umask(created, mode)
+                    # The parent's owner may have renamed a directory with other files to this name since.
+                    if owner_ids and os.fstat(created).st_uid == os.geteuid() and not os.listdir(created):
+                        os.fchown(created, *owner_ids)
             os.fsync(directory)
         except OSError as error:
             raise explain_error(error, os.path.join(parent, name)) from error

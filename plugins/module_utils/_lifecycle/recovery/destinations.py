@@ -10,6 +10,7 @@ import os
 from collections.abc import Iterable, Iterator
 
 from ..._base.errors import KeyopsError, OptionError
+from ..._base.fs import file_owners, safe_directories
 from ..._base.locations.location import KeyLocation
 from ..._pki.keys.key_patterns import KeyPattern
 from ..._protocol.key_recovery import KeyItem
@@ -43,6 +44,29 @@ def find_missing_pattern_directory(item: KeyItem, encoded_patterns: Iterable[str
         if pattern.subdirectory_names and pattern.covers(item["key"]) and not os.path.lexists(pattern.directory):
             return pattern.directory
     return None
+
+
+def create_match_directories(item: KeyItem, encoded_patterns: Iterable[str], paths: Iterable[str]) -> None:
+    """Create these directories of a key, if they are missing.
+
+    The application writes in the directories of its pattern, so those get the item's owner and group.
+    """
+    owned: set[str] = set()
+    for pattern in map(KeyPattern.parse, encoded_patterns):
+        if pattern.covers(item["key"]) and (item.get("owner") or item.get("group")):
+            owned.update((pattern.directory, os.path.dirname(os.path.normpath(item["key"]))))
+    for path in paths:
+        if path in owned:
+            uid, gid = file_owners.find_owner_ids(item.get("owner"), item.get("group"))
+            file_owners.check_may_chown(uid, gid)
+            safe_directories.create_for_owner(path, uid, gid)
+        else:
+            safe_directories.create_if_missing(path)
+
+
+def is_match(item: KeyItem, encoded_patterns: Iterable[str]) -> bool:
+    """Return whether one of the patterns covers a key."""
+    return any(KeyPattern.parse(encoded).covers(item["key"]) for encoded in encoded_patterns)
 
 
 @contextlib.contextmanager

@@ -54,6 +54,10 @@ class Items:
         self._patterns = [item for item in items if item.get("match") is not None]
         self._by_location = {normalize_location(item["key"]): item for item in items if item.get("match") is None}
 
+    def encode_patterns(self) -> list[str]:
+        """Return the patterns as a host needs them."""
+        return [pattern.encode() for pattern in key_patterns.list_patterns(self._patterns)]
+
     def find_owning(self, location: str) -> _Item:
         """Return the item that declares a location, or whose successor or old key is there; or no options."""
         normalized = normalize_location(location)

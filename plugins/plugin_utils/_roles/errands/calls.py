@@ -186,6 +186,7 @@ class ItemRecoveryOptions(KeysOptions):
     letters: bool
     _reads_policy: bool
     _creates_directories: bool
+    _listed_patterns: list[str]
 
 
 class JointLetters(TypedDict):
