@@ -229,7 +229,7 @@ def _recover(
         warnings, written = _write(task, state_dir, plan, new_directory, refused)  # 5
         plan = plan_recovery(targets, written, refused, certificates)
         written_keys = {target.key_id: target.options["key"] for target in plan.to_write}
-        warnings += recovered_certificates.list_missing_chains(plan.certificates, written_keys, chains)
+        warnings += recovered_certificates.list_warnings(plan.certificates, written_keys, chains)
     unclosed = in_memory_recovery.list_unrecorded_keys(state_dir, task.params["request_id"], plan.present_ids)
     stores = {target.key_id: target.store for target in targets}
     rows = [_finish_key(item, stores, plan, warnings) for item in items]

@@ -145,6 +145,52 @@ def test_an_overwritten_key_returns_with_its_certificate_and_without_warnings(si
         assert later.succeeded and "no record that a rotation" not in later.screen, later.screen
 
 
+def request_overwritten_key(simulation, key, item):
+    """Archive a key, overwrite it, and let the agents approve its return. Return its destination."""
+    assert play(simulation, "archive", {}, [item]).succeeded
+    former_id = hashlib.sha256(story.openssl("pkey", "-in", key, "-pubout", "-outform", "DER")).hexdigest()
+    _key, certificate = create_certified_key(key.parent, key.stem)
+    certificate.replace(item["certificate"])
+    assert play(simulation, "archive", {}, [item]).succeeded
+    former = Path(f"{key}.{former_id[:16]}")
+    selection = [{"key_id": former_id, "key": str(former)}]
+    assert play(simulation, "request", {**REQUEST, "keyops_request_keys": selection}, [item]).succeeded
+    agents.exchange_letters(simulation, rounds=1)
+    return former
+
+
+def test_an_old_key_returns_even_if_its_certificate_cannot_be_written(simulation, directory):
+    key, certificate = create_certified_key(directory, "invoices")
+    public = directory / "public"
+    public.mkdir()
+    item = {
+        "key": str(key),
+        "certificate": str(certificate.replace(public / certificate.name)),
+        "usage": "key_transport",
+    }
+    former = request_overwritten_key(simulation, key, item)
+    shutil.rmtree(public)
+    public.write_text("no longer a directory")
+
+    recovered = play(simulation, "recover", HOST, [item])
+
+    assert recovered.succeeded, recovered.message
+    assert former.exists() and "recovered without its certificate" in recovered.screen
+
+
+def test_the_new_key_is_still_expected_after_the_overwritten_one_has_returned(simulation, directory):
+    key, certificate = create_certified_key(directory, "invoices")
+    item = {"key": str(key), "certificate": str(certificate), "usage": "key_transport"}
+    request_overwritten_key(simulation, key, item)
+    assert play(simulation, "recover", HOST, [item]).succeeded
+    new_id = hashlib.sha256(story.openssl("pkey", "-in", key, "-pubout", "-outform", "DER")).hexdigest()
+    key.unlink()
+
+    archived = play(simulation, "archive", {}, [item])
+
+    assert not archived.succeeded and new_id[:12] in archived.message
+
+
 def test_request_accepts_the_missing_directories_of_a_pattern(simulation, directory):
     subdirectory = directory / "exports" / "key-1"
     subdirectory.mkdir(parents=True)

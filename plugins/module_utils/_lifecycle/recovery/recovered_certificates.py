@@ -6,7 +6,8 @@
 - ``certificates_path`` gets all certificates in the key's archive records, newest first, and keeps those that it
   already has. If it contains anything but certificates of its key, it is refused before anything is written.
 - ``certificate`` is the file that services read. Unless it exists, it gets the newest certificate and its chain
-  (recovered_chains.py). If it is the key's own file, its store writes key and certificates at once.
+  (recovered_chains.py). If it is the key's own file, its store writes key and certificates at once. No service
+  reads a predecessor's certificate, so a predecessor is written, with a warning, even if that file cannot be.
 """
 
 from __future__ import annotations
@@ -18,6 +19,7 @@ from dataclasses import dataclass, field, replace
 from ..._base.errors import FileError, FormatError, OptionError
 from ..._base.formats import canonical
 from ..._base.fs import file_owners, safe_files
+from ..._base.locations.location import KeyLocation
 from ..._custody.release import archived_certificates
 from ..._pki.keys import pem
 from ..._protocol.common import Diff
@@ -40,12 +42,14 @@ class CertificatePlan:
         files: Each file to write, with the existing file that it replaces, or None.
         bundled: The newest certificate and its chain, if they go into the key's own file.
         restored_path: The missing file that gets the newest certificate and its chain, unless it is the key's own.
+        omission: The warning for a predecessor's certificate that cannot be written.
     """
 
     archived: tuple[bytes, ...] = field(default=(), repr=False)
     files: tuple[tuple[safe_files.NewFile, safe_files.ExistingFile | None], ...] = field(default=(), repr=False)
     bundled: tuple[bytes, ...] = field(default=(), repr=False)
     restored_path: str | None = None
+    omission: str | None = None
 
     @property
     def digests(self) -> list[str]:
@@ -144,11 +148,19 @@ def _plan_separate_files(
             )
 
     certificate_path = item.get("certificate")
-    if certificate_path and archived and safe_files.read_existing(certificate_path) is None:
+    plan = CertificatePlan(archived, tuple(files))
+    if not (certificate_path and archived):
+        return plan
+    try:
+        if safe_files.read_existing(certificate_path) is not None:
+            return plan
         chain = chains.complete(archived[0])
         files.append(_build_certificate_file(item, certificate_path, chain, None, new_directory))
-        return CertificatePlan(archived, tuple(files), restored_path=certificate_path)
-    return CertificatePlan(archived, tuple(files))
+    except FileError as error:
+        if not KeyLocation.parse(item["key"]).is_predecessor(item["key_id"]):
+            raise
+        return replace(plan, omission=f"{item['key']}: this old key is recovered without its certificate: {error}")
+    return CertificatePlan(archived, tuple(files), restored_path=certificate_path)
 
 
 def _build_certificate_file(
@@ -198,16 +210,18 @@ def read_installed(items: Sequence[KeyItem]) -> dict[str, str]:
     return installed
 
 
-def list_missing_chains(
+def list_warnings(
     certificates: Mapping[str, CertificatePlan], written_keys: Mapping[str, str], chains: ChainFinder
 ) -> list[str]:
-    """Return a warning for each certificate that is restored without a chain that it may need.
+    """Return a warning for each certificate that is left out, or restored without a chain that it may need.
 
     Args:
         written_keys: The location of each key that this run writes, by key ID.
     """
     warnings = []
     for key_id, plan in certificates.items():
+        if plan.omission:
+            warnings.append(plan.omission)
         path = written_keys.get(key_id) if plan.bundled else plan.restored_path
         if path is None:
             continue
