@@ -14,6 +14,8 @@ TARGETS = (
     f"{_HOST}/_pki/usage/signing_evidence.py",
     f"{_HOST}/_pki/usage/encryption_evidence.py",
     f"{_HOST}/_pki/usage/ca_evidence.py",
+    f"{_HOST}/_pki/usage/vouched_certificates.py",
+    f"{_HOST}/_pki/usage/vouched_evidence.py",
     f"{_CONTROLLER}/_custody/archive/archive_decisions.py",
     # Sealing
     f"{_HOST}/_lifecycle/archiving/key_sealing.py",
