@@ -339,3 +339,17 @@ def test_a_key_file_is_not_removed_through_a_symbolic_link(host):
 
     with pytest.raises(FileError, match="symbolic link"):
         host.run(host.key("link.key", state="absent"), check=True)
+
+
+def test_another_programs_key_is_refused_as_it_is_if_the_task_does_not_archive_it(host):
+    key = ec.generate_private_key(ec.SECP256R1())
+    content = key.private_bytes(
+        serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
+    )
+    (host.keys / "a.key").touch(mode=0o600)
+    (host.keys / "a.key").write_bytes(content)
+
+    with pytest.raises(KeyExists, match="its usage is unknown") as raised:
+        host.run(host.key(usage="key_agreement"), relay={"archived_files": {str(host.keys / "b.key"): True}})
+
+    assert "cannot be archived" not in str(raised.value)

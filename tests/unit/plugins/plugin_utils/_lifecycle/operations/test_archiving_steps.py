@@ -162,6 +162,12 @@ def test_keys_to_archive_need_a_vault(scene):
         archiving.require_usable(describe_host(None), build_settings(scene.groups()))
 
 
+def test_keys_to_archive_need_a_valid_list_of_vouched_certificates(scene, vault):
+    settings = {**build_settings(scene.groups()), "vouched_certificates": ["*"]}
+    with pytest.raises(errors.OptionError, match="entry 1 of keyops_vouched_certificates"):
+        archiving.require_usable(describe_host(vault), settings)
+
+
 def test_keys_to_archive_need_a_recovery_group(vault):
     with pytest.raises(errors.RecoveryGroupError):
         archiving.require_usable(
@@ -191,6 +197,8 @@ def test_the_policy_can_forbid_the_groups_for_a_usage(scene, vault, rule):
     [
         ({"format": "age", "certificate": "/etc/mail.pem"}, {}, errors.OptionError),
         ({"place": "luks:/dev/sda2"}, {}, errors.OptionError),
+        ({"alias": "mail"}, {}, errors.OptionError),
+        ({}, {"vouched_certificates": ["*"]}, errors.OptionError),
         ({"key_owner": "alice "}, {}, errors.OptionError),
         ({"usage": "key_agreement"}, {"policy": THREE_APPROVALS}, errors.PolicyRefused),
     ],
@@ -329,6 +337,11 @@ def test_another_signing_key_is_registered_although_nothing_matches(archive, hos
     assert signing_register.find_registered(vault, [signing_file.key_id])
     assert [item["match"] for item in proving_items] == [None]
     assert proving_items[0].keys() >= ARGUMENT_SPEC["keys"]["options"].keys()
+
+
+def test_another_signing_key_does_not_count_as_a_match(archive, host, key_id, signing_file, proving_items):
+    archive(host, build_pattern(host), **signing_file.options)
+    assert [item["_matched_by"] for item in proving_items] == [None]
 
 
 def test_another_signing_key_does_not_get_the_format_of_an_archived_key(archive, host, signing_file, proving_items):
@@ -572,3 +585,23 @@ def test_a_former_key_that_is_back_does_not_hide_the_loss_of_its_successor(scene
 
     assert has_warning(archive(host), "is back there")
     assert list(location_notes.find_expected(vault, host.name).values()) == [new_id]
+
+
+def test_an_overwritten_key_causes_a_warning(scene, archive, host, key_id):
+    archive(host)
+    scene.generate(host, "new.key")
+    (host.folder / "new.key").rename(host.folder / "mail.key")
+    assert has_warning(archive(host), f"the archived key {key_id[:16]}... was overwritten")
+
+
+def test_a_run_that_is_cut_off_has_recorded_the_locations_of_its_stored_matches(scene, archive, host, vault):
+    key_ids = [scene.generate(host, name) for name in ("a.key", "b.key")]
+
+    def cut_off_after_the_first_key():
+        if records.read_valid(vault, key_ids)[key_ids[0]]:
+            raise errors.FileError("cut off")
+
+    meanwhile(host, "seal", cut_off_after_the_first_key)
+    with mock.patch.object(archiving, "CHUNK", 1), pytest.raises(errors.FileError, match="cut off"):
+        archive(host, build_pattern(host))
+    assert list(location_notes.find_expected(vault, host.name).values()) == key_ids[:1]

@@ -35,6 +35,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.remova
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import (
     holdings,
     location_notes,
+    overwrites,
     signing_register,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import (
@@ -254,6 +255,23 @@ def test_the_options_of_the_job_reach_the_host(site):
     site.run([build_item()], build_reply(build_row()), **JOB_OPTIONS)
 
     assert site.requests == [{"announce": True, "to_archive": [TOKEN], "to_split": [FILE], **IN_EVERY_REQUEST}]
+
+
+def test_the_host_learns_which_files_are_archived(site):
+    site.vault = None
+    site.run([build_item()], build_reply(build_row()), to_split=[FILE], archived_files={FILE: True})
+
+    assert site.requests == [{"to_split": [FILE], "archived_files": {FILE: True}}]
+
+
+@pytest.mark.parametrize(("lost", "overwritten"), [("fail", [OTHER_ID]), ("replace", [])])
+def test_lost_replace_gives_up_an_overwritten_key(site, lost, overwritten):
+    location_notes.record_changes(site.vault, "web1", {FILE: OTHER_ID}, {})
+    location_notes.record_changes(site.vault, "web1", {FILE: KEY_ID}, {FILE: OTHER_ID})
+    site.run([build_item(lost=lost)], build_reply(build_row()))
+
+    found = overwrites.find(site.vault, {"web1": {FILE: KEY_ID}})["web1"]
+    assert [key.former_id for key in found] == overwritten
 
 
 def test_keys_that_the_caller_has_read_are_expected(site):
