@@ -28,7 +28,15 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from .._base import portability, receipt_files
-from .._base.errors import FormatError, FrozenRefused, KeyopsError, KeyUnreadable, OptionError, RecoveryError
+from .._base.errors import (
+    FormatError,
+    FrozenRefused,
+    KeyopsError,
+    KeyUnreadable,
+    OptionError,
+    RecoveryError,
+    RequestMismatch,
+)
 from .._base.formats import times
 from .._base.formats.record import check_id
 from .._base.fs import safe_directories, safe_files
@@ -102,7 +110,7 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
         return in_memory_recovery.export_post_quantum_key(state_dir, request_id, task.read_relay(LAYER_KEY))
 
     items = _list_items(task)
-    in_memory_recovery.require_matching_request(pending_requests.find(state_dir, request_id), task.params)
+    _require_matching_request(task, state_dir, items)
     new_directory = recovered_certificates.find_missing_directory(task.params["into"])
     _require_unique(items)
 
@@ -125,6 +133,19 @@ def _list_items(task: HostTask[protocol.Options]) -> list[protocol.KeyItem]:
     The controller sets it even if the user gave only a target directory (``into``).
     """
     return task.params["keys"] or []
+
+
+def _require_matching_request(
+    task: HostTask[protocol.Options], state_dir: str, items: Sequence[protocol.KeyItem]
+) -> None:
+    """Raise RequestMismatch for destinations that the agents did not see. An invalid option is reported first."""
+    pending = pending_requests.find(state_dir, task.params["request_id"])
+    try:
+        in_memory_recovery.require_matching_request(pending, task.params)
+    except RequestMismatch:
+        for item in items:
+            destinations.check_options(item)
+        raise
 
 
 def _inspect_targets(

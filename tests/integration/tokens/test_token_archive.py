@@ -403,6 +403,7 @@ def test_the_private_numbers_are_not_in_the_memory_of_the_module(scene, host):
         "other_keys": [],
         "search": [],
         "authorized_keys": [],
+        "vouched_certificates": [],
         "state_dir": str(host.machine.folder / "state"),
     }
     for item in params["keys"]:
