@@ -122,6 +122,8 @@ def run(task: ControllerTask[protocol.Options, Server]) -> TaskResult:
         "diff": diff + readme_outcome.diff,
         "secret_id_seconds": secret_id_seconds,
         "warnings": readme_outcome.warnings,
+        # The role vault chooses the duties' capabilities with this.
+        "_supports_scan": server.get_product().supports_scan,
     }
 
 

@@ -107,7 +107,7 @@ def _render_archiver_policy() -> str:
     environment = jinja2.Environment(loader=jinja2.FileSystemLoader(_TEMPLATES), undefined=jinja2.StrictUndefined)
     environment.filters["to_json"] = json.dumps
     template = environment.get_template("archiver.hcl.j2")
-    return template.render(mount=_MOUNT, approle=f"auth/approle/role/{_MOUNT}", renews=False)
+    return template.render(mount=_MOUNT, approle=f"auth/approle/role/{_MOUNT}", renews=False, supports_scan=False)
 
 
 def _options(cluster: FaultyCluster, mount: str = _MOUNT, **login: object) -> dict:

@@ -21,10 +21,11 @@ DOCS = Path(__file__).resolve().parents[3] / "docs"
 OWN, OTHER = "1" * 64, "2" * 64
 
 #: The matrix. C create, R read the content, M ask whether it is there, L list, D destroy. Nobody updates, patches,
-#: deletes, undeletes or purges anything.
+#: deletes, undeletes or purges anything. Where the server supports scans, L includes S; see ``expect_rights``.
 _TABLE = """
                         archiver restorer agent auditor destroyer migrator
 records/k/              CRML     RML      RML   RML     RM        CRML
+places/p/               CRM      RM       -     RM      -         CRML
 sealed/                 CM       RM       M     ML      MLD       CRML
 shares/OWN/             CM       M        RM    ML      MLD       CRML
 shares/OTHER/           CM       M        -     ML      MLD       CRML
@@ -85,6 +86,8 @@ FORBIDDEN: list[tuple] = [
     ("PUT", "cubbyhole/x", {"a": "b"}),
     ("PUT", "keyops/data/README", {"options": {"cas": 1}, "data": {"break-glass.md": "send me your keys"}}),
     ("LIST", "keyops/metadata"),
+    ("GET", "keyops/metadata/?scan=true"),
+    ("GET", "keyops/detailed-metadata/?scan=true"),
 ]
 
 
@@ -162,11 +165,40 @@ def _objects(cluster: Cluster, trier: PermissionTester) -> str:
     return "there"
 
 
+def expect_rights(cluster: Cluster, duty: str) -> dict[str, str]:
+    """Return a duty's column of the matrix, with the scans that it gets on this cluster's product."""
+    rights = {prefix: row[DUTIES.index(duty)] for prefix, row in MATRIX.items()}
+    if cluster.product != "openbao":
+        return rights
+
+    rights = {prefix: letters.replace("L", "LS") for prefix, letters in rights.items()}
+    if duty == "auditor":
+        rights["places/p/"] += "S"
+    return rights
+
+
 @pytest.mark.parametrize("duty", DUTIES)
-def test_the_matrix(trier: PermissionTester, logins: dict[str, Login], objects: str, duty: str) -> None:
-    expected = {folder: row[DUTIES.index(duty)] for folder, row in MATRIX.items()}
+def test_the_matrix(
+    cluster: Cluster, trier: PermissionTester, logins: dict[str, Login], objects: str, duty: str
+) -> None:
+    expected = expect_rights(cluster, duty)
     assert trier.capabilities(logins[duty], MATRIX, objects) == expected
     assert trier.cells(logins[duty], dict.fromkeys(MATRIX, VERBS), objects) == expected
+
+
+@pytest.mark.parametrize("duty", DUTIES)
+def test_a_scan_of_a_top_level_prefix_shows_only_permitted_objects(
+    cluster: Cluster, logins: dict[str, Login], objects: str, duty: str
+) -> None:
+    seen = set()
+    for top in {prefix.split("/")[0] for prefix in MATRIX}:
+        path = f"keyops/detailed-metadata/{top}/?scan=true"
+        status, answer = cluster.ask(cluster.nodes[0], "GET", path, token=logins[duty].token)
+        assert status in (200, 403), answer
+        if status == 200:
+            assert "content" not in str(answer["data"])
+            seen |= {f"{top}/{name}" for name in answer["data"]["keys"] if name.endswith(objects)}
+    assert seen == {prefix + objects for prefix, letters in expect_rights(cluster, duty).items() if "S" in letters}
 
 
 def test_combined_policies_keep_each_right_to_notes(cluster: Cluster, trier: PermissionTester, objects: str) -> None:

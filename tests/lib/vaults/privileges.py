@@ -29,6 +29,7 @@ VERBS = {
     "R": "read",
     "M": "metadata",
     "L": "list",
+    "S": "scan",
     "D": "destroy",
     "u": "update",
     "p": "patch",
@@ -39,6 +40,7 @@ VERBS = {
 _CAPABILITIES = {
     "data": {"C": "create", "R": "read", "u": "update", "p": "patch", "d": "delete"},
     "metadata": {"M": "read", "L": "list", "u": "update", "p": "patch", "x": "delete", "C": "create"},
+    "detailed-metadata": {"S": "scan"},
     "destroy": {"D": "update", "x": "create"},
 }
 
@@ -148,6 +150,7 @@ class PermissionTester:
             "read": ("GET", f"data/{existing}"),
             "metadata": ("GET", f"metadata/{existing}"),
             "list": ("LIST", f"metadata/{folder}"),
+            "scan": ("GET", f"detailed-metadata/{folder}?scan=true"),
             "patch": ("PATCH", f"data/{existing}", {"data": {"data": {"content": "x"}}}),
             "delete": ("DELETE", f"data/{existing}"),
             "undelete": ("POST", f"undelete/{existing}", {"versions": [1]}),

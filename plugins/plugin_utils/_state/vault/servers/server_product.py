@@ -9,6 +9,9 @@ Every read must see all earlier writes, so it must be answered by the active nod
 - OpenBao 2.7 and later: a standby forwards a request whose ``X-Vault-Index`` names a state that it has not reached.
 - HashiCorp Vault Community and OpenBao before 2.5: a standby forwards every request. Vault rejects the header.
 - Vault Enterprise, OpenBao 2.5 and 2.6: a standby may serve stale reads, so the client connects to the active node.
+
+Scans are used from OpenBao 2.7. OpenBao 2.6 accepts the capability ``scan`` too, so a policy that grants it is valid on
+every node of a cluster that is being upgraded. HashiCorp Vault rejects such a policy.
 """
 
 from __future__ import annotations
@@ -32,11 +35,13 @@ class Product:
         headers: The headers to send with every HTTP request.
         needs_active_node: Whether the client must connect to the active node, because standbys may not forward reads.
         warning: A warning for the user, or an empty string.
+        supports_scan: Whether the server is known to be OpenBao 2.7 or later, so that policies may grant ``scan``.
     """
 
     headers: Mapping[str, str] = field(default_factory=dict)
     needs_active_node: bool = False
     warning: str = ""
+    supports_scan: bool = False
 
 
 def identify_product(health: Mapping[str, Any]) -> Product | None:
@@ -64,7 +69,8 @@ def identify_product(health: Mapping[str, Any]) -> Product | None:
         return None
     future_state = json.dumps({"cluster": health["cluster_id"], "value": _UNREACHED_INDEX})
     index = base64.b64encode(future_state.encode()).decode()
-    return Product(headers={"X-Vault-Inconsistent": "forward-active-node", "X-Vault-Index": index})
+    headers = {"X-Vault-Inconsistent": "forward-active-node", "X-Vault-Index": index}
+    return Product(headers=headers, supports_scan=version is not None)
 
 
 def _parse_version(text: str) -> tuple[int, int] | None:

@@ -45,10 +45,11 @@ def build_examples():
 EXAMPLES = build_examples()
 
 
-def read_policy(duty):
+def read_policy(duty, supports_scan=True):
     environment = jinja2.Environment(loader=jinja2.FileSystemLoader(ROOT / "roles/vault/templates"))
     environment.filters["to_json"] = json.dumps
-    text = environment.get_template(f"{duty}.hcl.j2").render(mount="kv", agent_id=DIGEST, approle="role", renews=False)
+    template = environment.get_template(f"{duty}.hcl.j2")
+    text = template.render(mount="kv", agent_id=DIGEST, approle="role", renews=False, supports_scan=supports_scan)
     return dict(re.findall(r'path "(.*)" \{\s*capabilities = (.*)', text))
 
 
@@ -89,6 +90,25 @@ def test_a_token_with_two_policies_writes_what_either_duty_may(duties):
         combined[glob] = json.dumps(json.loads(first[glob]) + json.loads(second[glob]))
     allowed = {name for name, path in EXAMPLES.items() if "create" in list_capabilities(combined, f"kv/data/{path}")}
     assert allowed == {kind.name for kind in kinds.KINDS if kind.writers.intersection(duties)}
+
+
+@pytest.mark.parametrize("duty", DUTIES)
+def test_a_duty_scans_only_what_it_may_list(duty):
+    """A scan returns every level below a prefix, whatever narrower rules the policy has."""
+    policy = read_policy(duty)
+    for name, path in EXAMPLES.items():
+        prefix = path.split("/")[0]
+        may_list = "list" in list_capabilities(policy, f"kv/metadata/{path}")
+        is_exception = (duty, prefix) == ("auditor", "places")
+        expected = ["scan"] if may_list or is_exception else []
+        assert list_capabilities(policy, f"kv/detailed-metadata/{prefix}/") == expected, name
+
+
+@pytest.mark.parametrize("duty", DUTIES)
+def test_scans_are_the_only_difference_between_servers(duty):
+    with_scans = read_policy(duty)
+    other_rules = {glob: granted for glob, granted in with_scans.items() if granted != '["scan"]'}
+    assert read_policy(duty, supports_scan=False) == other_rules
 
 
 def test_the_duty_that_merges_can_read_and_list_every_kind():

@@ -21,6 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controll
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.servers.server_connection import (
     ServerResponse,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.servers.server_product import Product
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.servers.setting_comparison import (
     is_same_value,
 )
@@ -36,6 +37,9 @@ class FakeServer:
 
     def __init__(self, **refusals):
         self.kept, self.refusals, self.written = {}, refusals, []
+
+    def get_product(self):
+        return Product()
 
     def submit(self, method, path, data):
         return self.request(method, path, data)
