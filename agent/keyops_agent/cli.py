@@ -35,6 +35,8 @@ def _report_errors() -> Iterator[None]:
         raise click.exceptions.Exit(1) from None
     except (KeyopsError, OSError) as error:
         raise click.ClickException(wording.explain(error)) from None
+    except MemoryError:
+        raise click.ClickException("This computer ran out of memory. Close other programs, and start again.") from None
 
 
 class _Commands(click.Group):

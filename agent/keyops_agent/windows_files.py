@@ -27,7 +27,7 @@ from pathlib import Path
 from typing import TypeVar
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import FileError, FileMissing, KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._base.fs import safe_directories
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.fs import bounded_reads, safe_directories
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.fs.draft_files import NewFile
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.fs.file_system import (
     DEFAULT_LIMIT,
@@ -76,7 +76,7 @@ def read_existing(path: str, limit: int, follow_links: bool) -> ExistingFile | N
         if not stat.S_ISREG(status.st_mode):
             raise FileError(f"{path}: it is not a regular file")
         with _retry(lambda: Path(path).open("rb")) as file:
-            content = file.read(min(limit, os.fstat(file.fileno()).st_size) + 1)
+            content = bounded_reads.read_stream(file.read, limit + 1)
     if len(content) > limit:
         raise FileError(f"{path}: it exceeds the size limit of {limit} bytes")
     return ExistingFile(path, content, mode=0o600, uid=0, gid=0, links=status.st_nlink)

@@ -30,7 +30,7 @@ from ansible.module_utils.basic import AnsibleModule
 
 from . import _vault_match
 from ._base import fips, masking, option_specs, playbook_names, predictions, rejected_pins, remedy_rows, supported
-from ._base.errors import AlgorithmUnavailable, AnsibleNotKnown, KeyopsError, require_libraries
+from ._base.errors import AlgorithmUnavailable, AnsibleNotKnown, KeyopsError, explain_lack_of_memory, require_libraries
 from ._base.formats import canonical
 from ._base.formats.names import escape_bytes
 from ._base.fs import extended_attributes, selinux_labels
@@ -155,6 +155,8 @@ def run_flow(flow: Callable[[HostTask[Any]], AnyFlowResult], task: HostTask[Any]
     except KeyopsError as error:
         failed_keys = {"failed_keys": list(error.failed_keys)} if error.failed_keys else {}
         return {"msg": str(error), "error_class": type(error).__name__, **failed_keys}
+    except MemoryError:
+        return {"msg": explain_lack_of_memory("the host"), "error_class": "HostError"}
     except Exception as error:  # noqa: BLE001 - a defect: report its line, since its message may contain secrets
         if isinstance(error, OSError) and error.errno:  # an errno and a path are not secret
             path = error.filename if isinstance(error.filename, str) else "a file of this task"

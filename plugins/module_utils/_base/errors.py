@@ -42,6 +42,11 @@ class KeyopsError(Exception):
     failed_keys: tuple[str, ...] = ()
 
 
+def explain_lack_of_memory(machine: str) -> str:
+    """Return the message for a ``MemoryError``, which has no text of its own."""
+    return f"{machine} ran out of memory: free some memory or raise the limit of the process (ulimit -v), and run again"
+
+
 # --- Options and input ---
 
 

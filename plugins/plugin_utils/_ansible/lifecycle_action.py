@@ -46,6 +46,7 @@ from ...module_utils._base.errors import (
     OptionError,
     PolicyError,
     VaultError,
+    explain_lack_of_memory,
     require_libraries,
 )
 from ...module_utils._base.fs import extended_attributes
@@ -229,6 +230,12 @@ class LifecycleAction(ModuleRunner):
                 return self._run_and_note_failure()
         except AnsibleNotKnown as error:
             return Failure.of_error(error).build_result()
+        except Exception as error:
+            if self.is_called or str(error):  # Ansible reports an exception only by its text
+                raise
+            raise AnsibleError(
+                f"Internal error {type(error).__name__}: please report it, with the output of -vvv"
+            ) from error
 
     def _run_and_note_failure(self) -> TaskResult:
         with self._share_host_process(), self._share_vault_waits():
@@ -264,6 +271,9 @@ class LifecycleAction(ModuleRunner):
             return result
         except KeyopsError as error:
             return self._finish(self._add_failure_context(Failure.of_error(error).build_result()))
+        except MemoryError:
+            failure = {"failed": True, "msg": explain_lack_of_memory("the controller"), "error_class": "HostError"}
+            return self._finish(self._add_failure_context(failure))
         except AnsibleConnectionFailure as error:
             # A playbook cannot rescue an unreachable host, and Ansible ends the run if that host is its whole batch.
             if not self._variables.get(batch_sizes.IN_BATCHES) or self._ignores_unreachable:

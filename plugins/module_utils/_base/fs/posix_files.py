@@ -14,7 +14,7 @@ from collections.abc import Callable, Collection, Iterable, Sequence
 from .. import portability
 from ..errors import FileError, FileMissing, KeyopsError
 from ..remedy_rows import offer
-from . import extended_attributes, file_locks, file_owners, safe_directories
+from . import bounded_reads, extended_attributes, file_locks, file_owners, safe_directories
 from .draft_files import NewFile, create_drafts, sync
 from .file_system import DEFAULT_LIMIT, ExistingFile, Protection
 from .safe_directories import IS_DIRECTORY, closing, explain_error
@@ -233,26 +233,13 @@ def _read_open_file(file: int, path: str, limit: int) -> ExistingFile:
     if not stat.S_ISREG(status.st_mode):
         raise FileError(f"{path}: it is not a regular file")
     try:
-        content = _read_bounded(file, limit)
+        content = bounded_reads.read_descriptor(file, limit + 1)
     except OSError as error:
         raise explain_error(error, path) from error
     if len(content) > limit:
         raise FileError(f"{path}: it exceeds the size limit of {limit} bytes")
     mode = stat.S_IMODE(status.st_mode)
     return ExistingFile(path, content, mode, status.st_uid, status.st_gid, status.st_nlink)
-
-
-def _read_bounded(file: int, limit: int) -> bytes:
-    """Read up to ``limit`` + 1 bytes, so that the caller can detect a file that is too large."""
-    chunks = []
-    remaining = limit + 1
-    while remaining:
-        chunk = os.read(file, remaining)
-        if not chunk:
-            break
-        chunks.append(chunk)
-        remaining -= len(chunk)
-    return b"".join(chunks)
 
 
 def _check_unchanged(directory: int, name: str, path: str, observed: ExistingFile | None) -> None:

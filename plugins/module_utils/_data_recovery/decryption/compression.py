@@ -19,7 +19,7 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from ..._base.errors import DataDamaged, DataUnsupported
-from ..._base.fs import memory_file
+from ..._base.fs import bounded_reads, memory_file
 from . import optional_programs
 
 GZIP = "gzip"
@@ -42,7 +42,6 @@ KIND_BY_MAGIC = {
     b"BZh91AY&SY": BZIP2,
 }
 KINDS = (GZIP, BZIP2, XZ, ZSTD)
-_CHUNK_SIZE = 1 << 20
 _OPENERS: dict[str, Callable[..., Any]] = {GZIP: gzip.open, BZIP2: bz2.open, XZ: lzma.open}
 
 
@@ -67,18 +66,10 @@ def read_up_to(reader: Any, size: int) -> bytes:
     Raises:
         DataDamaged: The compressed data is truncated or altered.
     """
-    chunks = []
-    remaining = size
     try:
-        while remaining:
-            chunk = reader.read(min(remaining, _CHUNK_SIZE))
-            if not chunk:
-                break
-            chunks.append(chunk)
-            remaining -= len(chunk)
+        return bounded_reads.read_stream(reader.read, size)
     except (OSError, EOFError, zlib.error, lzma.LZMAError) as error:
         raise DataDamaged("the compressed data is truncated or altered") from error
-    return b"".join(chunks)
 
 
 def create_compressor(kind: str) -> Any:

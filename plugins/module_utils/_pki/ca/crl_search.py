@@ -17,7 +17,7 @@ from collections.abc import Iterator
 
 from ..._base.errors import FileError
 from ..._base.formats.names import escape_controls
-from ..._base.fs import safe_files
+from ..._base.fs import bounded_reads, safe_files
 from . import crl_dates
 
 #: The search stops with a warning after this many files, or after _MAX_TOTAL_SIZE bytes. It omits subdirectories.
@@ -77,7 +77,7 @@ def _read_head(path: str, warnings: list[str]) -> bytes:
             return b""
         file = os.open(path, os.O_RDONLY | os.O_NONBLOCK | os.O_NOCTTY | os.O_CLOEXEC)
         try:
-            return os.read(file, _HEAD_SIZE)
+            return bounded_reads.read_descriptor(file, _HEAD_SIZE)
         finally:
             os.close(file)
     except OSError as error:

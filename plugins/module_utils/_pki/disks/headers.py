@@ -16,6 +16,7 @@ from typing import Any
 
 from ..._base.errors import DiskError
 from ..._base.formats import canonical, times
+from ..._base.fs import bounded_reads
 from ..._base.fs.safe_directories import explain_error
 from ..._base.remedy_rows import offer
 from ..._protocol.disk_keys import Slot, Volume, VolumeState
@@ -205,7 +206,7 @@ def _list_slots(metadata: Metadata, descriptor: int) -> list[Slot]:
 def _read_uncached(descriptor: int, offset: int, size: int) -> bytes:
     with contextlib.suppress(AttributeError):  # some systems cannot drop cached pages
         os.posix_fadvise(descriptor, offset, size, os.POSIX_FADV_DONTNEED)
-    return os.pread(descriptor, size, offset)
+    return bounded_reads.read_at(descriptor, offset, size)
 
 
 def _has_room(metadata: Metadata) -> bool:

@@ -26,7 +26,8 @@ from dataclasses import dataclass, field
 from typing import Union
 
 from ..._base import portability
-from .untrusted_files import MAX_SIZE, format_path, read_remaining
+from ..._base.fs import bounded_reads
+from .untrusted_files import MAX_SIZE, format_path
 
 #: The bytes that are read from every file to decide whether to read the rest. Most key files are no larger.
 HEAD_SIZE = 4096
@@ -153,6 +154,7 @@ class Walk:
         every_name: bool = False,
         excludes: Callable[[str, str], bool] | None = None,
         mounts: tuple[frozenset[int], Mapping[str, int]] = (frozenset(), {}),
+        is_uncounted: Callable[[str], bool] | None = None,
     ) -> None:
         """Configure a directory walk.
 
@@ -164,8 +166,11 @@ class Walk:
                 Otherwise no link is followed, and a file with several hard links is read once.
             excludes: Decides from a directory and an entry's name whether to skip the entry.
             mounts: The devices of kernel file systems, which are never entered, and the device at each mount point.
+            is_uncounted: Decides from a directory's path whether its files are exempt from ``max_files``.
         """
         self._limits = bounds
+        self._max_files = bounds.max_files  # raised by one for each exempt file
+        self._is_uncounted = is_uncounted
         self._wants = wants
         self._every_name = every_name
         self._excludes = excludes
@@ -218,8 +223,8 @@ class Walk:
 
     def _is_within_limits(self) -> bool:
         """Return whether the directory walk is within its file and time limits; note at which file to check again."""
-        self._next_limit_check = min(self.files + _FILES_BETWEEN_CHECKS, self._limits.max_files)
-        return self.files < self._limits.max_files and time.monotonic() < self._limits.deadline
+        self._next_limit_check = min(self.files + _FILES_BETWEEN_CHECKS, self._max_files)
+        return self.files < self._max_files and time.monotonic() < self._limits.deadline
 
     def _stop_at_limit(self, directory: str, text: str) -> Unreadable:
         """Mark the directory walk as incomplete, and return a report that ``directory`` was not read completely.
@@ -227,9 +232,7 @@ class Walk:
         The report's message is ``text``, followed by the limit that was reached: the number of files, or the time.
         """
         self.complete = False
-        reason = (
-            self._limits.max_files_message if self.files >= self._limits.max_files else self._limits.deadline_message
-        )
+        reason = self._limits.max_files_message if self.files >= self._max_files else self._limits.deadline_message
         return Unreadable(directory, f"{text}, {reason}", True)
 
     def _walk_directory(self, path: str, identity: _Identity, queue: _Queue | None) -> Iterator[WalkItem]:
@@ -273,6 +276,7 @@ class Walk:
         Read errors are yielded too, and finally a summary with the numbers of skipped links and mount points.
         """
         tally = _Tally()
+        is_uncounted = self._is_uncounted is not None and self._is_uncounted(path)
         with os.scandir(dir_fd) as entries:
             for entry in entries:
                 name = entry.name
@@ -297,6 +301,7 @@ class Walk:
 
                 if was_read:
                     continue
+                self._max_files += int(is_uncounted)
                 if self.files >= self._next_limit_check and not self._is_within_limits():
                     yield self._stop_at_limit(path, f"{format_path(path)}: not looked at completely")
                     return
@@ -404,9 +409,9 @@ def _points_outside_directory(directory: str, link: str) -> bool:
 
 def _read_rest(descriptor: int, head: bytes, status: os.stat_result) -> tuple[bytes, os.stat_result]:
     """Return a file's content and status, given its first bytes. Read it once more if it changed meanwhile."""
-    content = read_remaining(descriptor, head, MAX_SIZE, status.st_size)
+    content = head + bounded_reads.read_descriptor(descriptor, MAX_SIZE - len(head))
     current = os.fstat(descriptor)
     if (current.st_size, current.st_mtime_ns) != (status.st_size, status.st_mtime_ns):
         os.lseek(descriptor, 0, os.SEEK_SET)
-        return read_remaining(descriptor, b"", MAX_SIZE, current.st_size), current
+        return bounded_reads.read_descriptor(descriptor, MAX_SIZE), current
     return content, status

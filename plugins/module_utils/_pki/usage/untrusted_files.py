@@ -15,6 +15,7 @@ import stat
 from collections.abc import Iterable, Iterator
 
 from ..._base import portability
+from ..._base.fs import bounded_reads
 
 #: Public keys and certificates are far smaller; a bundle of all public CAs has 250 KB.
 MAX_SIZE = 1 << 20
@@ -57,25 +58,11 @@ def _read_regular_file(path: str, limit: int) -> bytes | None:
         return None
     descriptor = os.open(path, portability.READ_FLAGS)
     try:
-        status = os.fstat(descriptor)
-        if not stat.S_ISREG(status.st_mode):
+        if not stat.S_ISREG(os.fstat(descriptor).st_mode):
             return None
-        return read_remaining(descriptor, b"", limit, status.st_size)
+        return bounded_reads.read_descriptor(descriptor, limit)
     finally:
         os.close(descriptor)
-
-
-def read_remaining(descriptor: int, head: bytes, limit: int, size_hint: int) -> bytes:
-    """Return ``head`` and the rest of a file, up to ``limit`` bytes in all. The file may outgrow ``size_hint``."""
-    chunks = [head]
-    size = len(head)
-    while size < limit:
-        chunk = os.read(descriptor, min(limit - size, max(size_hint - size + 1, 4096)))
-        if not chunk:
-            break
-        chunks.append(chunk)
-        size += len(chunk)
-    return b"".join(chunks)
 
 
 def list_directory(directory: str, problems: list[str]) -> list[str]:

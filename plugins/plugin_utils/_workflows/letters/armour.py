@@ -26,7 +26,7 @@ from itertools import chain
 
 from ....module_utils._base.errors import FormatError
 from ....module_utils._base.formats.names import join_first
-from ....module_utils._base.fs import safe_files
+from ....module_utils._base.fs import bounded_reads, safe_files
 from ..._state.vault.contract import CONTENT_LIMIT
 from . import saved_mail
 
@@ -283,4 +283,4 @@ def _unpack(packed: bytes) -> Iterator[tuple[str, bytes]]:
             size = int(size_text)
             if not 0 <= size <= CONTENT_LIMIT or stream.tell() > max_size:
                 raise FormatError("it is too large when unpacked")
-            yield path, stream.read(size)
+            yield path, bounded_reads.read_stream(stream.read, size)

@@ -17,6 +17,7 @@ import stat
 from dataclasses import dataclass
 
 from ...._base.errors import DataDamaged, DataError, DataUnsupported, FormatError
+from ...._base.fs import bounded_reads
 from . import partition_table
 from .partition_table import Partition
 
@@ -199,6 +200,6 @@ def _read_image(descriptor: int, disk_size: int, offset: int, size: int) -> byte
     if not 0 <= offset < disk_size:
         return b""
     try:
-        return os.pread(descriptor, size, offset)
+        return bounded_reads.read_at(descriptor, offset, size)
     except OSError as error:
         raise FormatError(f"the disk cannot be read at byte {offset}") from error

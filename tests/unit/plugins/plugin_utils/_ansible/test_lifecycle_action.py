@@ -13,6 +13,7 @@ from types import SimpleNamespace
 from typing import ClassVar
 
 import pytest
+from ansible.errors import AnsibleError
 from ansible.plugins.action import ActionBase
 
 from ansible_collections.keyops.lifecycle.plugins.action import escrow_deposit
@@ -263,3 +264,17 @@ def test_an_issuer_and_its_token_never_reach_the_host(monkeypatch):
     assert "secret of the issuer" in json.dumps(result.get("params")), result
     assert action.sent["keys"][0]["key"] == "/k"
     assert "secret of the issuer" not in json.dumps(action.sent)
+
+
+@pytest.mark.usefixtures("_no_ansible")
+def test_a_lack_of_memory_is_named(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(TwoVaults, "errors", [MemoryError()])
+    result = TwoVaults(old={"token": "secret"}, key="/k").run(task_vars={})
+    assert result["failed"] and "the controller ran out of memory" in result["msg"]
+
+
+@pytest.mark.usefixtures("_no_ansible")
+def test_an_error_without_text_is_named(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(TwoVaults, "errors", [StopIteration()])
+    with pytest.raises(AnsibleError, match="Internal error StopIteration"):
+        TwoVaults(old={"token": "secret"}, key="/k").run(task_vars={})
