@@ -125,7 +125,7 @@ options:
         type: bool
         default: true
       max_files:
-        description: Maximum number of files to read.
+        description: Maximum number of files to read. The records of this collection's CAs do not count.
         type: int
         default: 1000000
       max_seconds:
@@ -138,6 +138,8 @@ options:
         description:
           - Maximum number of rows in each of RV(results), RV(certificates), RV(certificate_requests) and
             RV(authorized_keys). Further rows are counted in RV(not_looked_at), and RV(searched.complete) is V(false).
+          - Certificates and CSRs that this collection accumulates, such as a CA's records, only fill the remaining
+            rows, the newest first. The rest are counted in RV(not_looked_at), and the search is still complete.
           - A row is about 1 kB. Ansible takes 0.2 seconds to process a result of 1 MB, and 2.7 seconds for 10 MB.
         type: int
         default: 5000

@@ -43,7 +43,7 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
     ssh_paths = ssh.SshPaths(extra=tuple(params["authorized_keys"]))
 
     search_options = params["search"]
-    searched = host_search.run(search_options, ssh_paths)  # 1
+    searched = host_search.run(search_options, ssh_paths, state_dir)  # 1
     host = _inspect_keys(task, searched, state_dir)  # 2
     if searched is None:
         _require_accepted_pins(host)

@@ -34,8 +34,8 @@ _DEFAULT_MAX_ROWS = 5000
 _RECEIPTS_PER_ROW = 4
 #: Each certificate, CSR and authorized_keys entry can contribute a public key.
 _PUBLIC_KEYS_PER_ROW = 3
-#: A certificate is kept by its rotation, as a backup, and by its CA; its key and its CSR may be kept too.
-_KEPT_FILES_PER_ROW = 5
+#: A certificate is kept by its rotation, as a backup, and by its CA; its CSR twice, and its key once.
+_KEPT_FILES_PER_ROW = 6
 _Task = ControllerTask[protocol.Options, Vault | None]
 
 

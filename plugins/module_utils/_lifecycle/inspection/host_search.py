@@ -62,7 +62,7 @@ class SearchResult:
     real_paths: dict[str, str]
 
 
-def run(options: protocol.SearchOptions | None, ssh_paths: ssh.SshPaths) -> SearchResult | None:
+def run(options: protocol.SearchOptions | None, ssh_paths: ssh.SshPaths, state_dir: str) -> SearchResult | None:
     """Search the host for keys and certificates as the option ``search`` specifies; return None without the option.
 
     Raises:
@@ -93,6 +93,7 @@ def run(options: protocol.SearchOptions | None, ssh_paths: ssh.SshPaths) -> Sear
         recursive=options["recursive"],
         exclude=tuple(options["exclude"]),
         files=frozenset(real_paths.values()),
+        state_dir=os.path.realpath(state_dir),
     )
     inventory = search.run(spec)
 

@@ -7,6 +7,7 @@
    Then read the single files that the walk has not reached.
 2. Read the authorized_keys files of this host's accounts, wherever they are.
 3. Try the passphrases on the encrypted keys, in the remaining time (key_decryption.py).
+4. Fill the remaining room with the host's history, such as a CA's records (history.py). It uses up no limit.
 
 Each certificate, even a malformed one, is parsed once, however many copies exist. Everything that is kept is public or
 encrypted, and limited in number and size.
@@ -21,6 +22,7 @@ import contextlib
 import hashlib
 import os
 import time
+from collections import Counter
 from dataclasses import dataclass, field, replace
 
 from ..._base.errors import FormatError
@@ -28,7 +30,7 @@ from ..keys import certificate_parts
 from ..usage import certificate_reading, ssh, untrusted_files
 from ..usage.directory_walk import DirectorySummary, File, Limits, Unreadable, Walk
 from ..usage.key_evidence import CertificateFacts
-from . import authorized_keys, file_contents, key_decryption
+from . import authorized_keys, file_contents, history, key_decryption
 from .authorized_keys import Entry
 from .found_keys import Contents, FoundKey
 from .search_scope import Exclusions, Problems, read_mounts
@@ -86,12 +88,14 @@ class SearchSpec:
     Attributes:
         paths: The directories to search.
         limits: The limits of the directory walk.
-        max_results: The maximum number of keys, and separately of authorized_keys entries, that are kept.
+        max_results: The maximum number of keys, and separately of authorized_keys entries, that are kept. The
+            history is added only while there are fewer certificates, or CSRs.
         passphrases: The passphrases to try on encrypted keys.
         ssh: The paths of this host's SSH files.
         recursive: Whether to search subdirectories.
         exclude: Patterns for the paths and names to skip (see ``Exclusions``).
         files: Single files to search too, by their paths without links. They need not exist.
+        state_dir: The state directory, without links.
     """
 
     paths: tuple[str, ...]
@@ -102,6 +106,7 @@ class SearchSpec:
     recursive: bool = True
     exclude: tuple[str, ...] = ()
     files: frozenset[str] = frozenset()
+    state_dir: str | None = None
 
 
 @dataclass(frozen=True)
@@ -175,7 +180,10 @@ class _Search:
         """Prepare a search for keys and certificates, with the directories, exclusions and limits in ``spec``."""
         self._spec = spec
         excludes = Exclusions(spec.exclude) if spec.exclude else None
-        self._walk = Walk(spec.limits, _should_read, excludes=excludes, mounts=read_mounts())
+        self._walk = Walk(
+            spec.limits, _should_read, excludes=excludes, mounts=read_mounts(), is_uncounted=history.is_ca_directory
+        )
+        self._history = history.History(spec.state_dir)
         self._problems = Problems()
         self._unread_files = set(spec.files)
         self._keys: list[LocatedKey] = []
@@ -192,6 +200,7 @@ class _Search:
         self._search_single_files()
         self._search_authorized_keys()  # 2
         self._try_passphrases()  # 3
+        self._add_history()  # 4
         if self._omitted:
             self._complete = False
             self._problems.add(f"{self._omitted} more keys, certificates or entries: not looked at, search.max_results")
@@ -287,6 +296,8 @@ class _Search:
             self._record_entries(file_info, file.status, file.content)
 
         contents = file_contents.read(file.content, file.path)
+        if self._history.set_aside(file, contents):
+            contents = replace(contents, certificates=contents.certificates[1:])
         problems = self._record_contents(file_info, contents)
         for text in problems:
             self._problems.add(f"{untrusted_files.format_path(file.path)}: not looked at, {text}")
@@ -304,7 +315,8 @@ class _Search:
 
         problems = list(contents.problems)
         for data in contents.certificates:
-            problems += self._record_certificate(file_info.path, data)
+            if not self._record_certificate(file_info.path, data, problems):
+                self._omitted += 1
         return list(dict.fromkeys(problems))
 
     def _record_key(self, found: LocatedKey) -> None:
@@ -323,33 +335,54 @@ class _Search:
         self._stored_bytes += len(found.key.encrypted_data)
         self._keys.append(found)
 
-    def _record_certificate(self, path: str, data: bytes) -> tuple[str, ...]:
-        """Add a DER certificate or CSR to the search's results, or only count it if a size or count limit is reached.
+    def _record_certificate(self, path: str, data: bytes, problems: list[str]) -> bool:
+        """Add a DER certificate or CSR to the search's results; return False if a size or count limit prevents that.
 
-        Return an error message if it is malformed and was not seen before.
+        ``problems`` receives a message if it is malformed and was not seen before.
         """
         digest = hashlib.sha256(data).digest()
         existing = self._certificates.get(digest)
         if existing is not None:
             added_bytes = existing.add_path(path, keep=self._stored_bytes < _MAX_BYTES)
             self._stored_bytes += added_bytes
-            return ()
+            return True
 
         if len(self._certificates) >= _MAX_CERTIFICATES or self._stored_bytes + len(data) > _MAX_BYTES:
-            self._omitted += 1
-            return ()
+            return False
 
-        facts, problems = _parse_certificate(data, path)
+        facts, messages = _parse_certificate(data, path)
         if facts:
             count_for_key = self._certificate_counts.get(facts.key_id, 0)
             if count_for_key >= _MAX_CERTIFICATES_PER_KEY:
-                self._omitted += 1
-                return ()
+                return False
             self._certificate_counts[facts.key_id] = count_for_key + 1
 
         self._certificates[digest] = _Certificate(facts, [path])
         self._stored_bytes += len(data)
-        return problems
+        problems += messages
+        return True
+
+    def _add_history(self) -> None:
+        """Add as much of the history as fits into the results, and report the number of the rest."""
+        found_key_ids = {found.key.facts.key_id for found in self._keys if found.key.facts}
+        counts = Counter(found.facts.kind for found in self._certificates.values() if found.facts)
+        omitted = self._history.count
+        for old in self._history.list_by_importance(found_key_ids):
+            is_new = hashlib.sha256(old.der).digest() not in self._certificates
+            if is_new and counts[old.kind] >= self._spec.max_results:
+                continue
+            problems: list[str] = []
+            if self._record_certificate(old.path, old.der, problems):
+                counts[old.kind] += int(is_new)
+                omitted -= 1
+            for text in problems:
+                self._problems.add(f"{untrusted_files.format_path(old.path)}: not looked at, {text}")
+
+        if omitted:
+            self._problems.add(
+                f"{omitted} older certificates and CSRs that this collection keeps, such as a CA's records, were not "
+                "returned; their files contain no private key"
+            )
 
     # --- SSH ----------------------------------------------------------------------------------------------------------
 
@@ -409,7 +442,8 @@ class _Search:
             part = number if has_several_keys else None
             self._record_key(LocatedKey(encrypted.file_info, part, key))
         for data in contents.certificates:
-            self._record_certificate(encrypted.file_info.path, data)
+            if not self._record_certificate(encrypted.file_info.path, data, problems=[]):
+                self._omitted += 1
 
 
 def _should_read(head: bytes, name: str) -> bool:
