@@ -18,7 +18,7 @@ import time
 from collections.abc import Mapping
 from pathlib import Path
 
-from .._state.log.known_heads import get_state_directory
+from .._state.vault.controller_state import get_state_directory
 
 #: The path may be masked, too.
 _PAGE = "(docs/reference/supported.md, Masked IDs)"

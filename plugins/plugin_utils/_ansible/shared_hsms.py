@@ -23,7 +23,7 @@ from ...module_utils._base.locations.location import KeyLocation
 from ...module_utils._base.remedy_rows import offer
 from ...module_utils._pki.keys.key_patterns import KeyPattern
 from .._state.ledger.undeclared_keys import Coverage
-from .._state.log import known_heads
+from .._state.vault.controller_state import get_state_directory
 from . import key_lists, unchecked_items, unreadable_lists
 from .ansible_internals import iterate_host_variables
 from .hsm_keys import SharedKey, read_item
@@ -123,7 +123,7 @@ def hold(names: Collection[str], check_mode: bool) -> Iterator[None]:
     if not names:
         yield
         return
-    directory = C.DEFAULT_LOCAL_TMP if check_mode else known_heads.get_state_directory()
+    directory = C.DEFAULT_LOCAL_TMP if check_mode else get_state_directory()
     with file_locks.hold(str(directory), names, _TIMEOUT, _build_timeout_error, prefix="hsm-"):
         yield
 

@@ -46,6 +46,12 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         OptionError: There are archived keys but no recovery groups, or ``dest`` exists and is not a status file.
         ObjectNotFound: No key matches ``find``.
     """
+    with task.vault.scanning(stores_contents=not task.check_mode):
+        return _report(task)
+
+
+def _report(task: ControllerTask[protocol.Options]) -> TaskResult:
+    """Read the status, write it to ``dest``, and return the module's result."""
     find = task.params["find"]
     dest = task.params["dest"]
     hosts = frozenset([*task.hosts, "localhost"])

@@ -11,7 +11,8 @@ acknowledges the loss. A rollback that was reported only once would be forgotten
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence, Set
-from dataclasses import replace
+from contextlib import AbstractContextManager, nullcontext
+from dataclasses import dataclass, replace
 from typing import Any
 
 from ...module_utils._base.errors import FormatError, OptionError, StateError, VaultForbidden
@@ -61,6 +62,7 @@ from .._oversight.status.undeclared_items import InventoryItems
 from .._policy import policy_loading
 from .._state.ledger import alarms, holdings, location_notes
 from .._state.ledger.entries import freezes
+from .._state.ledger.slot_notes import SlotNote
 from .._state.ledger.undeclared_keys import Coverage
 from .._state.log import event_log, known_heads
 from .._state.vault.contract import Vault
@@ -68,6 +70,19 @@ from .._state.vault.contract import Vault
 #: The findings of any kind in the result if all are stored in a file. Ansible takes minutes to pass on many.
 _MAX_RETURNED_FINDINGS = 100
 _Task = ControllerTask[protocol.Options, Vault | None]
+
+
+@dataclass(frozen=True)
+class _Inspection:
+    """What the audit has found before it writes to the vault.
+
+    Attributes:
+        stored_slot_notes: By host, the vault's notes of keyslots. Those in ``observed_vault`` have this audit's checks.
+    """
+
+    observed_vault: ObservedVault | None
+    stored_slot_notes: Mapping[str, Sequence[SlotNote]]
+    evaluation: all_findings.Evaluation
 
 
 @pause_garbage_collector()
@@ -200,23 +215,21 @@ def perform_audit(task: _Task) -> protocol.Result:
     partly_known = {host.name for host in hosts if host.unreadable_lists}
     locations = {host: _list_locations(items) for host, items in declared.items() if host not in partly_known}
 
-    observed_vault = None
+    with _scanning(task):
+        inspection = _inspect_fleet(task, hosts, settings, locations)
+    if _would_freeze(task, inspection):  # A freeze rests on the objects themselves, never on the cache.
+        inspection = _inspect_fleet(task, hosts, settings, locations)
+    observed_vault = inspection.observed_vault
+    evaluation = inspection.evaluation
+
     has_new_checks = False
     disk_messages: list[str] = []
-    if task.vault:
-        stored = _inspect_vault(task, hosts, settings)
-        stored = incident_findings.add(task.vault, stored, task.hosts, task.inventory, task.read_shared_keys)
-        stored = location_findings.add_differences(task.vault, stored, hosts, task.is_offline, task.hosts)
-        stored = overwrite_findings.add(task.vault, stored, hosts, task.inventory)
-        stored = undeclared_findings.add(task.vault, stored, hosts, locations)
-        observed_vault = disk_checks.check_fleet(task.vault, hosts, stored)
+    if observed_vault:
         has_new_checks, disk_messages = disk_checks.store(
-            task.vault, stored.survey.slot_notes, observed_vault.survey.slot_notes, task.check_mode
+            task.required_vault, inspection.stored_slot_notes, observed_vault.survey.slot_notes, task.check_mode
         )
     elif any(host.volumes and host.volumes.headers for host in hosts):
         disk_messages = ["whether LUKS volumes have a disk key: keyops_vault is not set"]
-    evaluation = all_findings.evaluate_fleet(hosts, observed_vault, settings)
-    evaluation = offline_findings.excuse(evaluation, gathered, task.vault, task.is_offline_host, task.is_offline)
 
     responses: list[protocol.ResponseRow] = []
     if observed_vault and params["respond"]:
@@ -226,13 +239,14 @@ def perform_audit(task: _Task) -> protocol.Result:
 
     outcome = audit_outcome.build_outcome(hosts, observed_vault, settings, evaluation, acceptances)
     host_names = settings.hosts | {host.name for host in hosts}
-    status, status_notes = _read_status(task, observed_vault, host_names, bool(responses), locations)
     outcome["responses"] = responses
-    outcome["status"] = status
-    outcome["notes"] += status_notes + disk_messages
-    if observed_vault:
-        outcome["notes"] += _note_unlisted_hosts(task, observed_vault, host_names, status)
-        outcome["recoveries"] = past_recoveries.read(task.required_vault, observed_vault.events)
+    with _scanning(task):
+        status, status_notes = _read_status(task, observed_vault, host_names, bool(responses), locations)
+        outcome["status"] = status
+        outcome["notes"] += status_notes + disk_messages
+        if observed_vault:
+            outcome["notes"] += _note_unlisted_hosts(task, observed_vault, host_names, status)
+            outcome["recoveries"] = past_recoveries.read(task.required_vault, observed_vault.events)
     if observed_vault and observed_vault.delivered:
         outcome["people"] = people_rows.list_people(observed_vault.delivered)
         outcome["delivered_certificates"] = people_rows.list_certificates(observed_vault.delivered)
@@ -240,6 +254,46 @@ def perform_audit(task: _Task) -> protocol.Result:
 
     reached = params["fail_at"] != "never" and audit_outcome.reaches_severity(outcome, params["fail_at"])
     return {"changed": bool(responses) or has_new_checks, "audit": outcome, "reached": reached}
+
+
+def _scanning(task: _Task) -> AbstractContextManager[None]:
+    """Return the context in which the vault, if there is one, may answer from a scan."""
+    if not task.vault:
+        return nullcontext()
+    return task.vault.scanning(stores_contents=not task.check_mode)
+
+
+def _inspect_fleet(
+    task: _Task,
+    hosts: tuple[HostSurvey, ...],
+    settings: all_findings.AuditSettings,
+    locations: Mapping[str, Sequence[Coverage]],
+) -> _Inspection:
+    """Read the vault, and compare it with the hosts. Nothing is written to the vault."""
+    observed_vault = None
+    stored_slot_notes: Mapping[str, Sequence[SlotNote]] = {}
+    if task.vault:
+        stored = _inspect_vault(task, hosts, settings)
+        stored = incident_findings.add(task.vault, stored, task.hosts, task.inventory, task.read_shared_keys)
+        stored = location_findings.add_differences(task.vault, stored, hosts, task.is_offline, task.hosts)
+        stored = overwrite_findings.add(task.vault, stored, hosts, task.inventory)
+        stored = undeclared_findings.add(task.vault, stored, hosts, locations)
+        stored_slot_notes = stored.survey.slot_notes
+        observed_vault = disk_checks.check_fleet(task.vault, hosts, stored)
+
+    gathered = task.params["gathered"]
+    evaluation = all_findings.evaluate_fleet(hosts, observed_vault, settings)
+    evaluation = offline_findings.excuse(evaluation, gathered, task.vault, task.is_offline_host, task.is_offline)
+    return _Inspection(observed_vault, stored_slot_notes, evaluation)
+
+
+def _would_freeze(task: _Task, inspection: _Inspection) -> bool:
+    """Return whether the audit would freeze a key of a vault server. Other vaults have no scan."""
+    observed_vault = inspection.observed_vault
+    if not observed_vault or not task.params["respond"] or task.check_mode or not task.required_vault.is_remote:
+        return False
+    response = _plan_response(task, inspection.evaluation.signing_evidence, observed_vault)
+    return bool(response.freezes)
 
 
 def _list_locations(items: Iterable[Declaration]) -> list[Coverage]:
@@ -284,13 +338,7 @@ def freeze_and_raise_alarms(
         For each key, what was done, or would be done in check mode; and the number and digest of the new log event if
         an alarm was logged.
     """
-    proven_key_ids = []
-    for key_id, evidence in evidence_by_key.items():
-        if any(piece.proof for piece in evidence):
-            proven_key_ids.append(key_id)
-
-    stored_evidence = freezes.read_evidence(task.required_vault, proven_key_ids)
-    response = signing_response.plan(evidence_by_key, stored_evidence, observed_vault)
+    response = _plan_response(task, evidence_by_key, observed_vault)
     if task.check_mode:
         return response.rows, None
 
@@ -303,6 +351,19 @@ def freeze_and_raise_alarms(
     detail = "archived keys that sign, found by the fleet audit"
     new_head = task.log.write(ACTION, "alarm", response.alarms, detail)
     return response.rows, new_head
+
+
+def _plan_response(
+    task: _Task, evidence_by_key: Mapping[str, Sequence[Evidence]], observed_vault: ObservedVault
+) -> signing_response.Response:
+    """Return the freezes and alarms that this evidence calls for, and that the vault does not have yet."""
+    proven_key_ids = []
+    for key_id, evidence in evidence_by_key.items():
+        if any(piece.proof for piece in evidence):
+            proven_key_ids.append(key_id)
+
+    stored_evidence = freezes.read_evidence(task.required_vault, proven_key_ids)
+    return signing_response.plan(evidence_by_key, stored_evidence, observed_vault)
 
 
 def _read_status(

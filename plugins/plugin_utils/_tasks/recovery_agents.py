@@ -50,7 +50,7 @@ from .._state.vault.contract import Vault
 from .._state.vault.predicted import PredictedVault
 from .._state.vault.suggestion import suggest_stored
 from .._workflows.letters import replies, retirement, revision_retiring, writing_off
-from .._workflows.letters.agenda import read_agenda
+from .._workflows.letters.agenda import Agenda, read_agenda
 from .._workflows.letters.change_plan import DesiredGroup
 from .._workflows.letters.outbox import Outbox, choose_directory, create_directories
 from .._workflows.letters.replies import Reply
@@ -144,7 +144,10 @@ class _Round:
     ) -> None:
         """Read from the archive what must be done so that its recovery agents match ``groups``, from the inventory."""
         self._task = task
-        self._read_agenda = partial(read_agenda, task.vault, groups, _read_unfreeze_steps(task), find_policy)
+        #: Reads the agenda from the objects themselves, as a write-off and a destruction require.
+        self._read_agenda_without_scan = partial(
+            read_agenda, task.vault, groups, _read_unfreeze_steps(task), find_policy
+        )
         self._agenda = self._read_agenda()
         self.has_objection = False
         self._has_new_letters = False
@@ -155,6 +158,11 @@ class _Round:
         self._change_messages: list[str] = []
         self._problems: list[str] = []
         self._warnings: list[str] = []
+
+    def _read_agenda(self) -> Agenda:
+        """Read the work that is due, from a scan if the vault has one."""
+        with self._task.vault.scanning(stores_contents=not self._task.check_mode):
+            return self._read_agenda_without_scan()
 
     def _build_task(self, options: _OptionsT) -> ControllerTask[_OptionsT]:
         """Return a copy of this task with the options of another module."""
@@ -242,6 +250,7 @@ class _Round:
         selectors = task.params["write_off"]
         if not selectors:
             return
+        self._agenda = self._read_agenda_without_scan()
         messages = writing_off.write_off(task.vault, task.log, self._agenda.survey, selectors, task.params["reason"])
         self._change_messages.extend(messages)
         self._agenda = self._read_agenda()
@@ -251,6 +260,9 @@ class _Round:
 
         The steps are to ask the current agents for approval, to start a waiting period, and to destroy the shares.
         """
+        if any(pending.is_due for pending in self._agenda.revision_retirements):
+            self._agenda = self._read_agenda_without_scan()
+
         vault = self._task.vault
         changes_before = len(self._change_messages)
         for pending in self._agenda.revision_retirements:

@@ -16,19 +16,19 @@ from pathlib import Path
 from ....module_utils._base.formats import canonical, times
 from ....module_utils._base.fs import safe_files
 from ....module_utils._base.fs.draft_files import NewFile
-from ..._state.log import known_heads
+from ..._state.vault.controller_state import get_state_directory
 from .acme_connection import MAX_RETRY_DELAY
 
 
 def locate(directory_name: str, server_url: str, subject: str | list[str]) -> Path:
     """Return the path of the file about a certificate, or a set of names, at one server."""
     digest = canonical.hash_bytes(json.dumps([server_url, subject]).encode())
-    return known_heads.get_state_directory().absolute() / directory_name / f"{digest[:32]}.json"
+    return get_state_directory().absolute() / directory_name / f"{digest[:32]}.json"
 
 
 def write(path: Path, members: Mapping[str, object]) -> None:
     """Write a file, and remove the outdated ones in its directory. Raise OSError, FileError or FormatError."""
-    known_heads.get_state_directory().mkdir(mode=0o700, parents=True, exist_ok=True)
+    get_state_directory().mkdir(mode=0o700, parents=True, exist_ok=True)
     path.parent.mkdir(mode=0o700, exist_ok=True)
     _remove_old_files(path.parent)
     safe_files.replace(NewFile(str(path), canonical.dumps(members)))

@@ -27,7 +27,8 @@ from ....module_utils._pki.statements.codec import Head
 from ....module_utils._pki.statements.event_statement import ZEROS, Event
 from ..vault import paging
 from ..vault.contract import Vault
-from . import event_log, known_heads
+from ..vault.controller_state import get_state_directory
+from . import event_log
 
 _FORMAT = "keyops-event-index/1"
 _FIELDS = {"selection": str, "number": int, "digest": str, "events": list}
@@ -111,7 +112,7 @@ def store(vault: Vault, index: EventIndex) -> None:
     }
     path = _get_file_path(vault)
     try:
-        known_heads.get_state_directory().mkdir(mode=0o700, parents=True, exist_ok=True)
+        get_state_directory().mkdir(mode=0o700, parents=True, exist_ok=True)
         path.parent.mkdir(mode=0o700, exist_ok=True)
         safe_files.replace_all([NewFile(str(path), canonical.dumps(members), 0o600)])
     except (OSError, FileError) as error:
@@ -144,4 +145,4 @@ def _parse(content: bytes) -> EventIndex:
 def _get_file_path(vault: Vault) -> Path:
     """Return the path of the index for the vault at this address."""
     address_digest = canonical.hash_bytes(os.fsencode(vault.address))
-    return known_heads.get_state_directory() / "event-index" / f"{address_digest[:16]}.json"
+    return get_state_directory() / "event-index" / f"{address_digest[:16]}.json"

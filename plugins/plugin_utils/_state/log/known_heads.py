@@ -29,6 +29,7 @@ from ....module_utils._base.formats import canonical, paths
 from ....module_utils._base.remedy_rows import offer
 from ....module_utils._pki.statements.codec import Head
 from ..vault.contract import Vault
+from ..vault.controller_state import get_state_directory
 from . import acceptances, event_log
 
 #: The scope of the heads that apply to every copy of a vault.
@@ -37,12 +38,6 @@ _ALL_COPIES_SCOPE = "all"
 _FILE_NAME_PATTERN = re.compile(r"([0-9a-z]+)-([0-9]{1,12})-([0-9a-f]{64})")
 #: When a scope has this many older head files, those whose events the vault still has are removed.
 _MAX_OLD_HEADS = 32
-
-
-def get_state_directory() -> Path:
-    """Return the path of the controller's state directory."""
-    state_home = os.environ.get("XDG_STATE_HOME") or os.path.expanduser("~/.local/state")
-    return Path(state_home, "keyops-controller")
 
 
 def remember(vault: Vault, head: Head, binds_copies: bool = False) -> None:

@@ -88,6 +88,19 @@ class Vault(ABC):
         """Answer repeated questions from memory until the vault is closed, by the rules of read_cache.py."""
         self._cache = ReadCache()
 
+    @contextmanager
+    def scanning(self, stores_contents: bool) -> Iterator[None]:
+        """Provide the context for a ``with`` block that reads the whole vault, and only reports (ADR 0051).
+
+        A backend may then answer from one scan of all names and versions, and from a cache of contents on the
+        controller. The answers can be as old as the last synchronization point, so nothing irreversible may rest on
+        them. By default, this does nothing.
+
+        Args:
+            stores_contents: Whether the controller's cache may be written, which check mode forbids.
+        """
+        yield
+
     def create(self, objects: Mapping[str, bytes]) -> frozenset[str]:
         """Store a batch of objects durably, and return the paths that were newly created.
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import heapq
 from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
 
 from ....module_utils._base.errors import VaultForbidden
 from .contract import Paths, Vault
@@ -31,6 +32,12 @@ class PredictedVault(Vault):
 
     def close(self) -> None:
         """Leave the underlying vault open; the caller that opened it closes it."""
+
+    @contextmanager
+    def scanning(self, stores_contents: bool) -> Iterator[None]:
+        """Let the underlying vault answer from a scan."""
+        with self._vault.scanning(stores_contents):
+            yield
 
     def _create(self, objects: Mapping[str, bytes]) -> frozenset[str]:
         """Simulate a write for check mode: keep the objects with unused paths in memory, and return those paths."""

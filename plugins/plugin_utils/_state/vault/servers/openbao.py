@@ -25,13 +25,15 @@ import re
 import secrets
 import time
 from collections.abc import Iterator, Mapping
-from contextlib import AbstractContextManager
+from contextlib import AbstractContextManager, contextmanager
 from typing import Any
 
 from .....module_utils._base.errors import ArchiveExpires, NotAVault, VaultError, VaultForbidden, VaultReadOnly
 from ..contract import Paths, Vault
-from . import outages, server_expiry, token_cache, turns
+from . import outages, scan, server_expiry, token_cache, turns
+from .content_cache import Entry
 from .rare_objects import RareObjects
+from .scanned_reads import ScannedReads
 from .server import Server
 from .server_connection import ServerResponse
 from .server_listing import Listing
@@ -58,6 +60,7 @@ class OpenBaoVault(Vault):
         self._server = Server(options)
         self._listing = Listing(self._server, self._fetch_names)
         self._rare = RareObjects(self._listing.read_level)
+        self._scanned = ScannedReads(self._server, self._qualify(""))
         self._mount = options.mount
         self._writable = writable
         self._engine_is_checked = False
@@ -70,6 +73,20 @@ class OpenBaoVault(Vault):
     def close(self) -> None:
         """Close all connections to the vault server."""
         self._server.close()
+
+    @contextmanager
+    def scanning(self, stores_contents: bool) -> Iterator[None]:
+        """Answer from a scan within a ``with`` block, as far as the server and the credential allow one."""
+        with self._scanned.activate(stores_contents):
+            try:
+                yield
+            finally:
+                self._listing.invalidate_all()
+
+    def _prepare_reading(self) -> None:
+        """Check the engine, and take the scan if one is due."""
+        self._check_engine()
+        self._scanned.refresh()
 
     def require_writable(self) -> None:
         """Raise VaultError if the vault is read-only, or its secrets engine is not KV version 2 or deletes old data.
@@ -230,14 +247,12 @@ class OpenBaoVault(Vault):
             if response.status != 200 or not isinstance(versions, Mapping):
                 raise self._build_response_error(response, "look up", path)
 
-            version = versions.get("1")
-            if not version or version.get("destroyed") or server_expiry.has_passed(version.get("deletion_time")):
-                return None
-            return path
+            return path if scan.is_readable(versions.get("1")) else None
 
-        self._check_engine()
-        outcomes = self._server.map_concurrently(confirm_path, self._rare.drop_missing(paths))
-        return frozenset(path for path in outcomes if path)
+        self._prepare_reading()
+        existing, unanswered = self._scanned.exists(paths)
+        outcomes = self._server.map_concurrently(confirm_path, self._rare.drop_missing(unanswered))
+        return existing.union(path for path in outcomes if path)
 
     def _read_metadata(self, path: str) -> ServerResponse:
         """Request the KV version 2 metadata of the object at this path, and return the server's response."""
@@ -245,34 +260,49 @@ class OpenBaoVault(Vault):
 
     def _read(self, paths: Paths) -> dict[str, bytes]:
         """Return the content of each existing object, by path."""
+        self._prepare_reading()
+        contents, unanswered = self._scanned.read(paths)
 
-        def read_object(path: str) -> tuple[str, bytes | None]:
-            """Return the path and the object's content, which is None if the object does not exist."""
-            response = self._server.request("get", f"{self._mount}/data/{path}")
-            if _is_not_found(response):
-                return path, None
+        asked = self._rare.drop_missing(unanswered)
+        outcomes = self._server.map_concurrently(self._read_object, asked)
+        entries = {path: entry for path, entry in zip(asked, outcomes) if entry}
+        self._scanned.remember(entries)
 
-            secret = _get_response_data(response).get("data")
-            if response.status != 200 or not isinstance(secret, Mapping):
-                raise self._build_response_error(response, "read", path)
-            return path, _decode_content(secret)
+        for path, (_version, content) in entries.items():
+            contents[path] = content
+        return {path: contents[path] for path in paths if path in contents}
 
-        self._check_engine()
-        outcomes = self._server.map_concurrently(read_object, self._rare.drop_missing(paths))
-        return {path: content for path, content in outcomes if content is not None}
+    def _read_object(self, path: str) -> Entry | None:
+        """Request one object, and return its version and its content, or None if the object does not exist."""
+        response = self._server.request("get", f"{self._mount}/data/{path}")
+        if _is_not_found(response):
+            return None
+
+        data = _get_response_data(response)
+        secret = data.get("data")
+        if response.status != 200 or not isinstance(secret, Mapping):
+            raise self._build_response_error(response, "read", path)
+
+        metadata = data.get("metadata")
+        version = scan.identify_version(metadata.get("version"), metadata) if isinstance(metadata, Mapping) else None
+        return version or "", _decode_content(secret)
 
     def _list(self, prefix: str, after: str, limit: int | None) -> Paths:
         """Return up to ``limit`` sorted paths below a prefix that are greater than ``after``."""
-        self._check_engine()
+        self._prepare_reading()
         return self._listing.read_page(prefix, after, limit)
 
     def _list_level(self, prefix: str) -> Iterator[str]:
         """Yield the sorted names directly below a prefix."""
-        self._check_engine()
+        self._prepare_reading()
         return self._listing.read_level(prefix)
 
     def _fetch_names(self, prefix: str) -> Paths:
-        """Send one HTTP request, and return the names directly below the prefix."""
+        """Return the names directly below the prefix, from the scan or with one HTTP request."""
+        scanned_names = self._scanned.list_names(prefix)
+        if scanned_names is not None:
+            return scanned_names
+
         response = self._server.request("list", f"{self._mount}/metadata/{prefix}")
         if _is_not_found(response):
             return []

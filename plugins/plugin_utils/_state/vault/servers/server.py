@@ -149,6 +149,13 @@ class Server:
         """
         return self._send_authenticated(method, path, json=data)
 
+    def request_once(self, path: str, query: Mapping[str, object]) -> ServerResponse:
+        """Send an authenticated GET request that only saves time, and do not retry it.
+
+        The status is 0 if no complete response has arrived. That is no outage: the response may be too large.
+        """
+        return self._send_authenticated("get", path, params=query, is_retried=False)
+
     def submit(self, method: str, path: str, data: object) -> ServerResponse:
         """Send an authenticated HTTP request for which status 500 may be a permanent error, and return the response.
 
@@ -232,7 +239,13 @@ class Server:
         return lookup.status == 403 and not _is_policy_refusal(lookup)
 
     def _send(
-        self, method: str, path: str, token: str, transient: frozenset[int] = _TRANSIENT_STATUSES, **request_args: Any
+        self,
+        method: str,
+        path: str,
+        token: str,
+        transient: frozenset[int] = _TRANSIENT_STATUSES,
+        is_retried: bool = True,
+        **request_args: Any,
     ) -> ServerResponse:
         """Send an HTTP request with a login token to the vault server, and retry it after the ``transient`` statuses.
 
@@ -251,6 +264,11 @@ class Server:
             if product.needs_active_node:
                 return connection.send_to_active_node(method, path, deadline, **request_args)
             return connection.send(method, path, deadline, **request_args)
+
+        if not is_retried:
+            now = time.monotonic()
+            response, _network_error = self._try(attempt, self._outage.choose_attempt_deadline(now, now), transient)
+            return response
 
         response = self._retry(attempt, transient)
         # A health check does not end an outage, because a node without a leader passes it.
@@ -273,6 +291,22 @@ class Server:
         finally:
             self._idle_connections.append(connection)
 
+    def _try(
+        self, attempt: Callable[[Connection, float], ServerResponse], deadline: float, transient: frozenset[int]
+    ) -> tuple[ServerResponse, Exception | None]:
+        """Call ``attempt`` once, and return its response, or a response with status 0 and the network error."""
+        network_error: Exception | None = None
+        with self._borrow_connection() as connection:
+            try:
+                with translate_errors(self.options):
+                    response = attempt(connection, deadline)
+            except (requests.ConnectionError, requests.Timeout, requests.exceptions.ChunkedEncodingError) as error:
+                network_error = error
+                response = ServerResponse(0, {})
+            if _should_retry(response, transient):
+                connection.abandon()
+        return response, network_error
+
     def _retry(
         self, attempt: Callable[[Connection, float], ServerResponse], transient: frozenset[int] = _TRANSIENT_STATUSES
     ) -> ServerResponse:
@@ -286,19 +320,11 @@ class Server:
         pause = _INITIAL_RETRY_DELAY
         previous_response = ServerResponse(0, {})
         while True:
-            network_error: Exception | None = None
             attempt_start = time.monotonic()
             attempt_deadline = self._outage.choose_attempt_deadline(start, attempt_start)
-            with self._borrow_connection() as connection:
-                try:
-                    with translate_errors(self.options):
-                        response = attempt(connection, attempt_deadline)
-                except (requests.ConnectionError, requests.Timeout, requests.exceptions.ChunkedEncodingError) as error:
-                    network_error = error
-                    response = ServerResponse(0, {})
-                if not _should_retry(response, transient):
-                    return response
-                connection.abandon()
+            response, network_error = self._try(attempt, attempt_deadline, transient)
+            if not _should_retry(response, transient):
+                return response
 
             if response.status >= 500 and response.reports("no space left on device"):
                 raise VaultFull("the vault server's disk is full; free some space there and run again, nothing is lost")

@@ -111,7 +111,7 @@ class Connection:
     def send(self, method: str, path: str, deadline: float, **request_args: Any) -> ServerResponse:
         """Send one HTTP request to the configured URL of the vault server, and return the response.
 
-        The keyword arguments are ``headers`` and ``json``.
+        The keyword arguments are ``headers``, ``params`` and ``json``.
         """
         return self._send_to_url(self._options.url, method, path, deadline, **request_args)
 

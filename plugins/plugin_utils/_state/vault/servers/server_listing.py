@@ -74,6 +74,10 @@ class Listing:
         for prefix in stale_prefixes:
             del self._unfinished[prefix]
 
+    def invalidate_all(self) -> None:
+        """Discard the cached state of all paginated listings."""
+        self._unfinished.clear()
+
     def _walk(self, prefix: str, after: str, names: Paths) -> Iterator[str]:
         """Yield the sorted paths below a prefix that are greater than ``after``, and fetch them only as needed.
 
@@ -86,7 +90,7 @@ class Listing:
         # names is therefore the order of all paths below them.
         for start in range(0, len(names), _PREFETCH_COUNT):
             paths = [prefix + name for name in names[start : start + _PREFETCH_COUNT]]
-            child_prefixes = [path for path in paths if _is_object_prefix(path)]
+            child_prefixes = [path for path in paths if is_object_prefix(path)]
             levels = self._server.map_concurrently(list_names, child_prefixes)
             names_by_prefix = dict(zip(child_prefixes, levels))
 
@@ -113,7 +117,7 @@ class Listing:
         return names[start:]
 
 
-def _is_object_prefix(path: str) -> bool:
+def is_object_prefix(path: str) -> bool:
     """Return whether a path in a vault server's listing is a folder that can contain valid vault objects.
 
     It must end with a slash, not be nested too deeply, and have a valid last segment.

@@ -37,7 +37,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acm
     acme_connection,
     renewal_information,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.log import known_heads
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.controller_state import get_state_directory
 
 NAME = "www.example.com"
 SAN = f"subjectAltName=DNS:{NAME}"
@@ -307,7 +307,7 @@ def test_hosts_get_no_credentials(settings: dict) -> None:
 
 
 def list_delay_files() -> list[Path]:
-    return list((known_heads.get_state_directory() / "acme-delays").iterdir())
+    return list((get_state_directory() / "acme-delays").iterdir())
 
 
 def test_a_rate_limit_concerns_one_set_of_names(server: Script, settings: dict, tmp_path: Path) -> None:
@@ -441,7 +441,7 @@ def test_a_huge_estimate_of_a_pending_authorization_is_ignored(server: Script, s
     """ZeroSSL answers like this."""
     orders, issued = script_issuance(server, settings)
     assert run_module("acme_certificates", acme=settings, orders=orders)["results"] == [{"issued": issued}]
-    assert not known_heads.get_state_directory().exists()
+    assert not get_state_directory().exists()
 
 
 def test_a_lagging_replica_loses_no_certificate(server: Script, settings: dict) -> None:
@@ -645,7 +645,7 @@ def test_unusable_stored_renewal_information_is_only_a_warning(
 ) -> None:
     answer = (200, WINDOW, {"Retry-After": 21600})
     expected_rows, _warnings = ask_for_window(server, leaf, answer)
-    (path,) = (known_heads.get_state_directory() / "acme-renewals").iterdir()
+    (path,) = (get_state_directory() / "acme-renewals").iterdir()
     path.write_text("{")
     rows, warnings = ask_for_window(server, leaf, answer)
     assert rows == expected_rows and str(path) in warnings[0]

@@ -28,8 +28,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.statements.d
     DecisionApproval,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import decisions, destroyed_archives
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.log import event_log, known_heads
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault import sqlite
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.controller_state import get_state_directory
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
 
@@ -101,7 +102,7 @@ def test_a_restored_backup_destroys_nothing_until_the_rollback_is_accepted(firm)
         firm.people["anna"].prove(firm.path)
     with pytest.raises(VaultRolledBack):
         destroy(firm, decision_id)
-    assert firm.read_status()["status"]["stale"] and len(list(known_heads.get_state_directory().glob("heads/*/*"))) < 40
+    assert firm.read_status()["status"]["stale"] and len(list(get_state_directory().glob("heads/*/*"))) < 40
     assert not any(step["command"] for step in firm.read_status()["status"]["next"])
     for word in ("no", "False", "yes"):
         with pytest.raises(OptionError):

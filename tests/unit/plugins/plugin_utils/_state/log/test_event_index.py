@@ -13,8 +13,9 @@ from plays import story
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import StateError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import paths
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._oversight.status import activity
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.log import event_index, event_log, known_heads
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.log import event_index, event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.contract import Vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.controller_state import get_state_directory
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 from ansible_collections.keyops.lifecycle.tests.unit.plugins.plugin_utils.memory_vault import CountingVault
 
@@ -39,7 +40,7 @@ def create_log(rotations: int = 60) -> CountingVault:
 
 
 def list_index_files() -> list[Path]:
-    return list(known_heads.get_state_directory().glob("event-index/*"))
+    return list(get_state_directory().glob("event-index/*"))
 
 
 def test_the_cost_does_not_depend_on_the_length_of_the_log() -> None:
