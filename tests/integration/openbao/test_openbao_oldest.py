@@ -44,6 +44,11 @@ def _vaults(scene: story.Scene, cluster: Cluster) -> dict[str, dict]:
     return {who: {**server.log_in(who), "url": standby.url} for who in ("archiver", "restorer", "auditor", *server.ids)}
 
 
+@pytest.mark.usefixtures("vaults")
+def test_the_role_grants_no_scans(cluster: Cluster) -> None:
+    assert "scan" not in cluster.root("GET", "sys/policies/acl/keyops-auditor")["data"]["policy"]
+
+
 def test_a_key_is_recovered(scene: story.Scene, vaults: dict[str, dict]) -> None:
     host = scene.machine("mail1")
     lost = scene.generate(host)
