@@ -281,7 +281,7 @@ def _inspect_fleet(
         stored_slot_notes = stored.survey.slot_notes
         observed_vault = disk_checks.check_fleet(task.vault, hosts, stored)
 
-    gathered = task.params["gathered"]
+    gathered = _read_mapping(task.params["gathered"], "gathered")
     evaluation = all_findings.evaluate_fleet(hosts, observed_vault, settings)
     evaluation = offline_findings.excuse(evaluation, gathered, task.vault, task.is_offline_host, task.is_offline)
     return _Inspection(observed_vault, stored_slot_notes, evaluation)

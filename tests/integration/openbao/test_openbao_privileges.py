@@ -21,7 +21,7 @@ DOCS = Path(__file__).resolve().parents[3] / "docs"
 OWN, OTHER = "1" * 64, "2" * 64
 
 #: The matrix. C create, R read the content, M ask whether it is there, L list, D destroy. Nobody updates, patches,
-#: deletes, undeletes or purges anything. Where the server supports scans, L includes S; see ``expect_rights``.
+#: deletes, undeletes or purges anything. Where the server supports scans, L includes S and T; see ``expect_rights``.
 _TABLE = """
                         archiver restorer agent auditor destroyer migrator
 records/k/              CRML     RML      RML   RML     RM        CRML
@@ -171,9 +171,9 @@ def expect_rights(cluster: Cluster, duty: str) -> dict[str, str]:
     if cluster.product != "openbao":
         return rights
 
-    rights = {prefix: letters.replace("L", "LS") for prefix, letters in rights.items()}
+    rights = {prefix: letters.replace("L", "LST") for prefix, letters in rights.items()}
     if duty == "auditor":
-        rights["places/p/"] += "S"
+        rights["places/p/"] += "ST"
     return rights
 
 

@@ -30,6 +30,7 @@ VERBS = {
     "M": "metadata",
     "L": "list",
     "S": "scan",
+    "T": "list with metadata",
     "D": "destroy",
     "u": "update",
     "p": "patch",
@@ -40,7 +41,7 @@ VERBS = {
 _CAPABILITIES = {
     "data": {"C": "create", "R": "read", "u": "update", "p": "patch", "d": "delete"},
     "metadata": {"M": "read", "L": "list", "u": "update", "p": "patch", "x": "delete", "C": "create"},
-    "detailed-metadata": {"S": "scan"},
+    "detailed-metadata": {"S": "scan", "T": "list"},
     "destroy": {"D": "update", "x": "create"},
 }
 
@@ -151,6 +152,7 @@ class PermissionTester:
             "metadata": ("GET", f"metadata/{existing}"),
             "list": ("LIST", f"metadata/{folder}"),
             "scan": ("GET", f"detailed-metadata/{folder}?scan=true"),
+            "list with metadata": ("GET", f"detailed-metadata/{folder}?list=true"),
             "patch": ("PATCH", f"data/{existing}", {"data": {"data": {"content": "x"}}}),
             "delete": ("DELETE", f"data/{existing}"),
             "undelete": ("POST", f"undelete/{existing}", {"versions": [1]}),

@@ -100,14 +100,14 @@ def test_a_duty_scans_only_what_it_may_list(duty):
         prefix = path.split("/")[0]
         may_list = "list" in list_capabilities(policy, f"kv/metadata/{path}")
         is_exception = (duty, prefix) == ("auditor", "places")
-        expected = ["scan"] if may_list or is_exception else []
+        expected = ["list", "scan"] if may_list or is_exception else []
         assert list_capabilities(policy, f"kv/detailed-metadata/{prefix}/") == expected, name
 
 
 @pytest.mark.parametrize("duty", DUTIES)
 def test_scans_are_the_only_difference_between_servers(duty):
     with_scans = read_policy(duty)
-    other_rules = {glob: granted for glob, granted in with_scans.items() if granted != '["scan"]'}
+    other_rules = {glob: granted for glob, granted in with_scans.items() if granted != '["list", "scan"]'}
     assert read_policy(duty, supports_scan=False) == other_rules
 
 
