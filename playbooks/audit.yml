@@ -21,12 +21,14 @@
         - name: Audit
           ansible.builtin.import_role:
             name: keyops.lifecycle.audit
+            rolespec_validate: false  # it would cost a task per host; the role's first task and the scan validate the variables
           vars:
             keyops_audit_verdict: false
 
         - name: Report
           ansible.builtin.import_role:
             name: keyops.lifecycle.report
+            rolespec_validate: false  # the module validates the variables that it uses
           vars:
             __keyops_has_warned_of_inventory: true
 

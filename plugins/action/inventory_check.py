@@ -10,6 +10,7 @@ from ..module_utils._protocol.common import TaskResult
 from ..module_utils._protocol.inventory_check import Options
 from ..modules.inventory_check import ARGUMENT_SPEC
 from ..plugin_utils._ansible import guards, host_patterns
+from ..plugin_utils._ansible.audit_variables import AuditVariables
 from ..plugin_utils._ansible.controller_task import ControllerTask
 from ..plugin_utils._workflows.validation import hidden_lists, inventory_mistakes
 from ..plugin_utils._workflows.validation.inventory_action import InventoryAction
@@ -23,6 +24,8 @@ class ActionModule(InventoryAction):
 
     def _run_entry_file(self, task: ControllerTask[Options]) -> TaskResult:
         """Check the inventory, unless a role of this collection has included this one and does it itself."""
+        if task.params["_for_audit"]:
+            AuditVariables(self._templar, self._variables).validate_fleet_settings()
         if any(name.startswith("keyops.lifecycle.") for name in self._variables.get("ansible_parent_role_names", ())):
             return {"changed": False, "results": []}
         if task.params["runs_on"] is not None:

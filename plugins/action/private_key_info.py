@@ -10,12 +10,15 @@ from collections.abc import Mapping
 from typing import Any
 
 from ..module_utils._base import option_specs
+from ..module_utils._base.errors import OptionError
 from ..module_utils._protocol.common import TaskResult
 from ..module_utils._protocol.private_key_info import Options
 from ..modules.private_key_info import ARGUMENT_SPEC
 from ..plugin_utils._ansible import guards, validation
+from ..plugin_utils._ansible.audit_variables import AuditVariables
 from ..plugin_utils._ansible.controller_task import ControllerTask
 from ..plugin_utils._ansible.disk_variable import DiskVariable
+from ..plugin_utils._ansible.failures import Failure
 from ..plugin_utils._ansible.lifecycle_action import LifecycleAction
 from ..plugin_utils._custody.disks import declared_disks
 from ..plugin_utils._oversight.host_survey import search_scope
@@ -28,6 +31,27 @@ class ActionModule(LifecycleAction):
     argument_spec = ARGUMENT_SPEC
     declared_guards = guards.Guards(destroys=(), policy=())
     only_reads_vault = True
+    #: Whether the role audit turns a failure into a finding, so that the host continues.
+    _reports_finding = False
+
+    @property
+    def _ignores_failure(self) -> bool:
+        return self._reports_finding or super()._ignores_failure
+
+    def _run_and_catch_errors(self) -> TaskResult:
+        """For the role audit, first validate the host's variables, and tell the role what else the host needs."""
+        if not self._user_options.get("_for_audit"):
+            return super()._run_and_catch_errors()
+
+        variables = AuditVariables(self._templar, self._variables)
+        try:
+            variables.validate_all()
+        except OptionError as error:
+            refusal = self._finish(self._add_failure_context(Failure.of_error(error).build_result()))
+            return {**refusal, "_audit": {"is_refused": True, "steps": []}}
+        self._reports_finding = True
+        result = super()._run_and_catch_errors()
+        return {**result, "_audit": {"is_refused": False, "steps": variables.list_steps()}}
 
     def _validate_options(self) -> dict[str, Any]:
         self._user_options = search_scope.drop_other_options(self._user_options)

@@ -23,6 +23,11 @@ options:
     description: Whether a mistake is an error, with the class C(InventoryMistake), instead of a warning.
     type: bool
     default: false
+  _for_audit:
+    description: Internal. Whether to validate the fleet-wide variables of the role C(audit) first.
+    type: bool
+    default: false
+    version_added: 1.7.0
   only_if_strict:
     description: Check nothing unless O(strict) is true, or one of the hosts has C(keyops_strict).
     type: bool
@@ -115,6 +120,7 @@ from ..module_utils._module import fail_as_controller_only
 
 ARGUMENT_SPEC = {
     "strict": {"type": "bool", "default": False},
+    "_for_audit": {"type": "bool", "default": False},
     "only_if_strict": {"type": "bool", "default": False},
     "hosts": {"type": "list", "elements": "str", "default": []},
     "pattern": {"type": "str"},

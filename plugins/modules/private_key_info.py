@@ -254,6 +254,11 @@ options:
         written in check mode.
     type: bool
     default: false
+  _for_audit:
+    description: Internal. Whether to validate the host's variables of the role C(audit) first.
+    type: bool
+    default: false
+    version_added: 1.7.0
   _people:
     description: Internal. Whether the role C(audit) checks the files and pages of the playbook C(people) on this host.
     type: bool
@@ -963,6 +968,11 @@ _taken:
   type: list
   elements: str
   version_added: 1.4.0
+_audit:
+  description: Internal. Whether a variable of the role C(audit) was refused, and the role's optional steps that the host asks for.
+  returned: with O(_for_audit)
+  type: dict
+  version_added: 1.7.0
 _noted:
   description: Internal. Whether the file of each key exists that the vault places on this host and O(keys) lacks.
   returned: with O(search), O(volumes) and O(vault), if there are such keys
@@ -1037,6 +1047,7 @@ ARGUMENT_SPEC = {
         },
     },
     "spool": {"type": "bool", "default": False},
+    "_for_audit": {"type": "bool", "default": False},
     "_people": {"type": "bool", "default": False},
 }
 

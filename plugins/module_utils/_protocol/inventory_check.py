@@ -12,6 +12,7 @@ class Options(TypedDict):
     """The module's options."""
 
     strict: bool
+    _for_audit: bool
     only_if_strict: bool
     hosts: list[str]
     pattern: str | None

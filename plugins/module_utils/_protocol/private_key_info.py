@@ -90,6 +90,7 @@ class Options(StateDirOptions):
     authorized_keys: list[str]
     volumes: VolumeOptions | None
     spool: bool
+    _for_audit: bool
     _people: bool
 
 

@@ -113,6 +113,7 @@ def _build_inspection_options(params: protocol.Options) -> inspection.Options:
         "authorized_keys": [],
         "volumes": None,
         "spool": False,
+        "_for_audit": False,
         "_people": False,
     }
 

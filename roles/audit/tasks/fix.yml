@@ -34,5 +34,10 @@
     - name: Scan the hosts again
       ansible.builtin.include_tasks: gather.yml
 
+    - name: Inspect the tokens again
+      ansible.builtin.include_tasks: tokens.yml
+      run_once: "{{ 'tokens' not in __keyops_audit_steps | default([]) }}"
+      when: keyops_audit_tokens | length > 0
+
     - name: Evaluate the fleet again
       ansible.builtin.include_tasks: judge.yml

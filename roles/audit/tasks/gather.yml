@@ -3,10 +3,12 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
 # An unreachable or failing host becomes a finding, and does not stop the audit of the others.
+# Only a wrong value of one of the role's variables also fails the host.
 - name: Scan the host for keys
   keyops.lifecycle.private_key_info:
     keys: "{{ __keyops_keys | keyops.lifecycle.key_options('private_key_info', keyops_issuer | default(none)) }}"
-    search: "{{ {'contents': true} | combine(__keyops_audit_search) }}"
+    # The action refuses another type. The lookup delays the evaluation until after the test.
+    search: "{{ {'contents': true} | combine(lookup('ansible.builtin.vars', '__keyops_audit_search')) if keyops_audit_search is mapping else omit }}"
     tokens: "{{ keyops_audit_tokens }}"
     volumes:
       declared_as: keyops_disks
@@ -14,16 +16,8 @@
     vault: "{{ lookup('keyops.lifecycle.vault', 'auditor', default=omit) }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
     spool: true
+    _for_audit: true
     _people: "{{ lookup('ansible.builtin.varnames', '^keyops_people$') | length > 0 }}"  # the list itself is not evaluated
   register: __keyops_audit_gathered
   ignore_unreachable: true
-  failed_when: false
-
-- name: Inspect the host's tokens
-  keyops.lifecycle.hsm_info:
-    tokens: "{{ keyops_audit_tokens | map('combine', {'rehearse': false}) | list }}"
-    _skips_offline_tokens: true  # the scan reports an absent token as a location that was not searched
-  register: __keyops_audit_probed
-  when: keyops_audit_tokens | length > 0
-  ignore_unreachable: true
-  failed_when: false
+  failed_when: __keyops_audit_gathered['_audit'].is_refused | default(false)

@@ -11,7 +11,7 @@
   keyops.lifecycle.fleet_audit:
     gathered_as: __keyops_audit_gathered
     tokens: >-
-      {{ dict(ansible_play_hosts_all | zip(ansible_play_hosts_all | map('extract', hostvars) | map(attribute='__keyops_audit_probed', default={}))) }}
+      {{ dict(__keyops_token_hosts | zip(__keyops_token_hosts | map('extract', hostvars) | map(attribute='__keyops_audit_probed', default={}))) }}
     declared: >-
       {{ dict(ansible_play_hosts_all | zip(ansible_play_hosts_all | map('extract', hostvars) | map(attribute='keyops_keys', default=[])) | list
               + ansible_play_hosts_all | zip(query('keyops.lifecycle.declared_keys', *ansible_play_hosts_all, default=none, _skips_unreadable=true))
@@ -37,6 +37,11 @@
     outcome_dir: "{{ keyops_audit_dir }}"
   vars:
     __keyops_samples: "{{ __keyops_audit_sampled.samples }}"
+    # Another host may still have the probes of an earlier call of the role.
+    __keyops_token_hosts: >-
+      {{ ansible_play_hosts_all
+         | zip(ansible_play_hosts_all | map('extract', hostvars) | map(attribute='__keyops_audit_gathered._audit.steps', default=[]))
+         | selectattr(1, 'contains', 'tokens') | map('first') | list }}
   register: keyops_audit
   run_once: true
   delegate_to: localhost

@@ -9,9 +9,7 @@
   run_once: true
 
 - name: Check the output directories
-  ansible.builtin.include_role:
-    name: keyops.lifecycle.audit
-    tasks_from: folder.yml
+  ansible.builtin.import_tasks: ../../audit/tasks/folder.yml
   vars:
     __keyops_output_dirs:
       keyops_audit_dir: "{{ keyops_audit_dir }}"

@@ -44,10 +44,19 @@ def count_tasks(fleet: CountedFleet, run: Run, host: str = "host1") -> int:
         if running_host == host:
             count += 1
     for call in includes.call_args_list:
-        _player, task, action, hosts, _scope = call.args
-        if host in hosts and not task.get("run_once") and ".import_" not in action:
+        player, task, action, hosts, scope = call.args
+        if host not in hosts:
+            continue
+        if ".import_" not in action and not player._runs_once(hosts, scope):
+            count += 1
+        if action.endswith("_role") and validates_arguments(task[action]):
             count += 1
     return count
+
+
+def validates_arguments(role: dict) -> bool:
+    """Return whether Ansible adds a task that validates the role's variables. The player leaves that task out."""
+    return role.get("rolespec_validate", True) and "tasks_from" not in role
 
 
 def test_the_tasks_of_one_more_host_are_limited(fleet: CountedFleet) -> None:
@@ -59,6 +68,10 @@ def test_the_tasks_of_one_more_host_are_limited(fleet: CountedFleet) -> None:
     assert 0 < count_tasks(fleet, Run("apply", limit="host0,host1")) <= 2
     key_ids = [key_id(fleet.directory / host / "mail.key") for host in fleet.names]
     assert 0 < count_tasks(fleet, Run("rotate", {"keyops_rotate_key_ids": key_ids})) <= 7
+
+
+def test_one_more_host_costs_the_audit_only_its_scan(fleet: CountedFleet) -> None:
+    assert count_tasks(fleet, Run("audit", {"keyops_audit_fail_at": "never"})) == 1
 
 
 def test_an_idle_host_in_a_later_batch_of_a_job_takes_two_tasks(tmp_path: Path) -> None:

@@ -1,0 +1,100 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Read the variables of the role audit within tasks that run anyway, because a task of its own costs each host a worker.
+
+The playbook audit therefore turns off Ansible's validation of the role. The checks here use the same argument spec
+and validator, and show no value, because a token's entry may contain its PIN.
+"""
+
+from __future__ import annotations
+
+import functools
+from collections.abc import Callable, Iterable, Mapping
+from pathlib import Path
+from typing import Any
+
+from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
+from ansible.module_utils.common.yaml import yaml_load
+from ansible.module_utils.parsing.convert_bool import boolean
+
+from ...module_utils._base.errors import OptionError
+from .ansible_internals import evaluate
+
+_SPEC_FILE = Path(__file__).parents[3] / "roles/audit/meta/argument_specs.yml"
+#: The variables that are read for each host. A wrong value fails only that host.
+_HOST_VARIABLES = frozenset(
+    {
+        "keyops_audit_crypttab",
+        "keyops_audit_exclude",
+        "keyops_audit_fix",
+        "keyops_audit_paths",
+        "keyops_audit_search",
+        "keyops_audit_tokens",
+        "keyops_audit_verdict",
+    }
+)
+_TYPE_NAMES = {"bool": "true or false", "dict": "a dictionary", "list": "a list", "str": "a string"}
+
+
+class AuditVariables:
+    """The role's variables, as one host's task sees them."""
+
+    def __init__(self, templar: Any, variables: Mapping[str, Any]) -> None:
+        self._variables = variables
+        self._evaluate: Callable[[str], Any] = functools.cache(functools.partial(evaluate, templar, variables))
+
+    def validate_fleet_settings(self) -> None:
+        """Raise OptionError if a setting for the whole fleet has a wrong value."""
+        self._validate(name for name in _read_options() if name not in _HOST_VARIABLES)
+
+    def validate_all(self) -> None:
+        """Raise OptionError if any variable has a wrong value."""
+        self._validate(_read_options())
+
+    def list_steps(self) -> list[str]:
+        """Return the optional steps of the role that the host asks for."""
+        is_wanted = {
+            "tokens": bool(self._evaluate("keyops_audit_tokens")),
+            "fix": self._may_be_true("keyops_audit_fix"),
+            "verdict": self._may_be_true("keyops_audit_verdict"),
+        }
+        return [step for step in is_wanted if is_wanted[step]]
+
+    def _may_be_true(self, name: str) -> bool:
+        """Return True also for a value that cannot be evaluated, so that the step's own condition reports the cause."""
+        value = self._evaluate(name)
+        return value is None or boolean(value, strict=False)
+
+    def _validate(self, names: Iterable[str]) -> None:
+        problems = [f"{name} must be {_describe(_read_options()[name])}" for name in names if not self._is_valid(name)]
+        if problems:
+            raise OptionError("; ".join(problems))
+
+    def _is_valid(self, name: str) -> bool:
+        if name not in self._variables:
+            return True
+        option = _read_options()[name]
+        value = self._evaluate(name)
+        if option["type"] == "dict":  # the validator accepts a string too, but the role cannot use it
+            return isinstance(value, Mapping)
+        if value is None and self._variables[name] is not None:  # the task that uses it reports a failed template
+            return True
+        return not ArgumentSpecValidator({name: option}).validate({name: value}).error_messages
+
+
+@functools.cache
+def _read_options() -> dict[str, dict[str, Any]]:
+    """Return the role's options that can have a wrong type. Those with an alias are left to the tasks that use them."""
+    options = yaml_load(_SPEC_FILE.read_text(encoding="utf-8"))["argument_specs"]["main"]["options"]
+    return {name: spec for name, spec in options.items() if spec["type"] in _TYPE_NAMES and "aliases" not in spec}
+
+
+def _describe(option: Mapping[str, Any]) -> str:
+    """Return the values that an option accepts, in words."""
+    if "choices" in option:
+        return f"one of {', '.join(option['choices'])}"
+    if option.get("elements") == "dict":
+        return "a list of dictionaries"
+    return _TYPE_NAMES[option["type"]]
