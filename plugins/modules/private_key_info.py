@@ -969,7 +969,7 @@ _taken:
   elements: str
   version_added: 1.4.0
 _audit:
-  description: Internal. Whether a variable of the role C(audit) was refused, and the role's optional steps that the host asks for.
+  description: Internal. Whether a variable of the role C(audit) was refused, and the steps that the host asks for.
   returned: with O(_for_audit)
   type: dict
   version_added: 1.7.0

@@ -7,7 +7,7 @@
     KEYOPS_FLEET=bench tests/fleet/up 1
     tests/tools/with-env python tests/benchmark/audit_hosts.py [--baseline COMMIT] [--sizes 2 12] [--rounds 3]
 
-Each host has two certified keys in its own directory, and one of them is archived in a SQLite vault. All hosts are names
+Each host has two certified keys in its own directory, and one is archived in a SQLite vault. All hosts are names
 of one SSH host, so their modules do not count. Neither does the SSH master connection. One more host is the difference
 between two fleets, divided by their difference in size. The versions take turns, after one run each that fills caches.
 """
@@ -86,7 +86,7 @@ def main() -> None:
             more = large.audit(side)
             costs[side.name].append((more - less) / added_hosts)
             print(
-                f"{side.name}, CPU s: {less:.2f} and {more:.2f}; one more host {costs[side.name][-1]:.3f}", flush=True
+                f"{side.name}, CPU s: {less:.2f} and {more:.2f}; each host {costs[side.name][-1]:.3f}", flush=True
             )
     ours = statistics.median(costs[OURS.name])
     earlier = statistics.median(costs[baseline.name])

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Read the variables of the role audit within tasks that run anyway, because a task of its own costs each host a worker.
+"""Read the variables of the role audit within tasks that run anyway, because each task costs each host a worker.
 
 The playbook audit therefore turns off Ansible's validation of the role. The checks here use the same argument spec
 and validator, and show no value, because a token's entry may contain its PIN.
