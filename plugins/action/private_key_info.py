@@ -20,6 +20,7 @@ from ..plugin_utils._ansible.controller_task import ControllerTask
 from ..plugin_utils._ansible.disk_variable import DiskVariable
 from ..plugin_utils._ansible.failures import Failure
 from ..plugin_utils._ansible.lifecycle_action import LifecycleAction
+from ..plugin_utils._ansible.module_runner import require_evaluated
 from ..plugin_utils._custody.disks import declared_disks
 from ..plugin_utils._oversight.host_survey import search_scope
 from ..plugin_utils._tasks.private_key_info import run
@@ -46,6 +47,8 @@ class ActionModule(LifecycleAction):
         variables = AuditVariables(self._templar, self._variables)
         try:
             variables.validate_all()
+            if not variables.can_evaluate_keys():
+                require_evaluated(self._user_options)  # reports the cause
         except OptionError as error:
             refusal = self._finish(self._add_failure_context(Failure.of_error(error).build_result()))
             return {**refusal, "_audit": {"is_refused": True, "steps": []}}

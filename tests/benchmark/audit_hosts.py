@@ -85,9 +85,7 @@ def main() -> None:
             less = small.audit(side)
             more = large.audit(side)
             costs[side.name].append((more - less) / added_hosts)
-            print(
-                f"{side.name}, CPU s: {less:.2f} and {more:.2f}; each host {costs[side.name][-1]:.3f}", flush=True
-            )
+            print(f"{side.name}, CPU s: {less:.2f} and {more:.2f}; each host {costs[side.name][-1]:.3f}", flush=True)
     ours = statistics.median(costs[OURS.name])
     earlier = statistics.median(costs[baseline.name])
     tell_most(f"audit, one more host ({ours:.3f} s), against {baseline.name} ({earlier:.3f} s)", ours / earlier, _GOAL)

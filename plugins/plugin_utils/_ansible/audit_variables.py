@@ -23,9 +23,13 @@ from ...module_utils._base.errors import OptionError
 from .ansible_internals import evaluate
 
 _SPEC_FILE = Path(__file__).parents[3] / "roles/audit/meta/argument_specs.yml"
+#: The argument spec lists ``keyops_keys`` and ``keyops_vault`` under these names.
+_KEYS = "__keyops_keys"
+_VAULT = "__keyops_vault"
 #: The variables that are read for each host. A wrong value fails only that host.
 _HOST_VARIABLES = frozenset(
     {
+        _KEYS,
         "keyops_audit_crypttab",
         "keyops_audit_exclude",
         "keyops_audit_fix",
@@ -53,6 +57,10 @@ class AuditVariables:
         """Raise OptionError if any variable has a wrong value."""
         self._validate(_read_options())
 
+    def can_evaluate_keys(self) -> bool:
+        """Return False if a template or lookup in the host's lists of keys fails."""
+        return self._evaluate(_KEYS) is not None
+
     def list_steps(self) -> list[str]:
         """Return the optional steps of the role that the host asks for."""
         is_wanted = {
@@ -68,7 +76,7 @@ class AuditVariables:
         return value is None or boolean(value, strict=False)
 
     def _validate(self, names: Iterable[str]) -> None:
-        problems = [f"{name} must be {_describe(_read_options()[name])}" for name in names if not self._is_valid(name)]
+        problems = [_describe_requirement(name) for name in names if not self._is_valid(name)]
         if problems:
             raise OptionError("; ".join(problems))
 
@@ -86,15 +94,17 @@ class AuditVariables:
 
 @functools.cache
 def _read_options() -> dict[str, dict[str, Any]]:
-    """Return the role's options that can have a wrong type. Those with an alias are left to the tasks that use them."""
+    """Return the role's options that can have a wrong type. The vault is left to the tasks that open it."""
     options = yaml_load(_SPEC_FILE.read_text(encoding="utf-8"))["argument_specs"]["main"]["options"]
-    return {name: spec for name, spec in options.items() if spec["type"] in _TYPE_NAMES and "aliases" not in spec}
+    return {name: spec for name, spec in options.items() if spec["type"] in _TYPE_NAMES and name != _VAULT}
 
 
-def _describe(option: Mapping[str, Any]) -> str:
-    """Return the values that an option accepts, in words."""
+def _describe_requirement(name: str) -> str:
+    """Return a sentence that names a variable as users know it, and the values that it accepts."""
+    option = _read_options()[name]
+    accepted = _TYPE_NAMES[option["type"]]
     if "choices" in option:
-        return f"one of {', '.join(option['choices'])}"
-    if option.get("elements") == "dict":
-        return "a list of dictionaries"
-    return _TYPE_NAMES[option["type"]]
+        accepted = f"one of {', '.join(option['choices'])}"
+    elif option.get("elements") == "dict":
+        accepted = "a list of dictionaries"
+    return f"{name.removeprefix('__')} must be {accepted}"

@@ -87,3 +87,17 @@ def test_a_later_host_gets_the_steps_that_only_it_asks_for(fleet: CountedFleet) 
     assert keys["ca"].stat().st_mode & 0o077, done.stdout
     assert not keys["host1"].stat().st_mode & 0o007, done.stdout
     assert "The audit failed because a finding reaches" in done.stdout
+
+
+@pytest.mark.full
+def test_a_host_whose_keys_are_no_dictionaries_fails(fleet: CountedFleet) -> None:
+    fleet.hosts["host1"]["keyops_keys"] = ["web.key"]
+    shared = {**fleet.shared, "ansible_connection": "local", "ansible_python_interpreter": sys.executable}
+    (fleet.directory / "hosts.json").write_text(json.dumps({"all": {"hosts": fleet.hosts, "vars": shared}}))
+
+    command = ["ansible-playbook", "-i", "hosts.json", "keyops.lifecycle.audit", "--limit", "host0,host1"]
+    done = subprocess.run(command, cwd=fleet.directory, capture_output=True, text=True, check=False, timeout=300)
+
+    assert done.returncode == 2, done.stdout
+    assert "keyops_keys must be a list of dictionaries" in done.stdout
+    assert list_unaudited_hosts(fleet) == {"host1"}
