@@ -24,6 +24,7 @@
     record: "{{ __keyops_stage in ['begin', 'record'] }}"
     finish: "{{ __keyops_stage == 'finish' }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
+    _playbook_step: "{{ __keyops_stage }}"
   vars:
     __keyops_assigned: "{{ keyops_host | keyops.lifecycle.assigned_hosts(ansible_play_hosts_all) }}"
     # Every host's check covers all names, even if another host has already failed for a mistyped one.

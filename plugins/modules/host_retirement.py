@@ -66,6 +66,10 @@ options:
     description: Whether to return a retired host name to service.
     type: bool
     default: false
+  _playbook_step:
+    description: Internal. The step of the playbook. Those after V(check) reuse what it has read of the vault's history.
+    type: str
+    version_added: 1.7.0
 extends_documentation_fragment:
   - keyops.lifecycle.options.revocations
   - keyops.lifecycle.options.state
@@ -152,6 +156,7 @@ ARGUMENT_SPEC = {
     "record": {"type": "bool", "default": False},
     "finish": {"type": "bool", "default": False},
     "rebuilt": {"type": "bool", "default": False},
+    "_playbook_step": {"type": "str"},
 }
 
 

@@ -24,6 +24,11 @@ class Options(IncidentOptions, StateDirOptions):
     record: bool
     finish: bool
     rebuilt: bool
+    _playbook_step: str | None
+
+
+#: The playbook's step that reads the vault's history.
+FIRST_STEP = "check"
 
 
 class OldKeyRow(TypedDict):

@@ -16,6 +16,8 @@
 6. The open obligations are returned (_state/ledger/obligations.py). Only a certificate that is valid fails the run.
 
 Hosts that exist have a task each. One task retires all that have left the inventory, and searches the vault once.
+Only the hosts' own keys are assessed (retiring_survey.py). The calls of one playbook share an index of the history, so
+that they read it once.
 """
 
 from __future__ import annotations
@@ -24,18 +26,19 @@ from collections.abc import Callable, Collection, Mapping, Sequence, Set
 from dataclasses import dataclass, field, replace
 from functools import partial
 
-from ...module_utils._base.errors import FormatError, HostError, OptionError
+from ...module_utils._base.errors import FormatError, HostError, OptionError, StateError
 from ...module_utils._base.locations.location import KeyLocation
 from ...module_utils._base.remedy_rows import offer
 from ...module_utils._pki.keys import pem
 from ...module_utils._pki.statements.codec import check_reason
 from ...module_utils._protocol import host_retirement as protocol
 from ...module_utils._protocol.common import TaskResult
-from .._ansible import hsm_keys, named_hosts
+from .._ansible import hsm_keys, named_hosts, run_files
 from .._ansible.controller_task import ControllerTask
 from .._ansible.host_reply import explain_malformed_reply
 from .._ansible.hsm_keys import SharedKey
-from .._custody.recoverability.survey import Survey, read_survey
+from .._custody.membership.roster import build_roster
+from .._custody.recoverability.survey import Survey
 from .._items.declarations import Declaration
 from .._lifecycle.removal import token_removal
 from .._oversight.host_survey import reading
@@ -71,11 +74,12 @@ from .._workflows.incidents import (
     retiring_cas,
     retiring_keys,
     retiring_stations,
+    retiring_survey,
     revocations,
-    shared_hsm_keys,
     stale_crl_files,
     unseen_hosts,
 )
+from .._workflows.incidents.retiring_survey import RetiringSurvey
 
 #: The recorded state of each host of the run: those of this task, and ``other_hosts``.
 _States = Mapping[str, standing.HostState]
@@ -197,20 +201,63 @@ def run(task: ControllerTask[protocol.Options], inventory: foreign_keys.Inventor
     if params["rebuilt"]:
         return _return_to_service(task, hosts, states)
 
-    survey = read_survey(task.vault, params["recovery_groups"])
-    _require_known_hosts(task, survey, states)
+    build_roster(params["recovery_groups"])  # refuses invalid groups before the history is read
+    history = _open_history(task)
+    result = _retire(task, history, hosts, states, inventory)
+    _keep_history(task, history)
+    return result
+
+
+def _open_history(task: ControllerTask[protocol.Options]) -> HistoryIndex:
+    """Return the index of the vault's history, with what the earlier tasks of this playbook have read."""
+    step = task.params.get("_playbook_step")
+    kept = run_files.read(_name_history(task.vault)) if step else None
+    # In the first step, the index of a later step is that of another retirement in the same run.
+    if kept is None or (step == protocol.FIRST_STEP and kept["step"] != step):
+        return HistoryIndex(task.vault)
+    return HistoryIndex(task.vault, kept["sections"])
+
+
+def _keep_history(task: ControllerTask[protocol.Options], history: HistoryIndex) -> None:
+    """Store the index for the later tasks of this playbook."""
+    step = task.params.get("_playbook_step")
+    if not step:
+        return
+    try:
+        run_files.write(_name_history(task.vault), {"step": step, "sections": history.sections})
+    except StateError as error:  # the index only saves time
+        task.warn(f"the next step may read the vault's history again, because {error}")
+
+
+def _name_history(vault: Vault) -> str:
+    return f"index of the history of {vault.address} for a retirement"
+
+
+def _retire(
+    task: ControllerTask[protocol.Options],
+    history: HistoryIndex,
+    hosts: Sequence[str],
+    states: _States,
+    inventory: foreign_keys.Inventory,
+) -> TaskResult:
+    """Take the numbered steps for hosts that leave service, and return the task's result."""
+    params = task.params
+    _require_known_hosts(task, history, states)
     search = _read_search(params, hosts[0], states[hosts[0]])
     if params["found"] is not None and task.host == hosts[0] and not params["finish"]:
         # The first call of a task compares the vault with the host's receipts.
         task.call(protocol.CHECK_VAULT, None, found=None)
         known_heads.require_current(task.vault, refused="changed")
 
-    plan = _plan_hosts(task, survey, search, states, hosts, inventory)  # 1, 2
+    groups = params["recovery_groups"]
+    known = retiring_survey.read(task.vault, history, groups, hosts, search, task.hosts, task.read_shared_keys)
+    survey = known.survey
+    plan = _plan_hosts(task, known, search, states, hosts, inventory)  # 1, 2
     certificates = revocations.read_certificates(task.vault, survey, plan.ending, ())
     revoked = _record_revocations(task, certificates)  # 3
     if revoked.to_revoke and inventory.read_declared:
         staying = set(task.hosts).difference(states)
-        unseen_hosts.require_none(task.vault, survey, plan.locations, staying, inventory.read_declared)
+        unseen_hosts.require_none(task.vault, history, plan.locations, staying, inventory.read_declared)
 
     changed = bool(revoked.newly_revoked)
     if plan.unlogged and (params["record"] or params["finish"]):
@@ -226,7 +273,7 @@ def run(task: ControllerTask[protocol.Options], inventory: foreign_keys.Inventor
 
     still_open = revoked.list_obligations(Kind.REVOKE_RETIRED_KEY)  # 6
     if params["finish"] and not task.check_mode:
-        still_open += _list_after_finish(task, survey, hosts, revoked, still_open)
+        still_open += _list_after_finish(task, known, hosts, revoked, still_open)
     for warning in obligations.list_warnings(still_open):
         task.warn(warning)
     return {
@@ -243,7 +290,7 @@ def run(task: ControllerTask[protocol.Options], inventory: foreign_keys.Inventor
 
 def _list_after_finish(
     task: ControllerTask[protocol.Options],
-    survey: Survey,
+    known: RetiringSurvey,
     hosts: Sequence[str],
     revoked: revocations.RevocationStatus,
     found: Sequence[Obligation],
@@ -252,11 +299,12 @@ def _list_after_finish(
     vault = task.vault
     recorded = unfinished_incidents.find_for_retired_hosts(
         vault,
-        survey.archives,
+        known.survey.archives,
         standing.read_hosts(vault, hosts),
         standing.list_banned(vault),
         {*task.hosts, "localhost"},
         partial(incident_steps.list_identities, task.read_shared_keys),
+        known.history.read_movements,
     )
     crl_files = member_crls.find_affected(vault, task.hosts, revoked.ca_ids, revoked.newly_revoked)
     return [*recorded_obligations.list_for_retirement(recorded, found), *stale_crl_files.list_for_retirement(crl_files)]
@@ -269,16 +317,17 @@ def _list_compromised(vault: Vault, certificates: Sequence[Certificate]) -> list
     return [pem.write("CERTIFICATE", certificate.der).decode() for certificate in compromised]
 
 
-def _require_known_hosts(task: ControllerTask[protocol.Options], survey: Survey, states: _States) -> None:
+def _require_known_hosts(task: ControllerTask[protocol.Options], history: HistoryIndex, states: _States) -> None:
     """Raise OptionError if the name of any host of the run is probably mistyped."""
     unreported = [host for host in sorted(set(states).difference(task.hosts)) if not states[host].state]
-    for host in proven_keys.select_keyless_hosts(task.vault, survey.archives, unreported):
+    unproven = [host for host in unreported if not history.list_proven(host)]
+    for host in proven_keys.select_keyless_hosts(task.vault, unproven):
         host_keys.require_known_host(host, task.hosts, is_in_vault=False, option="host")
 
 
 def _plan_hosts(
     task: ControllerTask[protocol.Options],
-    survey: Survey,
+    known: RetiringSurvey,
     search: HostSurvey,
     states: _States,
     hosts: Sequence[str],
@@ -286,20 +335,24 @@ def _plan_hosts(
 ) -> _Plan:
     """Check the hosts, decide which keys end with them, and record the certificates that the search has found."""
     plan = _Plan()
+    survey = known.survey
     listed = frozenset(task.hosts)
     inspect_storage = partial(_inspect_storage, task)
-    retirement = foreign_keys.Retirement(task.vault, survey.archives, listed, states.keys(), inventory, inspect_storage)
+    retirement = foreign_keys.Retirement(
+        task.vault, survey.archives, known.history, listed, states.keys(), inventory, inspect_storage
+    )
     checked = {}
-    for host, proven in proven_keys.find_proven(task.vault, survey.archives, hosts).items():
+    for host, proven in known.proven.items():
         declared = inventory.read_declared(host) if inventory.read_declared and host in listed else None
         ownership = foreign_keys.Ownership(retirement, search, proven)
         ownership.require_own_machine()
-        checked[host] = _plan_removal(task, survey, search, states, host, proven, declared or (), ownership, plan)
+        checked[host] = _plan_removal(task, known, search, states, host, declared or (), ownership, plan)
 
     retiring = [item.retiring for item in checked.values()]
-    history = key_movements.read(task.vault, hosts)
+    read_movements = known.history.read_movements
+    history = read_movements(())
     kept_ids = {file.key_id for file in plan.kept_files}
-    for host, keys in ending_keys.classify(task.vault, survey, retiring, listed, states.keys(), history).items():
+    for host, keys in ending_keys.classify(task.vault, survey, retiring, listed, states.keys(), read_movements).items():
         ending = keys.ending - checked[host].spared
         plan.ending.update(ending)
         plan.unlogged += _list_unlogged(history, keys.ending & kept_ids, ending)
@@ -338,11 +391,10 @@ def _inspect_storage(task: ControllerTask[protocol.Options], paths: list[str]) -
 
 def _plan_removal(
     task: ControllerTask[protocol.Options],
-    survey: Survey,
+    known: RetiringSurvey,
     search: HostSurvey,
     states: _States,
     host: str,
-    proven: frozenset[str],
     declared: Sequence[Declaration],
     ownership: foreign_keys.Ownership,
     plan: _Plan,
@@ -356,13 +408,14 @@ def _plan_removal(
     5. Add the outcome to the plan.
 
     Args:
-        proven: The IDs of the keys whose possession it has proven.
         declared: The host's items, if they are known.
     """
     params = task.params
+    survey = known.survey
+    proven = known.proven[host]
     is_searched = params["found"] is not None
     selection = _select_keys(search, proven, declared, params["expendable"])  # 1
-    sharing = _read_token_sharing(task, states, host, declared, selection.to_remove)  # 2
+    sharing = _read_token_sharing(task, states, host, declared, selection.to_remove, known.on_shared_hsms[host])  # 2
     keys = _divide_keys(selection, sharing, proven, declared, task.is_issuer)
     keys = keys.keep_files(ownership.find_kept_files(keys.to_remove))  # 3
 
@@ -402,13 +455,13 @@ def _read_token_sharing(
     host: str,
     declared: Sequence[Declaration],
     keys: Sequence[retiring_keys.KeyToRemove],
+    on_shared_hsms: Mapping[str, SharedKey],
 ) -> _TokenSharing:
     """Read from the inventory and the vault which of a host's keys other hosts use on a token."""
     locations = {item.key.path: item.key.key_id for item in keys if item.key.key_id}
     own = hsm_keys.read_items(item.options for item in declared).union(task.read_shared_keys(host))
     declarations = token_removal.Declarations(own, task.read_shared_keys, covers_successors=True)
     obstacles = token_removal.find_obstacles(task.vault, states.keys(), task.hosts, locations, declarations)
-    on_shared_hsms = shared_hsm_keys.find(task.vault, HistoryIndex(task.vault), host, task.hosts, task.read_shared_keys)
     return _TokenSharing(declarations, obstacles, on_shared_hsms)
 
 

@@ -308,7 +308,7 @@ def test_a_playbook_for_the_whole_vault_has_linear_cost(tmp_path: Path, scenario
 @pytest.mark.system
 @pytest.mark.parametrize("is_gone", [False, True])
 def test_retiring_one_more_host_reads_no_more_variables_in_a_larger_fleet(tmp_path: Path, is_gone: bool) -> None:
-    """The vault's work is not compared, because the tasks of each retiring host read the whole vault."""
+    """The vault's work is not compared, because the tasks of each retiring host read every host's notes."""
     costs = []
     for size in (3, 6):
         fleet = create_fleet(tmp_path, size)

@@ -9,18 +9,22 @@ The vault has no index by host. This one keeps a few public facts from each obje
 - A prefix is read only if a question needs it. Every task lists it afresh, and reads the names that are new.
 - An entry of the signing register is verified only if its host is in question.
 - An archived key is indexed once. If a host archives it again during the run, only that host's notes reveal it.
+- The log is listed for each question, and the events that concern the hosts in question are read again.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator
+from dataclasses import replace
 from itertools import islice
 from typing import TypedDict
 
 from ....module_utils._base.formats import canonical, paths
 from ....module_utils._pki.disks.locations import is_disk
+from ....module_utils._pki.statements import event_statement
+from ..vault import paging
 from ..vault.contract import Vault
-from . import ca_notes, destroyed_archives, proven_keys, records, signing_register
+from . import ca_notes, destroyed_archives, key_movements, proven_keys, records, signing_register
 from .entries import key_notes, token_users
 from .entries.key_notes import KnownCertificate
 
@@ -31,13 +35,21 @@ _HOST = "host"
 _DISK = "disk"
 _AGENTS = "agents"
 _CA = "ca"
+_EXPORTED = "exported"
+#: These facts, and those of the kind ``_HOST`` in the log, have the path of an event instead of a key ID.
+_LEFT = "left to others"
+#: The subject is the path of the last event in a batch, and the value is its digest.
+_DIGEST = "digest"
 
 #: A fact's kind, its subject, and the ID of its key.
 _Fact = tuple[str, str, str]
 
 
 class Section(TypedDict):
-    """The names below one prefix that were read, and the key IDs that they gave, by kind of fact and subject."""
+    """The names below one prefix that were read, and the key IDs that they gave, by kind of fact and subject.
+
+    In the log's section, the names are whole paths.
+    """
 
     names: list[str]
     key_ids: dict[str, dict[str, list[str]]]
@@ -57,6 +69,36 @@ class HistoryIndex:
         registered = self._find(paths.SIGNING, _HOST).get(host, [])
         requesters = self._find(paths.REQUESTS, _HOST).get(host, [])
         return proven_keys.find_noted(self._vault, host, archived + registered).union(requesters)
+
+    def list_registered(self, hosts: Iterable[str]) -> list[str]:
+        """Return, sorted, the keys whose entries in the signing register name one of the hosts. None is verified."""
+        registered = self._find(paths.SIGNING, _HOST)
+        return sorted(key_id for host in hosts for key_id in registered.get(host, []))
+
+    def select_proving(self, hosts: Collection[str]) -> set[str]:
+        """Return those of the hosts that have archived a key or registered a signing key."""
+        proving = set(hosts).intersection(self._find(paths.RECORDS, _HOST))
+        registered = self._find(paths.SIGNING, _HOST)
+        # One valid entry suffices, so a host's other entries are read only if its first is invalid.
+        first_ids = [registered[host][0] for host in hosts if host in registered and host not in proving]
+        proving |= signing_register.find_hosts_with_proof(self._vault, first_ids)
+        other_ids = self.list_registered(set(hosts) - proving)
+        return proving | signing_register.find_hosts_with_proof(self._vault, other_ids)
+
+    def read_movements(self, hosts: Iterable[str]) -> key_movements.History:
+        """Return what ``key_movements.read`` does, including the events that this task has written."""
+        self._forget_rewritten_log()
+        self._current_prefixes.discard(paths.EVENTS)
+        names = list(hosts)
+        paths_by_host = self._find(paths.EVENTS, _HOST)
+        event_paths = set(self._find(paths.EVENTS, _LEFT).get("", []))
+        for host in names:
+            event_paths.update(paths_by_host.get(host, []))
+
+        objects = paging.read_each(self._vault, sorted(event_paths), _NAMES_PER_BATCH)
+        events = event_statement.parse_all(content for _path, content in objects)
+        exported = frozenset(self._find(paths.EVENTS, _EXPORTED).get("", []))
+        return replace(key_movements.summarize(events, names), exported=exported)
 
     def list_claimed_on_tokens(self, host: str) -> set[str]:
         """Return the archived or registered keys of any host that this one has ever claimed to have on a token."""
@@ -79,6 +121,18 @@ class HistoryIndex:
         key_ids = self._find(paths.KNOWN_CERTIFICATES, _CA).get("", [])
         return key_notes.read_certificates(self._vault, set(key_ids))
 
+    def _forget_rewritten_log(self) -> None:
+        """Drop the facts from the log if its last indexed event has changed. A restored vault reuses event numbers."""
+        if paths.EVENTS in self._current_prefixes or paths.EVENTS not in self.sections:
+            return
+        digests = self.sections[paths.EVENTS]["key_ids"].get(_DIGEST)
+        if not digests:
+            return
+        path = max(digests)
+        content = self._vault.read([path]).get(path, b"")
+        if canonical.hash_bytes(content) not in digests[path]:
+            del self.sections[paths.EVENTS]
+
     def _find(self, prefix: str, kind: str) -> dict[str, list[str]]:
         """Return, by subject, the key IDs in the facts of one kind."""
         section = self.sections.setdefault(prefix, Section(names=[], key_ids={}))
@@ -89,7 +143,8 @@ class HistoryIndex:
 
     def _add_new_names(self, prefix: str, section: Section) -> None:
         known = set(section["names"])
-        new_names = (name for name in self._vault.list_level(prefix) if name not in known)
+        names = paging.walk_paths(self._vault, prefix) if prefix == paths.EVENTS else self._vault.list_level(prefix)
+        new_names = (name for name in names if name not in known)
         while batch := list(islice(new_names, _NAMES_PER_BATCH)):
             for kind, subject, key_id in _READERS[prefix](self._vault, batch):
                 by_subject = section["key_ids"].setdefault(kind, {})
@@ -107,9 +162,10 @@ def _read_records(vault: Vault, key_ids: list[str]) -> Iterator[_Fact]:
         if is_disk(revisions[0].place):
             yield _DISK, revisions[0].host, key_id
         if key_id not in destroyed:
-            for agent in records.list_agents(revisions[-1:]):
-                certificates = canonical.hash_bytes(agent.encryption_certificate + agent.signing_certificate)
-                yield _AGENTS, f"{agent.name} {certificates}", key_id
+            for group in revisions[-1].groups:
+                for agent in group.agents:
+                    certificates = canonical.hash_bytes(agent.encryption_certificate + agent.signing_certificate)
+                    yield _AGENTS, f"{group.name} {agent.name} {certificates}", key_id
 
 
 def _read_register(vault: Vault, names: list[str]) -> Iterator[_Fact]:
@@ -136,7 +192,26 @@ def _read_certificates(vault: Vault, names: list[str]) -> Iterator[_Fact]:
             yield _CA, "", certificate.key_id
 
 
+def _read_events(vault: Vault, event_paths: list[str]) -> Iterator[_Fact]:
+    contents = vault.read(event_paths)
+    for path, content in contents.items():
+        for event in event_statement.parse_all([content]):
+            if event.outcome != "success":
+                continue
+            for key_id in key_movements.select_exported(event):
+                yield _EXPORTED, "", key_id
+            if key_movements.changes_left_keys(event):
+                yield _LEFT, "", path
+            host = key_movements.find_affected_host(event)
+            if host is not None:
+                yield _HOST, host, path
+    if contents:
+        last_path = max(contents)
+        yield _DIGEST, last_path, canonical.hash_bytes(contents[last_path])
+
+
 _READERS: dict[str, Callable[[Vault, list[str]], Iterable[_Fact]]] = {
+    paths.EVENTS: _read_events,
     paths.RECORDS: _read_records,
     paths.SIGNING: _read_register,
     paths.REQUESTS: _read_requests,

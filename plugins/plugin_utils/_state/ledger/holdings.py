@@ -130,12 +130,25 @@ def find_last_ca_files(vault: Vault, host: str, key_paths: Iterable[str]) -> dic
     return {path: known[path] for path in recorded_paths if known.get(path)}
 
 
-def find_registered_keys(vault: Vault, hosts: Collection[str]) -> dict[str, dict[str, str]]:
-    """Return, by host and location, the latest signing key, even if it was removed. Reads the whole register."""
+def find_registered_keys(
+    vault: Vault, hosts: Collection[str], registered: Iterable[str] | None = None
+) -> dict[str, dict[str, str]]:
+    """Return, by host and location, the latest signing key, even if it was removed.
+
+    Args:
+        registered: The keys whose entries in the signing register name one of the hosts. Without them, the whole
+            register is read.
+    """
     if not hosts:
         return {}
+    entries: Iterable[signing_register.SigningKey]
+    if registered is None:
+        entries = signing_register.iterate_proven_of(vault, hosts)
+    else:
+        entries = signing_register.read_proven(vault, registered)
+
     keys: dict[str, dict[str, str]] = {host: {} for host in hosts}
-    for entry in sorted(signing_register.iterate_proven_of(vault, hosts), key=lambda entry: entry.created):
+    for entry in sorted(entries, key=lambda entry: (entry.created, entry.key_id)):
         keys[entry.host][entry.place] = entry.key_id
     for host, key_ids in keys.items():
         rotated = find_rotations(vault, host, list(key_ids.values()))

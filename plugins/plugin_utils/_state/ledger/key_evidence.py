@@ -16,7 +16,7 @@ from __future__ import annotations
 import datetime
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence, Set
 from dataclasses import dataclass, field
-from functools import cached_property
+from functools import cached_property, partial
 from itertools import chain
 
 from ....module_utils._base.errors import VaultForbidden
@@ -79,11 +79,23 @@ class TokenEvidence:
 class KeyEvidence:
     """The proofs and claims about the keys ``key_ids``."""
 
-    def __init__(self, vault: Vault, key_ids: Iterable[str], archives: Archives | None = None) -> None:
-        """Read nothing yet. A caller that has read the records of all these keys passes them as ``archives``."""
+    def __init__(
+        self,
+        vault: Vault,
+        key_ids: Iterable[str],
+        archives: Archives | None = None,
+        read_movements: key_movements.ReadHistory | None = None,
+    ) -> None:
+        """Read nothing yet.
+
+        Args:
+            archives: The records of all these keys, if the caller has read them.
+            read_movements: Answers from an index of the log. Without it, each such question reads the whole log.
+        """
         self.key_ids = dict.fromkeys(key_ids).keys()  # a set that keeps its order
         self._vault = vault
         self._known_archives = archives
+        self.read_movements = read_movements or partial(key_movements.read, vault)
 
     @cached_property
     def archives(self) -> Archives:
@@ -183,10 +195,10 @@ class KeyEvidence:
         return {host: observed_keys.list_last_certified(keys) for host, keys in observed.items()}
 
     def read_erased(self, hosts: Collection[str]) -> dict[str, frozenset[str]]:
-        """Return, by host, the keys that a run has erased there. Unless there is no host, the whole log is read."""
+        """Return, by host, the keys that a run has erased there. Unless there is no host, the log is read."""
         if not hosts:
             return {}
-        return {host: moved.erased for host, moved in key_movements.read(self._vault, hosts).hosts.items()}
+        return {host: moved.erased for host, moved in self.read_movements(hosts).hosts.items()}
 
     def read_journals(self, hosts: Iterable[str]) -> dict[str, TokenKeys]:
         """Return the hosts' journals of their keys on tokens."""

@@ -4,13 +4,13 @@
 
 """Find in the event log which keys were exported, recovered, removed or destroyed. No note records that for all keys.
 
-The whole log is read, and its signatures are not verified.
+The whole log is read, and its signatures are not verified. A run that asks in several tasks uses history_index.py.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
 from ....module_utils._base.formats import paths
@@ -25,6 +25,8 @@ RETIREMENT_ACTION = "retire_host"
 #: The details with which a retirement reports a key in a file that other hosts may use, and its end after all.
 LEFT_TO_OTHERS = "left to other hosts"
 NO_LONGER_LEFT = "no longer left to other hosts"
+#: By the action of a host's event, how the detail of a key begins if that key has arrived or left.
+_MOVEMENT_DETAILS = {"provision": "removed: ", "rotate": "destroyed: ", "recover": ""}
 _PAGE_SIZE = 200
 #: The inverse of ``format_event_prefix``.
 _EVENT_PREFIX = re.compile(f"host (?P<host>.*?) is ({host_states.RETIRED}|{host_states.REBUILT}): ", re.DOTALL)
@@ -64,6 +66,10 @@ class History:
     hosts: Mapping[str, Movements]
 
 
+#: Returns the history of some hosts' keys, as ``read`` does.
+ReadHistory = Callable[[Iterable[str]], History]
+
+
 def format_event_prefix(host: str, state: str) -> str:
     """Return the start of the log message that a host has a new state, such as ``host web1 is retired: ``."""
     return f"host {host} is {state}: "
@@ -71,22 +77,44 @@ def format_event_prefix(host: str, state: str) -> str:
 
 def read(vault: Vault, hosts: Iterable[str]) -> History:
     """Return the history of these hosts' keys, from one pass over the log."""
+    return summarize(_walk_successful_events(vault), hosts)
+
+
+def summarize(events: Iterable[Event], hosts: Iterable[str]) -> History:
+    """Return the history of these hosts' keys, from successful events in the order of the log."""
     exported: set[str] = set()
     left_to_others: set[str] = set()
     events_by_host: dict[str, list[Event]] = {host: [] for host in hosts}
-    for event in _walk_successful_events(vault):
-        if event.action == "export":
-            exported |= _select_keys(event)
-        elif event.action == RETIREMENT_ACTION:
+    for event in events:
+        exported |= select_exported(event)
+        if changes_left_keys(event):
             left_to_others |= _select_keys(event, LEFT_TO_OTHERS)
             left_to_others -= _select_keys(event, NO_LONGER_LEFT)
-            prefix = _EVENT_PREFIX.match(event.detail)  # only the detail names the retired host
-            if prefix and prefix["host"] in events_by_host:
-                events_by_host[prefix["host"]].append(event)
-        elif event.host in events_by_host:
-            events_by_host[event.host].append(event)
-    movements = {host: _trace(host, events) for host, events in events_by_host.items()}
+        host = find_affected_host(event)
+        if host is not None and host in events_by_host:
+            events_by_host[host].append(event)
+    movements = {host: _trace(host, own_events) for host, own_events in events_by_host.items()}
     return History(frozenset(exported), frozenset(left_to_others), movements)
+
+
+def select_exported(event: Event) -> set[str]:
+    """Return the IDs of the keys that a successful event reports as exported."""
+    return _select_keys(event) if event.action == "export" else set()
+
+
+def changes_left_keys(event: Event) -> bool:
+    """Return whether a successful event changes which keys are left to other hosts."""
+    details = (detail for _key_id, detail in event.keys)
+    is_reported = any(detail.startswith((LEFT_TO_OTHERS, NO_LONGER_LEFT)) for detail in details)
+    return event.action == RETIREMENT_ACTION and is_reported
+
+
+def find_affected_host(event: Event) -> str | None:
+    """Return the host whose ``Movements`` depend on a successful event, if there is one."""
+    if event.action == RETIREMENT_ACTION:
+        prefix = _EVENT_PREFIX.match(event.detail)  # only the detail names the retired host
+        return prefix["host"] if prefix else None
+    return event.host if _select_moved(event) else None
 
 
 def find_delivered(vault: Vault) -> set[str]:
@@ -114,15 +142,15 @@ def _trace(host: str, events: Sequence[Event]) -> Movements:
         elif _reports_state(event, host, host_states.REBUILT):
             is_retired = False
         elif event.action == "provision":
-            key_ids = _select_keys(event, "removed: ")
+            key_ids = _select_moved(event)
             erased |= key_ids
             gone = removed_in_retirement if is_retired else removed
             gone.update(key_ids)
         elif event.action == "rotate":
-            erased |= _select_keys(event, "destroyed: ")
+            erased |= _select_moved(event)
         elif event.action == "recover":
-            recovered |= _select_keys(event)
-            removed -= _select_keys(event)
+            recovered |= _select_moved(event)
+            removed -= _select_moved(event)
     copies = _count_recovered_copies(events)
     return Movements(
         frozenset(recovered), frozenset(erased), frozenset(removed), frozenset(removed_in_retirement), copies
@@ -148,6 +176,13 @@ def _count_recovered_copies(events: Iterable[Event]) -> dict[str, int]:
 
 def _reports_state(event: Event, host: str, state: str) -> bool:
     return event.action == RETIREMENT_ACTION and event.detail.startswith(format_event_prefix(host, state))
+
+
+def _select_moved(event: Event) -> set[str]:
+    """Return the IDs of the keys that have arrived on an event's host, or have left it."""
+    if event.action not in _MOVEMENT_DETAILS:
+        return set()
+    return _select_keys(event, _MOVEMENT_DETAILS[event.action])
 
 
 def _select_keys(event: Event, detail_prefix: str = "") -> set[str]:

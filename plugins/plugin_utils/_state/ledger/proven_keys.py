@@ -4,8 +4,7 @@
 
 """Find all keys whose possession a host has proven. Only these may be banned or revoked because of that host.
 
-The vault has no index by host, so each question that takes all archived keys also reads the whole signing register.
-A run that asks in several tasks uses history_index.py.
+The vault has no index by host, so history_index.py supplies the candidates.
 """
 
 from __future__ import annotations
@@ -22,7 +21,6 @@ from ....module_utils._pki.statements import request_statement
 from ..vault import paging
 from ..vault.contract import Vault
 from . import holdings, records, signing_register
-from .key_evidence import Archives
 
 _PAGE_SIZE = 1000
 _ID = re.compile("[0-9a-f]{64}")
@@ -39,28 +37,8 @@ def find_noted(vault: Vault, host: str, candidates: Iterable[str]) -> set[str]:
     return proven | {revision.key_id for revision in revisions if revision.host == host}
 
 
-def find_proven(vault: Vault, archives: Archives, hosts: Collection[str]) -> dict[str, frozenset[str]]:
-    """Return the keys that each host has archived, registered as signing keys, or signed recovery requests with."""
-    if not hosts:
-        return {}
-    proven = signing_register.find_proven_by(vault, list_ids(vault, paths.SIGNING), hosts)
-    archived = ((record.host, record.key_id) for record in chain.from_iterable(archives.values()))
-    requesters = iterate_requester_keys(vault, list_ids(vault, paths.REQUESTS))
-    for host, key_id in chain(archived, requesters):
-        if host in proven:
-            proven[host].add(key_id)
-    return {host: frozenset(key_ids) for host, key_ids in proven.items()}
-
-
-def list_proving_hosts(vault: Vault, archives: Archives) -> frozenset[str]:
-    """Return the hosts that have archived a key or registered a signing key."""
-    archiving = frozenset(record.host for record in chain.from_iterable(archives.values()))
-    return archiving | signing_register.find_hosts_with_proof(vault, list_ids(vault, paths.SIGNING))
-
-
-def select_keyless_hosts(vault: Vault, archives: Archives, hosts: Collection[str]) -> list[str]:
-    """Return the hosts of which the vault knows no key. One that only had copies of keys may have proven none."""
-    unproven = [host for host, key_ids in find_proven(vault, archives, hosts).items() if not key_ids]
+def select_keyless_hosts(vault: Vault, unproven: Collection[str]) -> list[str]:
+    """Return those hosts without a proven key of which the vault knows no copy of a key either."""
     uncertified = [host for host, known in holdings.find_certificates(vault, unproven).items() if not known]
     without_copies = [host for host, copies in holdings.find_archived_keys(vault, uncertified).items() if not copies]
     return [host for host in without_copies if not holdings.find_token_keys(vault, host).current]

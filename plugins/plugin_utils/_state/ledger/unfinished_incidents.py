@@ -101,13 +101,20 @@ def find_for_retired_hosts(
     banned: Set[str],
     hosts: Collection[str],
     list_shared: ListSharedIdentities,
+    read_movements: key_movements.ReadHistory | None = None,
 ) -> list[Obligation]:
-    """Return the obligations of those hosts in ``states`` that are retired. ``hosts`` are the inventory's."""
+    """Return the obligations of those hosts in ``states`` that are retired.
+
+    Args:
+        archives: At least the keys that these hosts have archived, or have had a certificate for.
+        hosts: The hosts of the inventory.
+        read_movements: As for ``KeyEvidence``.
+    """
     retired = {host: state for host, state in states.items() if state.is_retired}
     if not retired:
         return []
     steps = list(_find_interrupted_retirements(vault, retired))
-    to_revoke = list(_find_retired_certificates(vault, archives, retired, banned, hosts))
+    to_revoke = list(_find_retired_certificates(vault, archives, retired, banned, hosts, read_movements))
     spared = _find_spared_keys(vault, archives, {step.key_id for step in to_revoke}, hosts, list_shared)
     return steps + [step for step in to_revoke if step.key_id not in spared]
 
@@ -154,6 +161,7 @@ def _find_retired_certificates(
     retired: Mapping[str, standing.HostState],
     banned: Set[str],
     hosts: Collection[str],
+    read_movements: key_movements.ReadHistory | None,
 ) -> Iterator[Obligation]:
     """Yield a step for each valid certificate of a key that has ended with a retired host, unless it is a CA's."""
     host_by_key = _find_own_keys(vault, archives, retired)
@@ -163,8 +171,8 @@ def _find_retired_certificates(
     if not certified:
         return  # the usual case, in which the event log is not read
 
-    outliving = _find_outliving(vault, archives, {key_id: host_by_key[key_id] for key_id in certified}, hosts)
-    ended = certified - outliving
+    evidence = KeyEvidence(vault, certified, archives, read_movements)
+    ended = certified - _find_outliving(evidence, {key_id: host_by_key[key_id] for key_id in certified}, hosts)
     for certificate in certificates:
         if certificate.key_id in ended:
             host = host_by_key[certificate.key_id]
@@ -212,12 +220,10 @@ def _find_own_keys(vault: Vault, archives: Archives, hosts: Collection[str]) -> 
     return host_by_key
 
 
-def _find_outliving(
-    vault: Vault, archives: Archives, host_by_key: Mapping[str, str], hosts: Collection[str]
-) -> set[str]:
+def _find_outliving(evidence: KeyEvidence, host_by_key: Mapping[str, str], hosts: Collection[str]) -> set[str]:
     """Return the keys that may be in use after their host's retirement: shared, exported or removed earlier."""
-    shared = _find_shared(KeyEvidence(vault, host_by_key, archives), hosts)
-    history = key_movements.read(vault, set(host_by_key.values()))
+    shared = _find_shared(evidence, hosts)
+    history = evidence.read_movements(set(host_by_key.values()))
     shared.update(history.left_to_others)
     outliving = set()
     for key_id, host in host_by_key.items():

@@ -66,23 +66,23 @@ def classify(
     hosts: Sequence[RetiringHost],
     inventory: Set[str],
     leaving: Set[str],
-    history: key_movements.History,
+    read_movements: key_movements.ReadHistory,
 ) -> dict[str, EndingKeys]:
     """Divide each host's keys into those that end with it and those that stay in use. The vault is searched once.
 
     Args:
-        survey: All archived keys.
+        survey: At least the keys that ``hosts`` have proven, share on an HSM, or have had a certificate for.
         leaving: The hosts that count as retired, although the vault may not record that yet. It includes ``hosts``.
-        history: What the event log records about ``hosts``.
+        read_movements: Returns what the event log records about some hosts.
     """
     names = [host.name for host in hosts]
     certificates = holdings.find_certificates(vault, names)
     key_ids = {host.name: _list_keys(vault, host, certificates[host.name], leaving) for host in hosts}
-    evidence = KeyEvidence(vault, set().union(*key_ids.values()), survey.archives)
+    evidence = KeyEvidence(vault, set().union(*key_ids.values()), survey.archives, read_movements)
     hsm_identities = {key_id: key.identity for host in hosts for key_id, key in host.on_shared_hsms.items()}
     others = holders.find_holders(evidence, inventory, leaving, hsm_identities)
     rotations = {(rotation.host, rotation.key_id) for rotation in evidence.replacements}
-    past = _Past(certificates, rotations, history)
+    past = _Past(certificates, rotations, read_movements(names))
 
     classified = {}
     for host in hosts:

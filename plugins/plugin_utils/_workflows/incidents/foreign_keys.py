@@ -29,6 +29,7 @@ from ....module_utils._protocol import host_retirement as protocol
 from ..._lifecycle.removal.token_removal import format_hosts
 from ..._oversight.host_survey.survey import HostSurvey
 from ..._state.ledger import holders, holdings, standing
+from ..._state.ledger.history_index import HistoryIndex
 from ..._state.ledger.holders import Holding
 from ..._state.ledger.key_evidence import Archives, KeyEvidence
 from ..._state.vault.contract import Vault
@@ -54,6 +55,7 @@ class Retirement:
     """What a retirement can ask about other hosts.
 
     Attributes:
+        archives: At least the keys that the retiring hosts have proven, and those that were found.
         hosts: All hosts of the inventory.
         leaving: All hosts that the run retires.
         inspect_storage: Asks the retiring host for the storage of some files.
@@ -61,6 +63,7 @@ class Retirement:
 
     vault: Vault
     archives: Archives
+    history: HistoryIndex
     hosts: Collection[str]
     leaving: Collection[str]
     inventory: Inventory
@@ -102,7 +105,7 @@ class Ownership:
         self._search = search
         self._proven = proven
         self._found = {key.key_id for key in search.keys if key.key_id}
-        self._evidence = KeyEvidence(run.vault, sorted(self._found | proven), run.archives)
+        self._evidence = KeyEvidence(run.vault, sorted(self._found | proven), run.archives, run.history.read_movements)
 
     @cached_property
     def _others(self) -> Mapping[str, Mapping[str, Holding]]:
@@ -128,7 +131,8 @@ class Ownership:
         if not exclusive.isdisjoint(traces):
             return
         host = self._search.name
-        current = holders.find_holders(KeyEvidence(self._run.vault, exclusive), [host], (), {})
+        evidence = KeyEvidence(self._run.vault, exclusive, read_movements=self._run.history.read_movements)
+        current = holders.find_holders(evidence, [host], (), {})
         if not any(host in holding for holding in current.values()):
             return
 
@@ -220,7 +224,8 @@ class Ownership:
         if is_certified or key_id in self._evidence.archives:
             return set()
         declaring = host_keys.list_in_service(self._run.vault, self._declaring_hosts.get(path, ()))
-        registered = holdings.find_registered_keys(self._run.vault, declaring)
+        key_ids = self._run.history.list_registered(declaring)
+        registered = holdings.find_registered_keys(self._run.vault, declaring, key_ids)
         return {host for host in declaring if registered[host].get(path, key_id) == key_id}
 
     @cached_property

@@ -238,7 +238,7 @@ def _offer_moving(path: str) -> str:
 def list_unrecoverable(survey: Survey, key_ids: Collection[str]) -> list[str]:
     """Return a line with cause and remedy for each given archived key that the current recovery agents cannot recover.
 
-    ``survey`` is the assessment of all keys in the archive.
+    ``survey`` has the assessments of at least these keys.
     """
     lines = []
     for key_id in sorted(survey.keys.keys() & key_ids):

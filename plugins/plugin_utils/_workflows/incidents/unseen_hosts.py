@@ -18,9 +18,9 @@ from ....module_utils._base.errors import OptionError
 from ....module_utils._base.formats.names import escape_controls, join_first
 from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._base.remedy_rows import offer
-from ..._custody.recoverability.survey import Survey
 from ..._items.declarations import Declaration
-from ..._state.ledger import holdings, proven_keys
+from ..._state.ledger import holdings
+from ..._state.ledger.history_index import HistoryIndex
 from ..._state.vault.contract import Vault
 from . import host_keys
 
@@ -31,7 +31,7 @@ ReadDeclared = Callable[[str], Sequence[Declaration] | None]
 
 
 def require_none(
-    vault: Vault, survey: Survey, locations: Collection[str], hosts: Collection[str], read_declared: ReadDeclared
+    vault: Vault, history: HistoryIndex, locations: Collection[str], hosts: Collection[str], read_declared: ReadDeclared
 ) -> None:
     """Raise OptionError if a host whose keys the vault has never seen declares a file named like one of these keys.
 
@@ -40,7 +40,7 @@ def require_none(
         hosts: The other hosts of the inventory.
     """
     names = {_shorten(location) for location in locations}
-    candidates = set(hosts) - proven_keys.list_proving_hosts(vault, survey.archives)
+    candidates = set(hosts) - history.select_proving(hosts)
     suspects = []
     for host in host_keys.list_in_service(vault, candidates):
         declared = read_declared(host)

@@ -97,7 +97,8 @@ def test_a_claim_keeps_a_key_but_proves_nothing(vault: CountingVault) -> None:
     assert find_users(vault, key_id) == {"web1", "web2"}
     assert holders.select_proven(evidence, "web1") == HistoryIndex(vault).list_proven("web1") == {key_id}
     assert holders.select_proven(evidence, "web2") == HistoryIndex(vault).list_proven("web2") == set()
-    assert proven_keys.select_keyless_hosts(vault, {}, ["web1", "web2", "web3"]) == ["web3"]
+    unproven = [host for host in ("web1", "web2", "web3") if not HistoryIndex(vault).list_proven(host)]
+    assert proven_keys.select_keyless_hosts(vault, unproven) == ["web3"]
 
 
 def test_an_entry_with_another_keys_signature_is_not_a_proof(vault: CountingVault) -> None:

@@ -9,10 +9,10 @@ from __future__ import annotations
 import pytest
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._custody.recoverability.survey import read_survey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import host_states
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.history_index import HistoryIndex
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._workflows.incidents import unseen_hosts
 
@@ -30,7 +30,7 @@ def vault(scene):
 
 def require_none(vault, host, declared):
     items = None if declared is None else declarations.read_leniently(declared)
-    unseen_hosts.require_none(vault, read_survey(vault, []), ["/keys/www.key.next"], [host], lambda _host: items)
+    unseen_hosts.require_none(vault, HistoryIndex(vault), ["/keys/www.key.next"], [host], lambda _host: items)
 
 
 @pytest.mark.parametrize("declared", [[SAME_NAME], [{"key": "/www.pem", "request": {"subject": "CN=www"}}], None])
@@ -64,5 +64,5 @@ def test_the_hosts_that_are_not_named_are_counted(vault):
     hosts = [f"n{number:02}" for number in range(25)]
     with pytest.raises(OptionError, match="n08, n09 and 15 more, where"):
         unseen_hosts.require_none(
-            vault, read_survey(vault, []), ["/www.key"], hosts, lambda _host: [Declaration(SAME_NAME)]
+            vault, HistoryIndex(vault), ["/www.key"], hosts, lambda _host: [Declaration(SAME_NAME)]
         )
