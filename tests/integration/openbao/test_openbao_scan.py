@@ -93,12 +93,13 @@ def list_single_requests(site):
     return {path for path in site.requests if path.startswith(("data/", "metadata/"))}
 
 
-def test_a_warm_cache_reads_only_ciphertext_and_the_event_after_the_last(site):
+def test_a_warm_cache_asks_only_for_ciphertext_the_next_event_and_the_names_of_locations(site):
     expected = ask_without_scan(site)
 
     assert ask_with_scan(site) == ask_with_scan(site) == expected
     ciphertext = {f"data/{path}" for path in OBJECTS if path.startswith(("sealed/", "shares/"))}
-    assert list_single_requests(site) == {*ciphertext, f"data/{paths.event(8)}", f"metadata/{paths.event(8)}"}
+    next_event = {f"data/{paths.event(8)}", f"metadata/{paths.event(8)}"}
+    assert list_single_requests(site) == {*ciphertext, *next_event, "metadata/places/", "metadata/places/h/"}
 
 
 def test_damage_is_noticed_with_a_warm_cache(site):

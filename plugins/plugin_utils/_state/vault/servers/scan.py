@@ -72,8 +72,11 @@ class Scan:
                 self._directories.setdefault(directory, {})[name] = state
 
     def list_names(self, prefix: str) -> Paths | None:
-        """Return the names directly below a prefix, or None if the server must be asked."""
-        if not self._covers(prefix):
+        """Return the names directly below a prefix, or None if the server must be asked.
+
+        That is so for the locations, which an auditor may scan but not list. A scan must not change what it reports.
+        """
+        if not self._covers(prefix) or prefix.startswith(paths.LOCATIONS):
             return None
         return list(self._directories.get(prefix, ()))
 
