@@ -375,7 +375,7 @@ class _Round:
         if not _has_post_quantum_agent(self._task.params["recovery_groups"] or []):
             return
         try:
-            rows: list[protection_protocol.Row] = share_protection.run(self._task)["results"]
+            rows: list[protection_protocol.Row] = self._protect_shares()["results"]
         except MissingLibrary as error:
             self._warnings.append(str(error))
             return
@@ -384,6 +384,16 @@ class _Round:
         if added:
             self._change_messages.append(f"Added the post-quantum layer to {added} share(s).")
             self._agenda = self._read_agenda()
+
+    def _protect_shares(self) -> TaskResult:
+        """Run share_protection, unless a scan shows that no layer is missing. Each write would need a new scan."""
+        task = self._task
+        if task.check_mode or task.vault.is_remote:
+            with task.vault.scanning(stores_contents=not task.check_mode):
+                prediction = share_protection.run(replace(task, check_mode=True))
+            if task.check_mode or not prediction["changed"]:
+                return prediction
+        return share_protection.run(task)
 
     def retire_old_shares(self) -> None:
         """Ask the recovery agents to approve destroying obsolete secret shares, or destroy them once approved."""
