@@ -306,3 +306,18 @@ def test_a_second_report_asks_nothing_for_each_key(site, third_agent):
         assert not [path for path in requests if any(key_id in path for key_id in key_ids)]
         asked = {path.partition("/")[2] for path in requests} & objects.keys()
         assert all(path.startswith(paths.EVENTS) for path in asked)
+
+
+def test_a_layer_that_the_scan_lacks_is_added(site):
+    site.firm.members["office"] = ["anna", "ben", "pia"]
+    groups = site.firm.groups()
+    del groups[0]["agents"][2]["post_quantum_certificate"]
+    host = site.firm.scene.machine("mail1")
+    site.firm.scene.generate(host)
+    site.firm.scene.archive(host, recovery_groups=groups, vault=site.logins["archiver"])
+    message = "Added the post-quantum layer to 1 share(s)."
+
+    assert f"(check mode) {message}" in site.officer.run(check_mode=True)["lines"]
+    assert not site.read_objects(paths.LAYERED_SHARES)
+    assert message in site.officer.run()["lines"]
+    assert len(site.read_objects(paths.LAYERED_SHARES)) == 1
