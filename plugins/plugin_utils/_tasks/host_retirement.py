@@ -212,10 +212,11 @@ def _open_history(task: ControllerTask[protocol.Options]) -> HistoryIndex:
     """Return the index of the vault's history, with what the earlier tasks of this playbook have read."""
     step = task.params.get("_playbook_step")
     kept = run_files.read(_name_history(task.vault)) if step else None
+    scanning = partial(task.vault.scanning, stores_contents=not task.check_mode)
     # In the first step, the index of a later step is that of another retirement in the same run.
     if kept is None or (step == protocol.FIRST_STEP and kept["step"] != step):
-        return HistoryIndex(task.vault)
-    return HistoryIndex(task.vault, kept["sections"])
+        return HistoryIndex(task.vault, scanning=scanning)
+    return HistoryIndex(task.vault, kept["sections"], scanning)
 
 
 def _keep_history(task: ControllerTask[protocol.Options], history: HistoryIndex) -> None:

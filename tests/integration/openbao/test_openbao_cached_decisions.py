@@ -308,6 +308,19 @@ def test_a_second_report_asks_nothing_for_each_key(site, third_agent):
         assert all(path.startswith(paths.EVENTS) for path in asked)
 
 
+def test_a_retirement_finds_its_keys_in_the_cache_and_reads_only_those(site):
+    retired, *others = [site.archive(f"mail{number}") for number in range(3)]
+    site.firm.controller.hosts = ["mail0", "mail1", "mail2"]
+    site.read_status()
+    options = {"host": "mail0", "reason": "replaced", "recovery_groups": site.firm.groups()}
+
+    with record_requests() as requests:
+        site.firm.controller.run("host_retirement", vault=site.logins["migrator"], **options)
+
+    assert f"data/{paths.record(retired, 1)}" in requests
+    assert not [key_id for key_id in others if f"data/{paths.record(key_id, 1)}" in requests]
+
+
 def test_a_layer_that_the_scan_lacks_is_added(site):
     site.firm.members["office"] = ["anna", "ben", "pia"]
     groups = site.firm.groups()

@@ -10,11 +10,14 @@ The vault has no index by host. This one keeps a few public facts from each obje
 - An entry of the signing register is verified only if its host is in question.
 - An archived key is indexed once. If a host archives it again during the run, only that host's notes reveal it.
 - The log is listed for each question, and the events that concern the hosts in question are read again.
+- The first pass over a large prefix may use a scan and the controller's cache (ADR 0051). The caller reads the objects
+  of the keys in question outside that pass.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Iterator
+from contextlib import AbstractContextManager, nullcontext
 from dataclasses import replace
 from itertools import islice
 from typing import TypedDict
@@ -29,6 +32,8 @@ from .entries import key_notes, token_users
 from .entries.key_notes import KnownCertificate
 
 _NAMES_PER_BATCH = 500
+#: The prefixes that grow with every rotation.
+_LARGE_PREFIXES = (paths.RECORDS, paths.SIGNING, paths.EVENTS)
 
 #: The kinds of facts. The subject of the first two is a host, and that of the third a recovery agent.
 _HOST = "host"
@@ -58,8 +63,15 @@ class Section(TypedDict):
 class HistoryIndex:
     """One task's index. ``sections`` is JSON, by prefix, with which the run's next task can start."""
 
-    def __init__(self, vault: Vault, sections: dict[str, Section] | None = None) -> None:
+    def __init__(
+        self,
+        vault: Vault,
+        sections: dict[str, Section] | None = None,
+        scanning: Callable[[], AbstractContextManager[None]] = nullcontext,
+    ) -> None:
+        """Prepare the index. ``scanning`` returns the context of a first pass; by default, that pass uses no scan."""
         self.sections = sections or {}
+        self._scanning = scanning
         self._vault = vault
         self._current_prefixes: set[str] = set()
 
@@ -135,9 +147,11 @@ class HistoryIndex:
 
     def _find(self, prefix: str, kind: str) -> dict[str, list[str]]:
         """Return, by subject, the key IDs in the facts of one kind."""
+        is_first_pass = prefix in _LARGE_PREFIXES and prefix not in self.sections
         section = self.sections.setdefault(prefix, Section(names=[], key_ids={}))
         if prefix not in self._current_prefixes:
-            self._add_new_names(prefix, section)
+            with self._scanning() if is_first_pass else nullcontext():
+                self._add_new_names(prefix, section)
             self._current_prefixes.add(prefix)
         return section["key_ids"].get(kind, {})
 

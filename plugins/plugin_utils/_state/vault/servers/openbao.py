@@ -81,7 +81,9 @@ class OpenBaoVault(Vault):
             try:
                 yield
             finally:
+                # No answer of the scan may reach a question outside the block.
                 self._listing.invalidate_all()
+                self.release_memory()
 
     def _prepare_reading(self) -> None:
         """Check the engine, and take the scan if one is due."""
