@@ -23,7 +23,7 @@ from .acme_connection import MAX_RETRY_DELAY
 def locate(directory_name: str, server_url: str, subject: str | list[str]) -> Path:
     """Return the path of the file about a certificate, or a set of names, at one server."""
     digest = canonical.hash_bytes(json.dumps([server_url, subject]).encode())
-    return get_state_directory().absolute() / directory_name / f"{digest[:32]}.json"
+    return get_state_directory() / directory_name / f"{digest[:32]}.json"
 
 
 def write(path: Path, members: Mapping[str, object]) -> None:

@@ -11,6 +11,6 @@ from pathlib import Path
 
 
 def get_state_directory() -> Path:
-    """Return the path of the controller's state directory."""
+    """Return the absolute path of the controller's state directory."""
     state_home = os.environ.get("XDG_STATE_HOME") or os.path.expanduser("~/.local/state")
-    return Path(state_home, "keyops-controller")
+    return Path(state_home, "keyops-controller").absolute()

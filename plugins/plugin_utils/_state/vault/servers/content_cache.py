@@ -7,7 +7,7 @@
 - An entry is returned only for the version that the caller names, which a scan has just reported. The cache never
   shows that an object exists.
 - It holds no ciphertext: neither sealed keys and shares, nor the requests and approvals that can contain shares.
-- It only saves time. A damaged entry is ignored, a damaged file is removed, and a file that cannot be used, or that
+- It only saves time. A damaged entry is ignored, a damaged file is replaced, and a file that cannot be used, or that
   another user could change, is left alone.
 """
 
@@ -48,9 +48,10 @@ class ContentCache:
     def __init__(self, vault_identity: str, is_writable: bool) -> None:
         """Prepare the cache of the vault that a text identifies. A cache that is not writable changes no file."""
         digest = hashlib.sha256(vault_identity.encode()).hexdigest()
-        self._path = get_state_directory().absolute() / "contents" / f"{digest[:16]}.db"
+        self._path = get_state_directory() / "contents" / f"{digest[:16]}.db"
         self._is_writable = is_writable
         self._is_usable = True
+        self._may_start_again = True
         self._database: sqlite3.Connection | None = None
 
     def close(self) -> None:
@@ -108,7 +109,10 @@ class ContentCache:
 
     @contextmanager
     def _giving_up_on_errors(self) -> Iterator[None]:
-        """End the use of the cache if a block fails. The server has the same information."""
+        """End the use of the cache if a block fails, but start a new file after the first damaged one.
+
+        The server has the same information.
+        """
         try:
             yield
         except (KeyopsError, OSError, sqlite3.Error, UnicodeError) as error:
@@ -117,6 +121,8 @@ class ContentCache:
             if self._is_writable and _shows_damage(error):
                 with suppress(OSError):
                     os.remove(self._path)
+                    self._is_usable = self._may_start_again
+                    self._may_start_again = False
 
 
 def _shows_damage(error: Exception) -> bool:

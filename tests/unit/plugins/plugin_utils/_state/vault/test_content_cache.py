@@ -116,3 +116,22 @@ def test_a_state_directory_that_cannot_be_created_only_costs_time(tmp_path):
     store()
 
     assert read() == {}
+
+
+def test_the_run_that_removes_a_damaged_file_starts_one_new_file():
+    store()
+    path = find_file()
+    with closing(ContentCache("vault", is_writable=True)) as cache:
+        for expected in (CONTENTS, {}):
+            path.write_bytes(b"no database" * 100)
+            assert cache.read(VERSIONS) == {}
+            cache.store(ENTRIES)
+            cache.close()
+            assert read(is_writable=False) == expected
+
+
+def test_a_relative_state_home_is_below_the_working_directory(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("XDG_STATE_HOME", "relative")
+
+    assert get_state_directory() == tmp_path / "relative/keyops-controller"
