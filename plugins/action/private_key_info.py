@@ -6,6 +6,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from typing import Any
 
@@ -24,6 +25,9 @@ from ..plugin_utils._ansible.module_runner import require_evaluated
 from ..plugin_utils._custody.disks import declared_disks
 from ..plugin_utils._oversight.host_survey import search_scope
 from ..plugin_utils._tasks.private_key_info import run
+
+#: The option ``search`` in a validation error: ``search.max_file`` or ``found in 'search'``.
+_SEARCH_OPTION = re.compile(r"(?<![\w./])search(?=\.\w)|(?<=found in ')search\b|(?<=found in )search\b")
 
 
 class ActionModule(LifecycleAction):
@@ -50,15 +54,20 @@ class ActionModule(LifecycleAction):
             if not variables.can_evaluate_keys():
                 require_evaluated(self._user_options)  # reports the cause
         except OptionError as error:
-            refusal = self._finish(self._add_failure_context(Failure.of_error(error).build_result()))
-            return {**refusal, "_audit": {"is_refused": True, "steps": []}}
+            # The role fails the host because this result lacks ``_audit``.
+            return self._finish(self._add_failure_context(Failure.of_error(error).build_result()))
         self._reports_finding = True
         result = super()._run_and_catch_errors()
-        return {**result, "_audit": {"is_refused": False, "steps": variables.list_steps()}}
+        return {**result, "_audit": {"steps": variables.list_steps()}}
 
     def _validate_options(self) -> dict[str, Any]:
         self._user_options = search_scope.drop_other_options(self._user_options)
-        return super()._validate_options()
+        try:
+            return super()._validate_options()
+        except OptionError as error:
+            if not self._reports_finding or not _SEARCH_OPTION.search(str(error)):
+                raise
+            raise OptionError(_SEARCH_OPTION.sub("keyops_audit_search", str(error))) from error
 
     def _open_vault(self, name: str, options: dict[str, Any] | None) -> Any:
         """Open the vault only for ``volumes``: one from ``module_defaults`` may not exist yet."""

@@ -20,12 +20,15 @@ from ansible.module_utils.common.yaml import yaml_load
 from ansible.module_utils.parsing.convert_bool import boolean
 
 from ...module_utils._base.errors import OptionError
+from ...module_utils._base.formats import periods
+from .._items import typed_times
 from .ansible_internals import evaluate
 
 _SPEC_FILE = Path(__file__).parents[3] / "roles/audit/meta/argument_specs.yml"
 #: The argument spec lists ``keyops_keys`` and ``keyops_vault`` under these names.
 _KEYS = "__keyops_keys"
 _VAULT = "__keyops_vault"
+_PERIOD = "keyops_audit_expiring_within"
 #: The variables that are read for each host. A wrong value fails only that host.
 _HOST_VARIABLES = frozenset(
     {
@@ -52,6 +55,11 @@ class AuditVariables:
     def validate_fleet_settings(self) -> None:
         """Raise OptionError if a setting for the whole fleet has a wrong value."""
         self._validate(name for name in _read_options() if name not in _HOST_VARIABLES)
+        period = self._evaluate(_PERIOD)
+        if isinstance(period, (str, int)) and str(period).strip():
+            # The module fleet_audit reads the period again, and shows the warnings.
+            canonical = typed_times.read_period(str(period), _PERIOD, "expiring_within", lambda _warning: None)
+            periods.parse_duration(canonical, _PERIOD)
 
     def validate_all(self) -> None:
         """Raise OptionError if any variable has a wrong value."""

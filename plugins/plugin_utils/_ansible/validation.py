@@ -6,6 +6,7 @@
 
 from __future__ import annotations
 
+import re
 from typing import Any
 
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
@@ -16,6 +17,9 @@ from ...module_utils._base.errors import OptionError
 from ...module_utils._protocol.common import ArgumentSpec
 from .._items import typed
 from . import duty_logins
+
+#: An internal option in Ansible's sorted list of the supported ones, where it comes before the public options.
+_INTERNAL_OPTION = re.compile(r"\b_\w+, ")
 
 
 def read(spec: ArgumentSpec, given: dict[str, Any]) -> tuple[dict[str, Any], list[str]]:
@@ -56,8 +60,10 @@ def _unmark_dictionaries(spec: ArgumentSpec) -> ArgumentSpec:
 
 
 def _format_validation_error(error: Exception) -> str:
-    """Return Ansible's message about an invalid option, adding the word "unsupported" where Ansible omits it."""
+    """Return Ansible's message about an invalid option, with the word "unsupported" and no internal options."""
     message = str(error)
-    if isinstance(error, UnsupportedError) and "nsupported" not in message:
-        return f"unsupported option {message}"
-    return message
+    if not isinstance(error, UnsupportedError):
+        return message
+    unsupported, separator, supported = message.partition("Supported parameters include: ")
+    message = unsupported + separator + _INTERNAL_OPTION.sub("", supported)
+    return message if "nsupported" in message else f"unsupported option {message}"

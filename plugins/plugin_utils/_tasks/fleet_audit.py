@@ -51,7 +51,7 @@ from .._oversight.audit import (
     vault_facts,
     vouching,
 )
-from .._oversight.audit.finding_kinds import LOG_WENT_BACK, PLACE_NOT_AUDITED
+from .._oversight.audit.finding_kinds import LOG_WENT_BACK, PLACE_NOT_AUDITED, REPAIR_STATE
 from .._oversight.audit.fleet_facts import AuditTime, Finding, ObservedVault
 from .._oversight.audit.proof_of_signing import Evidence
 from .._oversight.audit.vault_facts import ACTION
@@ -498,7 +498,7 @@ def _find_rollback(task: _Task, acknowledged: Set[str]) -> list[Finding]:
     try:
         lost = {head.digest for head in known_heads.find_missing_heads(task.required_vault)}
     except StateError as error:
-        return [Finding(PLACE_NOT_AUDITED, location=paths.EVENTS, detail=str(error))]
+        return [Finding(PLACE_NOT_AUDITED, location=paths.EVENTS, detail=str(error), remedy=REPAIR_STATE)]
     if not lost or lost & acknowledged:
         return []
 

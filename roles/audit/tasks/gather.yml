@@ -20,4 +20,6 @@
     _people: "{{ lookup('ansible.builtin.varnames', '^keyops_people$') | length > 0 }}"  # the list itself is not evaluated
   register: __keyops_audit_gathered
   ignore_unreachable: true
-  failed_when: __keyops_audit_gathered['_audit'].is_refused | default(false)
+  failed_when:
+    - __keyops_audit_gathered['_audit'] is not defined
+    - __keyops_audit_gathered.error_class | default('') == 'OptionError'

@@ -26,9 +26,13 @@ def fleet(tmp_path: Path) -> CountedFleet:
     return fleet
 
 
-def list_unaudited_hosts(fleet: CountedFleet) -> set[str]:
+def read_findings(fleet: CountedFleet, kind: str) -> dict[str, dict]:
     audit = json.loads(Path(fleet.shared["keyops_audit_dir"], "audit.json").read_text())
-    return {finding["host"] for finding in audit["findings"] if finding["id"] == "KL026"}
+    return {finding["host"]: finding for finding in audit["findings"] if finding["id"] == kind}
+
+
+def list_unaudited_hosts(fleet: CountedFleet) -> set[str]:
+    return set(read_findings(fleet, "KL026"))
 
 
 def test_a_wrong_setting_of_the_fleet_is_refused_before_any_scan(fleet: CountedFleet) -> None:
@@ -36,6 +40,10 @@ def test_a_wrong_setting_of_the_fleet_is_refused_before_any_scan(fleet: CountedF
 
     assert "keyops_audit_fail_at must be one of info, low," in outcome.failures[0]["msg"]
     assert "private_key_info" not in outcome.output
+
+    outcome = fleet.measure(Run("audit", {"keyops_audit_expiring_within": "soon"})).outcome
+
+    assert "keyops_audit_expiring_within: 'soon' is not a valid period" in outcome.failures[0]["msg"]
 
 
 def test_a_wrong_value_fails_only_its_host_and_is_not_shown(fleet: CountedFleet) -> None:
@@ -51,14 +59,25 @@ def test_a_wrong_value_fails_only_its_host_and_is_not_shown(fleet: CountedFleet)
     assert "keyops_audit_fix must be true or false" in failure["msg"]
     assert "keyops_audit_search must be a dictionary" in failure["msg"]
     assert "secret-pin" not in outcome.screen
+    assert "_audit" not in failure
+    finding = read_findings(fleet, "KL026")["host1"]
+    assert finding["detail"].startswith("keyops_audit_")
+    assert finding["remedy"].startswith("Correct the variable")
     assert list_unaudited_hosts(fleet) == {"host1"}
 
 
 def test_a_failed_scan_is_only_a_finding(fleet: CountedFleet) -> None:
     fleet.hosts["host1"]["keyops_audit_search"] = {"max_seconds": "many"}
+    fleet.hosts["host0"]["keyops_audit_search"] = {"max_file": 5}
+    fleet.hosts["ca"]["keyops_audit_paths"] = [str(fleet.directory / "absent")]
 
     assert fleet.measure(Run("audit")).outcome.succeeded
-    assert list_unaudited_hosts(fleet) == {"host1"}
+    findings = read_findings(fleet, "KL026")
+    assert set(findings) == {"host0", "host1"}
+    assert "keyops_audit_search.max_file." in findings["host0"]["detail"]
+    assert " _files" not in findings["host0"]["detail"]
+    assert "keyops_audit_search" in findings["host1"]["detail"]
+    assert read_findings(fleet, "KL027")["ca"]["remedy"].startswith("Correct the path")
 
 
 def test_a_later_host_gets_the_steps_that_only_it_asks_for(fleet: CountedFleet) -> None:

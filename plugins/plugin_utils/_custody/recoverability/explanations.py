@@ -48,9 +48,8 @@ def explain_obstacle(assessed: Recoverability, roster: Roster) -> Cause:
         return Cause("marked as destroyed, but the ciphertext is still in the vault", remedy)
     if assessed.obstacle == assessment.DAMAGED:
         text = "the sealed key or too many shares are missing or damaged" if key.revisions else "no valid record"
-        return Cause(
-            text, f"Restore the vault from a backup. {_advise_archiving(key)} {_advise_write_off()}", is_final=True
-        )
+        restore = "Restore the vault from a backup. On a vault server, first try the command bao kv undelete."
+        return Cause(text, f"{restore} {_advise_archiving(key)} {_advise_write_off()}", is_final=True)
 
     if key.freeze and assessment.is_beyond_recovery(key, roster):
         write_off = offer("Write it off: run the playbook agents with keyops_write_off and keyops_reason.", "write_off")

@@ -33,7 +33,9 @@ def add(
         delivered = deliveries.read(vault, observed.survey.archives, observed.events, ahead_by_host)
     except VaultForbidden:
         detail = "this credential may not list people and delivered certificates; use the auditor's"
-        omission = Finding(finding_kinds.PLACE_NOT_AUDITED, detail=detail, subject="deliveries")
+        omission = Finding(
+            finding_kinds.PLACE_NOT_AUDITED, detail=detail, subject="deliveries", remedy=finding_kinds.USE_AUDITOR
+        )
         return replace(observed, findings=(*observed.findings, omission))
 
     findings = [*_find_expiring(delivered), *_find_waiting(delivered.people.by_id.values(), hosts)]

@@ -55,7 +55,16 @@ PARTS = {
         Part("Have the agent move post-quantum.pem away and run the playbook enrol again", "renew_agent"),
     ),
     kinds.RECEIPT_WITHOUT_RECORD: (Part("While the key still exists, archive it again", "run", _ARCHIVE),),
-    kinds.HOST_NOT_AUDITED: (Part("Find out why the host was unreachable", "reach_host", {"host": "{host}"}),),
+    kinds.HOST_NOT_AUDITED: (
+        Part("Find out why the host was unreachable", "reach_host", {"host": "{host}"}),
+        Part(kinds.CORRECT_VARIABLE, "correct"),
+    ),
+    kinds.PLACE_NOT_AUDITED: (
+        Part(kinds.PLACE_NOT_AUDITED.remedy, "investigate"),
+        Part(kinds.CORRECT_PATH, "correct"),
+        Part(kinds.USE_AUDITOR, "investigate"),
+        Part(kinds.REPAIR_STATE, "investigate"),
+    ),
     kinds.ARCHIVE_INCOMPLETE: (Part("archive the key again while it exists", "run", _ARCHIVE),),
     kinds.KEY_FROZEN: (_REPLACE,),
     kinds.KEY_LOST: _LOST,

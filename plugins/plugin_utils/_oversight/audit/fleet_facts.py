@@ -33,7 +33,7 @@ def _intern(text: str) -> str:
 @functools.lru_cache(maxsize=1024)
 def _capitalize_first(text: str) -> str:
     """Capitalize the first letter and leave the rest unchanged. Equal results share their memory."""
-    if text.startswith("ml-"):  # the name of an algorithm
+    if text.startswith(("ml-", "keyops_")):  # the name of an algorithm or a variable
         return text
     return text[:1].upper() + text[1:]
 

@@ -14,7 +14,7 @@ from ..._ansible.hsm_keys import ReadSharedKeys
 from ..._state.ledger.obligations import Obligation
 from ..._state.vault.contract import Vault
 from ..status import incident_steps
-from .finding_kinds import INCIDENT_UNFINISHED, PLACE_NOT_AUDITED
+from .finding_kinds import INCIDENT_UNFINISHED, PLACE_NOT_AUDITED, USE_AUDITOR
 from .fleet_facts import Finding, ObservedVault
 
 
@@ -30,7 +30,7 @@ def add(
         steps = incident_steps.find(vault, observed.survey, hosts, read_shared_keys)
     except VaultForbidden:
         detail = "this credential may not list unfinished incidents; use the auditor's"
-        omission = Finding(PLACE_NOT_AUDITED, detail=detail, subject="incidents")
+        omission = Finding(PLACE_NOT_AUDITED, detail=detail, subject="incidents", remedy=USE_AUDITOR)
         return replace(observed, findings=(*observed.findings, omission))
 
     findings = [_build_finding(step, hosts, inventory) for step in steps]

@@ -29,6 +29,8 @@ _MISSING_DIRECTORY_SEVERITY = "medium"
 _MOVED_KEY_SEVERITY = "medium"
 #: The names of the options of private_key_info that can stop a search early.
 _SEARCH_LIMIT = re.compile(r"search\.max_(?:files|seconds|results)")
+#: The errors about a wrong value in one of the role's variables (audit_variables.py, and the action private_key_info).
+_WRONG_VARIABLE = re.compile(r"^keyops_\w+ must be |\bkeyops_audit_search\b")
 _UNREACHED = (
     "Attach its token and correct its item, or run the audit as a user who may enter its directory. If the token is "
     "broken, replace it and run provision, which reports the key as lost."
@@ -75,7 +77,8 @@ def evaluate(hosts: Sequence[HostSurvey], vault: ObservedVault | None, inventory
 
 def _report_not_audited(host: HostSurvey, reason: str) -> Finding:
     if reason != host.unreadable_lists:
-        return Finding(finding_kinds.HOST_NOT_AUDITED, host.name, detail=reason)
+        remedy = finding_kinds.CORRECT_VARIABLE if _WRONG_VARIABLE.search(reason) else ""
+        return Finding(finding_kinds.HOST_NOT_AUDITED, host.name, detail=reason, remedy=remedy)
     detail = f"the keys of a role were not audited: {reason}"
     remedy = "Correct the role's list or its line, and run the audit again."
     return Finding(finding_kinds.HOST_NOT_AUDITED, host.name, detail=detail, subject="lists", remedy=remedy)
@@ -209,7 +212,8 @@ def _report_skipped(host: HostSurvey, path: str, reasons: Sequence[str], hides_a
         return Finding(
             finding_kinds.PLACE_NOT_AUDITED, host.name, path, detail=detail, severity="high", remedy=_UNREACHED
         )
-    return Finding(finding_kinds.PLACE_NOT_AUDITED, host.name, path, detail=detail, severity=severity)
+    remedy = finding_kinds.CORRECT_PATH if NOT_A_DIRECTORY in reasons else ""
+    return Finding(finding_kinds.PLACE_NOT_AUDITED, host.name, path, detail=detail, severity=severity, remedy=remedy)
 
 
 def _find_unchecked(

@@ -34,7 +34,7 @@ def add(vault: Vault, observed: ObservedVault, hosts: Sequence[HostSurvey], inve
         findings = list(_find(vault, observed, found, wanted_ids, inventory))
     except VaultForbidden as error:
         detail = f"it was not checked whether archived keys were overwritten: {error}"
-        findings = [Finding(finding_kinds.PLACE_NOT_AUDITED, detail=detail)]
+        findings = [Finding(finding_kinds.PLACE_NOT_AUDITED, detail=detail, remedy=finding_kinds.USE_AUDITOR)]
     return replace(observed, findings=(*observed.findings, *findings))
 
 

@@ -48,7 +48,7 @@ def add(
             unsearched_ids.update(_list_unsearched(host, keys))
     except VaultForbidden as error:
         detail = f"the keys that are not in keyops_keys were not checked: {error}"
-        findings.append(Finding(finding_kinds.PLACE_NOT_AUDITED, detail=detail))
+        findings.append(Finding(finding_kinds.PLACE_NOT_AUDITED, detail=detail, remedy=finding_kinds.USE_AUDITOR))
     return replace(observed, findings=(*observed.findings, *findings), unsearched_ids=frozenset(unsearched_ids))
 
 

@@ -43,7 +43,8 @@ def add_vault_facts(
         crls = crl_findings.find(vault, keys, recorded, delivered, ca_files)
     except VaultForbidden as error:
         detail = f"revocations and rollbacks were not checked: {error}"
-        return replace(observed, findings=(*observed.findings, Finding(finding_kinds.PLACE_NOT_AUDITED, detail=detail)))
+        omission = Finding(finding_kinds.PLACE_NOT_AUDITED, detail=detail, remedy=finding_kinds.USE_AUDITOR)
+        return replace(observed, findings=(*observed.findings, omission))
 
     rolled_back: set[tuple[str, str]] = set()
     reassigned: set[tuple[str, str]] = set()  # only a run sees an owner that the host's variables name

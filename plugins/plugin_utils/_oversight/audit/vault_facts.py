@@ -10,6 +10,7 @@ The vault is read page by page, so a large one needs little memory beyond its ar
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
 from itertools import islice
 from typing import Any
 
@@ -143,7 +144,10 @@ def _read_replacements_if_allowed(vault: Vault, findings: list[Finding]) -> Repl
 
 def _build_forbidden_finding(prefix: str) -> Finding:
     """Build the finding for a vault prefix that the audit's credential may not list."""
-    return _build_finding(finding_kinds.PLACE_NOT_AUDITED, prefix, "this credential may not list it; use the auditor's")
+    finding = _build_finding(
+        finding_kinds.PLACE_NOT_AUDITED, prefix, "this credential may not list it; use the auditor's"
+    )
+    return replace(finding, remedy=finding_kinds.USE_AUDITOR)
 
 
 def _find_keys_without_post_quantum_layer(

@@ -184,7 +184,7 @@ def verify(
         signing_certificates: DER certificates. A signed event must verify with one of them.
         since: The number of the first event to return. All events are checked.
     """
-    expected = tuple(expected_heads)
+    expected = tuple(dict.fromkeys(expected_heads))  # several sources may have noted the same head
     expected_numbers = {head.number for head in expected}
     verifier = event_check.LogVerifier(signing_certificates, since, expected_numbers)
     for path, content in paging.walk_objects(vault, paths.EVENTS, event_check.PAGE):

@@ -173,6 +173,7 @@ def test_finds_a_cut_off_tail(filled):
         filled.tamper(paths.event(number), None)
     assert kinds(verify(filled)) == []
     assert kinds(verify(filled, [seen])) == [("cut_off", 10)]
+    assert kinds(verify(filled, [seen, seen])) == [("cut_off", 10)]
     say(filled)
     say(filled)
     assert kinds(verify(filled)) == []
