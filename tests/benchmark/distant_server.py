@@ -20,9 +20,10 @@ import socket
 import ssl
 import time
 from asyncio import StreamReader, StreamWriter
+from dataclasses import dataclass
 from pathlib import Path
 
-from vaults.openbao_cluster import Cluster
+from vaults.openbao_cluster import Cluster, Node
 
 ROUND_TRIP = 0.020
 _LOOPBACK = "127.0.0.1"
@@ -31,6 +32,13 @@ _CHUNK = 1 << 16
 _BAN = re.compile(rb"(POST|PUT) \S+/data/freezes/ban/")
 #: How a connection ends when a worker exits, or ignores that the server has closed an idle connection.
 _DISCONNECTED = (ConnectionError, TimeoutError, asyncio.IncompleteReadError)
+
+
+@dataclass
+class _Reply:
+    """The bytes that the server has sent on a connection since the last request."""
+
+    size: int = 0
 
 
 class DistantServer(Cluster):
@@ -45,6 +53,10 @@ class DistantServer(Cluster):
         self._requests = context.RawValue("Q", 0)
         #: The number of the first request that has written a ban since this value was 0.
         self.first_ban = context.RawValue("Q", 0)
+        #: The bytes of the largest reply since this value was 0.
+        self.largest_reply = context.RawValue("Q", 0)
+        #: The method and path of each request, one in each line.
+        self.request_log = self.folder / "requests.log"
         self._relay = context.Process(target=lambda: asyncio.run(self._serve()), daemon=True)
 
     @property
@@ -62,10 +74,10 @@ class DistantServer(Cluster):
         self._relay.join()
         self.down()
 
-    def _configure(self, node: dict, nodes: list[dict]) -> None:
-        super()._configure(node, nodes)
-        file = self.folder / node["name"] / "config.json"
+    def start(self, node: Node) -> None:
+        file = node.folder / "config.json"
         file.write_text(json.dumps({**json.loads(file.read_text()), "api_addr": self.url}))
+        super().start(node)
 
     async def _serve(self) -> None:
         tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
@@ -74,7 +86,8 @@ class DistantServer(Cluster):
             listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)  # Nagle's algorithm would add 40 ms
         delaying = await asyncio.start_server(self._delay_connection, sock=self._delaying, backlog=_BACKLOG)
         counting = await asyncio.start_server(self._count_connection, sock=self._counting, backlog=_BACKLOG, ssl=tls)
-        await asyncio.gather(delaying.serve_forever(), counting.serve_forever())
+        with self.request_log.open("ab", buffering=0) as self._log:
+            await asyncio.gather(delaying.serve_forever(), counting.serve_forever())
 
     async def _delay_connection(self, from_client: StreamReader, to_client: StreamWriter) -> None:
         await asyncio.sleep(ROUND_TRIP)  # the TCP handshake
@@ -85,15 +98,27 @@ class DistantServer(Cluster):
 
     async def _count_connection(self, from_client: StreamReader, to_client: StreamWriter) -> None:
         from_server, to_server = await asyncio.open_connection(_LOOPBACK, self.nodes[0].port, ssl=self._context)
-        await asyncio.gather(self._forward_requests(from_client, to_server), _forward(from_server, to_client, 0))
+        reply = _Reply()
+        await asyncio.gather(
+            self._forward_requests(from_client, to_server, reply), self._forward_replies(from_server, to_client, reply)
+        )
 
-    async def _forward_requests(self, reader: StreamReader, writer: StreamWriter) -> None:
+    async def _forward_replies(self, reader: StreamReader, writer: StreamWriter, reply: _Reply) -> None:
+        with contextlib.closing(writer), contextlib.suppress(*_DISCONNECTED):
+            while (chunk := await reader.read(_CHUNK)) and not writer.is_closing():
+                reply.size += len(chunk)
+                self.largest_reply.value = max(self.largest_reply.value, reply.size)
+                writer.write(chunk)
+
+    async def _forward_requests(self, reader: StreamReader, writer: StreamWriter, reply: _Reply) -> None:
         with contextlib.closing(writer), contextlib.suppress(*_DISCONNECTED):
             while True:
                 header = await reader.readuntil(b"\r\n\r\n")
                 length = re.search(rb"(?im)^content-length: *(\d+)", header)
                 body = await reader.readexactly(int(length[1]) if length else 0)
                 self._requests.value += 1
+                self._log.write(header.partition(b" HTTP/")[0] + b"\n")
+                reply.size = 0
                 if not self.first_ban.value and _BAN.match(header):
                     self.first_ban.value = self._requests.value
                 writer.write(header + body)

@@ -2,209 +2,181 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The HTTP requests of the playbooks ``compromise`` and ``request``, in an OpenBao vault with a long history.
+"""The HTTP requests of reports, retirements and incidents, in an OpenBao vault with a long history.
 
-    tests/tools/with-env python tests/benchmark/incident.py [--generations 100 1000] [--baseline COMMIT]
+    tests/tools/with-env python tests/benchmark/incident.py [--generations 100 1000] [--runs PLAYBOOK ...]
+        [--baseline COMMIT] [--keep DIRECTORY]
 
-A generation is one host's signing key and archived key, with their certificates from a file CA. Each host has five
-generations. The real modules create them in this process, in a SQLite vault that is then copied to the server.
+served_history.py describes the vault. The inventory has three local hosts, or one for the audit. Each playbook of each
+version starts with a new copy of the same vault and hosts, on a controller without state. Some playbooks then run
+again on that controller.
 
-The inventory has three local hosts: one is compromised, one has lost its archived key, and one is only searched. Every
-run starts on a controller without state. A baseline runs on the same vault, with three other hosts.
+``--keep`` saves the time to build a history again. The agents' certificates in a kept history expire after 30 days.
+
+How ``status`` grows with the history:
+
+    tests/tools/with-env python tests/benchmark/incident.py --generations 1000 10000 --runs status
 """
 
 from __future__ import annotations
 
 import argparse
 import json
-import subprocess
 import sys
-import tempfile
-from dataclasses import dataclass
-from itertools import islice
+from collections.abc import Iterator
 from pathlib import Path
 
-from measure import BUILD, CHECKOUT, FOLDER, OURS, export_commit, fresh_folder
+from measure import BUILD, CHECKOUT, FOLDER, export_commit, fresh_folder
 
 sys.path[:0] = [str(BUILD / "collections"), str(CHECKOUT / "tests" / "lib")]
 
 import goals
-from distant_server import DistantServer
-from faults.outside import key_id
-from issuers.authorities import authority
-from plays import story
-from vaults import openbao_duties
+import served_history
+from history_controller import Controller, Cost
+from served_history import HOSTS, History
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import paths
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import alarms, standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault import paging
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
-#: The requests of ``compromise``, with up to 1,000 generations.
-FIRST_BAN_GOAL = 500
-TOTAL_GOAL = 10_000
-_GENERATIONS_PER_HOST = 5
-_HOSTS_PER_VERSION = 3
+#: The most requests of each row, with up to ``GOALS_APPLY_UP_TO`` generations.
+GOALS = {
+    "status, without state": 10_000,
+    "status, the second time": 500,
+    "audit, the second time": 500,
+    "agents --check, after a real run": 500,
+    "compromise, up to the first ban": 500,
+    "compromise, in all": 10_000,
+    "retire_host, without state": 10_000,
+}
+GOALS_APPLY_UP_TO = 1000
+_COMPROMISED_HOST, _HOST_WITH_LOST_KEY, _AUDITED_HOST = HOSTS
+_TIMES = ("without state", "the second time")
+
+#: The name of each row, with a run's cost or a number of requests.
+Rows = Iterator[tuple[str, Cost | int]]
 
 
-@dataclass(frozen=True)
-class History:
-    """A fleet with a SQLite vault. ``key_ids`` has all keys that each host has ever had."""
-
-    scene: story.Scene
-    issuer: dict
-    key_ids: dict[str, set[str]]
+def _measure_status(history: History, collections: Path) -> Rows:
+    controller = Controller(history, collections)
+    for time in _TIMES:
+        yield f"status, {time}", controller.play("status", "auditor", rf"\b{history.generations} recoverable")
 
 
-def _declare_keys(directory: Path) -> list[dict]:
-    keys = []
-    for name, usage in (("mail", "key_agreement"), ("www", "authentication")):
-        request = {"path": f"{directory}/{name}.csr", "subject": f"CN={name}"}
-        keys.append({"key": f"{directory}/{name}.key", "usage": usage, "algorithm": "ec-p256", "request": request})
-    return keys
-
-
-def build_history(directory: Path, generations: int) -> History:
-    """Provision and rotate hosts until the vault has this many generations."""
-    scene = story.create_scene(directory)
-    ca = authority(directory / "ca", days=900)
-    issuer = {"authority": {"key": str(ca.key), "certificate": str(ca.certificate)}}
-    key_ids = {}
-    for number in range(generations // _GENERATIONS_PER_HOST):
-        host = scene.machine(f"host{number}")
-        keys = _declare_keys(host.folder)
-        options = {"keys": keys, "issuer": issuer, "key_owner": host.name, "recovery_groups": scene.groups()}
-        host.run("provisioned_keys", **options)
-        current = [key_id(Path(item["key"])) for item in keys]
-        key_ids[host.name] = set(current)
-        for _rotation in range(1, _GENERATIONS_PER_HOST):
-            host.run("rotated_keys", key_ids=current, **options)
-            current = [key_id(Path(item["key"])) for item in keys]
-            key_ids[host.name].update(current)
-    return History(scene, issuer, key_ids)
-
-
-def _copy_vault(path: Path, options: dict) -> None:
-    with open_vault({"backend": "sqlite", "path": str(path)}) as source, open_vault(options) as target:
-        for prefix in paths.PREFIXES:
-            objects = paging.walk_objects(source, f"{prefix}/", 500)
-            while batch := dict(islice(objects, 500)):
-                target.create(batch)
-
-
-@dataclass(frozen=True)
-class Version:
-    """One version of the collection, with its own three hosts of a history that is on the server."""
-
-    name: str
-    collections: Path
-    hosts: list[str]
-    history: History
-    server: DistantServer
-    logins: openbao_duties.Server
-
-    def measure_request(self, situation: str) -> None:
-        """Request a host's lost key. The situation is also the reason, so that each request is new."""
-        host = self.hosts[1]
-        (self.history.scene.folder / host / "mail.key").unlink(missing_ok=True)
-        variables = {"keyops_host": host, "keyops_reason": situation}
-        requests = self._play("request", "restorer", variables, "keyops-agent answer")
-        print(f"{self.name}, request {situation}: {requests} requests", flush=True)
-
-    def measure_compromise(self) -> tuple[int, int]:
-        """Report a host as compromised, and return the requests up to the first ban, and all requests."""
-        host = self.hosts[0]
-        before = self.server.requests
-        self.server.first_ban.value = 0
-        variables = {"keyops_compromised_host": host, "keyops_reason": "intrusion"}
-        requests = self._play("compromise", "migrator", variables, '"Revoked:"')
-        with open_vault(self.logins.log_in("auditor"), True) as vault:
-            if standing.list_banned_with_host(vault, host) != self.history.key_ids[host]:
-                sys.exit(f"{self.name} has not banned exactly the keys of {host}.")
-        first_ban = self.server.first_ban.value - before
-        print(f"{self.name}, compromise: first ban after {first_ban} of {requests} requests", flush=True)
-        return first_ban, requests
-
-    def _play(self, playbook: str, duty: str, variables: dict, evidence: str) -> int:
-        """Return the requests of a run. Its output shows success, because ``compromise`` fails until a rebuild."""
-        directory = Path(tempfile.mkdtemp(dir=self.history.scene.folder))
-        inventory = directory / "inventory.json"
-        inventory.write_text(json.dumps(self._build_inventory(duty)))
-        command = [OURS.programs / "ansible-playbook", "-i", inventory, f"keyops.lifecycle.{playbook}"]
-        environment = {"ANSIBLE_COLLECTIONS_PATH": str(self.collections), "XDG_STATE_HOME": str(directory)}
-        before = self.server.requests
-        done = subprocess.run(
-            [*command, "-e", json.dumps(variables)],
-            cwd=directory,
-            env=OURS.environment | environment,
-            stdin=subprocess.DEVNULL,
-            capture_output=True,
-            text=True,
-            check=False,
+def _measure_audit(history: History, collections: Path) -> Rows:
+    controller = Controller(history, collections, [_AUDITED_HOST])
+    for time in _TIMES:
+        yield (
+            f"audit, {time}",
+            controller.play("audit", "auditor", rf"Archived keys: {history.generations} recoverable"),
         )
-        if evidence not in done.stdout:
-            sys.exit(f"{done.stdout[-4000:]}{done.stderr}\n{playbook}: the output lacks {evidence!r}")
-        return self.server.requests - before
-
-    def _build_inventory(self, duty: str) -> dict:
-        hosts = {}
-        for host in self.hosts:
-            directory = self.history.scene.folder / host
-            hosts[host] = {
-                "keyops_keys": _declare_keys(directory),
-                "keyops_state_dir": str(directory / "state"),
-                "keyops_audit_paths": [str(directory)],
-            }
-        variables = {
-            "ansible_connection": "local",
-            "ansible_python_interpreter": sys.executable,
-            "keyops_audit_crypttab": "",
-            "keyops_issuer": self.history.issuer,
-            "keyops_recovery_groups": self.history.scene.groups(),
-            "keyops_vault": {**self.logins.log_in(duty), "url": self.server.url, "connections": 16},
-        }
-        return {"all": {"hosts": hosts, "vars": variables}}
 
 
-def measure_history(history: History, collections: dict[str, Path]) -> None:
-    """Copy a history to a new server, and measure each named collection on it. The goals apply to the first."""
-    with DistantServer(history.scene.folder / "openbao") as server:
-        logins = openbao_duties.Server(server, history.scene.agents)
-        _copy_vault(history.scene.vault_path, logins.log_in("migrator"))
-        unused_hosts = iter(history.key_ids)
-        versions = []
-        for name, directory in collections.items():
-            hosts = list(islice(unused_hosts, _HOSTS_PER_VERSION))
-            versions.append(Version(name, directory, hosts, history, server, logins))
+def _measure_request(history: History, collections: Path) -> Rows:
+    def request(reason: str) -> Cost:
+        variables = json.dumps({"keyops_host": _HOST_WITH_LOST_KEY, "keyops_reason": reason})
+        controller = Controller(history, collections)
+        return controller.play("request", "restorer", "keyops-agent answer", "-e", variables)
 
-        for version in versions:
-            version.measure_request("before agents has ever run")
-        with open_vault(logins.log_in("migrator")) as vault:
-            alarms.add_logged(vault, {})  # the marker that the playbook agents writes
-        for version in versions:
-            version.measure_request("after agents has run")
-        counts = [version.measure_compromise() for version in versions]
-    first_ban, total = counts[0]
-    goals.tell_most("requests up to the first ban", first_ban, FIRST_BAN_GOAL)
-    goals.tell_most("requests of compromise", total, TOTAL_GOAL)
+    (history.scene.folder / _HOST_WITH_LOST_KEY / "mail.key").unlink()
+    yield "request, before agents has ever run", request("the first request")
+    _write_marker_of_agents(history)
+    yield "request, after agents has run", request("the second request")
+
+
+def _measure_agents(history: History, collections: Path) -> Rows:
+    _write_marker_of_agents(history)
+    for agent in history.scene.agents:  # otherwise, the playbook would write letters that ask for these proofs
+        agent.prove(history.scene.vault_path, vault=history.logins.log_in(agent.name))
+    controller = Controller(history, collections)
+    unchanged = r"localhost .* changed=0 "
+    yield "agents --check, without state", controller.play("agents", "migrator", unchanged, "--check")
+    controller.play("agents", "migrator", unchanged)  # a run in check mode leaves no state on the controller
+    yield "agents --check, after a real run", controller.play("agents", "migrator", unchanged, "--check")
+
+
+def _measure_retirement(history: History, collections: Path) -> Rows:
+    _write_marker_of_agents(history)
+    controller = Controller(history, collections)
+    for row, host in (("without state", HOSTS[2]), ("the next host", HOSTS[1])):
+        variables = json.dumps({"keyops_host": host, "keyops_reason": "replaced"})
+        cost = controller.play("retire_host", "migrator", '"Revoked:"', "-e", variables)
+        if any((history.scene.folder / host).glob("*.key*")):
+            sys.exit(f"retire_host has left keys on {host}.")
+        yield f"retire_host, {row}", cost
+
+
+def _measure_compromise(history: History, collections: Path) -> Rows:
+    _write_marker_of_agents(history)
+    variables = json.dumps({"keyops_compromised_host": _COMPROMISED_HOST, "keyops_reason": "intrusion"})
+    before = history.server.requests
+    history.server.first_ban.value = 0
+    controller = Controller(history, collections)
+    # The playbook fails until the host is rebuilt.
+    cost = controller.play("compromise", "migrator", '"Revoked:"', "-e", variables, must_succeed=False)
+    with open_vault(history.logins.log_in("auditor"), True) as vault:
+        if standing.list_banned_with_host(vault, _COMPROMISED_HOST) != set(history.key_ids[_COMPROMISED_HOST]):
+            sys.exit(f"compromise has not banned exactly the keys of {_COMPROMISED_HOST}.")
+    yield "compromise, up to the first ban", history.server.first_ban.value - before
+    yield "compromise, in all", cost
+
+
+def _write_marker_of_agents(history: History) -> None:
+    """Write the marker that the playbook agents leaves in the vault."""
+    with open_vault(history.logins.log_in("migrator")) as vault:
+        alarms.add_logged(vault, {})
+
+
+RUNS = {
+    "status": _measure_status,
+    "audit": _measure_audit,
+    "request": _measure_request,
+    "agents": _measure_agents,
+    "compromise": _measure_compromise,
+    "retire_host": _measure_retirement,
+}
+
+
+def measure_playbook(playbook: str, name: str, collections: Path, history: History) -> dict[str, int]:
+    """Print a playbook's rows for one version of the collection, and return the requests of each row."""
+    requests = {}
+    for row, cost in RUNS[playbook](history, collections):
+        print(f"{name}, {row}: {cost}", flush=True)
+        requests[row] = cost.requests if isinstance(cost, Cost) else cost
+    return requests
+
+
+def _parse_arguments() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--generations", type=int, nargs="+", default=[100, 1000], help="default: %(default)s")
+    parser.add_argument("--runs", nargs="+", choices=RUNS, default=list(RUNS), help="default: all")
+    parser.add_argument("--baseline", metavar="COMMIT", help="also measure this commit")
+    parser.add_argument("--keep", type=Path, metavar="DIRECTORY", help="build each history there, or reuse it")
+    options = parser.parse_args()
+    minimum = len(HOSTS) * served_history.GENERATIONS_PER_HOST
+    if min(options.generations) < minimum:
+        parser.error(f"--generations must be at least {minimum}")
+    return options
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--generations", type=int, nargs="+", default=[100, 1000], help="default: %(default)s")
-    parser.add_argument("--baseline", metavar="COMMIT", help="also measure this commit")
-    options = parser.parse_args()
-    minimum = 2 * _HOSTS_PER_VERSION * _GENERATIONS_PER_HOST
-    if min(options.generations) < minimum:
-        parser.error(f"--generations must be at least {minimum}")
-
+    options = _parse_arguments()
     fresh_folder()
-    collections = {"this checkout": BUILD / "collections"}
-    if options.baseline:
-        collections[options.baseline] = export_commit(options.baseline)
+    parent = (options.keep or FOLDER).resolve()
+    parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+    baseline = export_commit(options.baseline) if options.baseline else None
+
     for generations in options.generations:
         print(f"{generations} generations", flush=True)
-        measure_history(build_history(FOLDER / f"incident-{generations}", generations), collections)
+        requests = {}
+        for playbook in options.runs:
+            if baseline:
+                with served_history.serve(parent, generations) as history:
+                    measure_playbook(playbook, options.baseline, baseline, history)
+            with served_history.serve(parent, generations) as history:
+                requests |= measure_playbook(playbook, "this checkout", BUILD / "collections", history)
+        for row, goal in GOALS.items():
+            if row in requests and generations <= GOALS_APPLY_UP_TO:
+                goals.tell_most(f"requests of {row}", requests[row], goal)
 
 
 if __name__ == "__main__":
