@@ -20,6 +20,7 @@ class PredictedVault(Vault):
     def __init__(self, vault: Vault, objects: Mapping[str, bytes]) -> None:
         """Create a view of a vault for check mode, in which these additional objects, by path, appear to be stored."""
         self.address = vault.address
+        self.is_remote = vault.is_remote
         self.evidence = vault.evidence
         self._vault = vault
         self._objects = dict(objects)
