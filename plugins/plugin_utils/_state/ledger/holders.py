@@ -182,7 +182,8 @@ def find_holders(
         hsm_identities: By ID, the identity of each key on a shared HSM, which a host can give up without a rotation.
     """
     token_users_by_key = find_token_users(evidence, inventory_hosts)
-    candidates = {proof.host for proof in evidence.proofs}.union(inventory_hosts, evidence.certified)
+    candidates = {proof.host for proof in evidence.proofs}
+    candidates.update(evidence.certified, evidence.select_possible_holders(inventory_hosts))
     hosts = evidence.read_in_service(candidates.difference(leaving))
     certified = _find_certified(evidence, hosts, hsm_identities)
     locations = _find_locations(evidence, hosts, certified)

@@ -185,6 +185,13 @@ class KeyEvidence:
             candidates.update(key_holders.find_candidates(self._vault, self.archives, inventory_hosts))
         return candidates
 
+    def select_possible_holders(self, hosts: Collection[str]) -> set[str]:
+        """Return those of the hosts whose location notes may name one of the keys."""
+        try:
+            return key_holders.select_possible(self._vault, self.key_ids, hosts)
+        except VaultForbidden:  # the server has the policies of a release without location notes
+            return set(hosts)
+
     def read_expected(self, host: str) -> Mapping[str, str]:
         """Return, by location, the IDs of the archived keys that a host should have, whatever its state."""
         return location_notes.find_expected_by_host(self._vault, [host]).get(host, {})

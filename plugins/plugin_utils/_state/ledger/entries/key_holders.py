@@ -52,6 +52,26 @@ def find_all_candidates(
     return named | _find_unindexed(vault, hosts)
 
 
+def select_possible(vault: Vault, key_ids: Collection[str], hosts: Collection[str]) -> set[str]:
+    """Return those of ``hosts`` whose location notes may name one of the keys, even if an object is damaged.
+
+    A damaged record or holder note may have named any host, so all of them are then returned.
+    """
+    if len(hosts) <= _MAX_UNINDEXED:
+        return set(hosts)
+    possible = _find_unindexed(vault, hosts)
+    for revision in chain.from_iterable(records.read_revisions(vault, key_ids).values()):
+        if not isinstance(revision, Record):
+            return set(hosts)
+        possible.add(revision.host)
+    for content in chain.from_iterable(numbered.read(vault, paths.key_holder, key_ids).values()):
+        note = notes.load(content, _HOLDER_FORMAT, ("host",))
+        if not note:
+            return set(hosts)
+        possible.add(note["host"])
+    return possible.intersection(hosts)
+
+
 def record_holder(vault: Vault, host: str, revisions_by_key: Mapping[str, Iterable[Record]]) -> None:
     """Note that a host has the keys with these archive records, except where a record or a holder note says so.
 

@@ -26,7 +26,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors impo
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import paths
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_files
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import key_movements, location_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import key_holders
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.history_index import HistoryIndex
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault import numbered
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.sqlite import SqliteVault
 
 STEPS = {"check": {}, "begin": {"record": True}, "list": {}, "record": {"record": True}, "finish": {"finish": True}}
@@ -122,6 +124,59 @@ def test_a_foreign_key_costs_one_read_of_its_objects(site, requests):
     assert site.run_steps(steps) == expected
     assert requests.total() - before <= 6 * len(foreign)
     assert {count for path, count in requests.items() if path.split("/")[1] in foreign} == {1}
+
+
+@pytest.mark.parametrize("check_mode", [False, True])
+def test_more_keys_cost_a_server_no_more_listings(site, monkeypatch, check_mode):
+    monkeypatch.setattr(SqliteVault, "is_remote", True)
+    options = site.list_steps(check_mode=check_mode)[0]
+
+    def count_listings() -> int:
+        with mock.patch.object(SqliteVault, "_list", autospec=True, side_effect=SqliteVault._list) as listing:
+            site.firm.controller.run("host_retirement", **options)
+        return listing.call_count
+
+    def add_keys(numbers: range) -> None:
+        for number in numbers:
+            site.firm.scene.generate(site.host, f"keys/more{number}.key", "signature")
+
+    add_keys(range(4))  # fewer keys are looked up one by one
+    before = count_listings()
+    add_keys(range(4, 10))
+
+    assert count_listings() == before
+
+
+def add_indexed_hosts(site: Site, count: int) -> None:
+    site.firm.controller.hosts = ["mail1", "mail2", "mail3", *(f"idle{number}" for number in range(count))]
+    with site.open_vault() as vault:
+        key_holders.index_hosts(vault, site.firm.controller.hosts)
+
+
+def test_an_indexed_host_without_the_keys_costs_no_request(site, requests):
+    steps = site.list_steps(check_mode=True, found=site.search(), state_dir=str(site.directory / "state"))
+    expected = site.run_steps(steps)
+
+    totals = []
+    for count in (10, 100):
+        add_indexed_hosts(site, count)
+        requests.clear()
+        assert site.run_steps(steps) == expected
+        totals.append(requests.total())
+
+    assert totals[1] - totals[0] <= 2 * len(STEPS)  # the second list of indexed hosts
+
+
+@pytest.mark.parametrize("damaged", ["record", "holder note"])
+def test_a_damaged_object_hides_no_holder(site, damaged):
+    add_indexed_hosts(site, 10)
+    key_id = outside.key_id(site.key_dir / "mail.key")
+    hosts = site.firm.controller.hosts
+    with site.open_vault() as vault:
+        assert key_holders.select_possible(vault, [key_id], hosts) == {"mail1"}
+        build_path = paths.record if damaged == "record" else paths.key_holder
+        numbered.add(vault, build_path, {key_id: lambda _number: b"damaged"})
+        assert key_holders.select_possible(vault, [key_id], hosts) == set(hosts)
 
 
 def test_a_later_step_sees_what_another_run_has_logged(site):
