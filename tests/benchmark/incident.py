@@ -7,9 +7,10 @@
     tests/tools/with-env python tests/benchmark/incident.py [--generations 100 1000] [--runs PLAYBOOK ...]
         [--baseline COMMIT] [--keep DIRECTORY]
 
-served_history.py describes the vault. The inventory has three local hosts, or one for the audit. Each playbook of each
-version starts with a new copy of the same vault and hosts, on a controller without state. Some playbooks then run
-again on that controller.
+served_history.py describes the vault. The inventory has all its hosts, and the audit is limited to one of them. Only
+three hosts have files, so ``compromise``, which searches every host, and ``request`` get an inventory of those three.
+Each playbook of each version starts with a new copy of the same vault and hosts, on a controller without state. Some
+playbooks then run again on that controller.
 
 ``--keep`` saves the time to build a history again. The agents' certificates in a kept history expire after 30 days.
 
@@ -57,18 +58,16 @@ Rows = Iterator[tuple[str, Cost | int]]
 
 
 def _measure_status(history: History, collections: Path) -> Rows:
-    controller = Controller(history, collections)
+    controller = Controller(history, collections, list(history.key_ids))
     for time in _TIMES:
         yield f"status, {time}", controller.play("status", "auditor", rf"\b{history.generations} recoverable")
 
 
 def _measure_audit(history: History, collections: Path) -> Rows:
-    controller = Controller(history, collections, [_AUDITED_HOST])
+    controller = Controller(history, collections, list(history.key_ids))
+    evidence = rf"Archived keys: {history.generations} recoverable"
     for time in _TIMES:
-        yield (
-            f"audit, {time}",
-            controller.play("audit", "auditor", rf"Archived keys: {history.generations} recoverable"),
-        )
+        yield f"audit, {time}", controller.play("audit", "auditor", evidence, "--limit", f"{_AUDITED_HOST},localhost")
 
 
 def _measure_request(history: History, collections: Path) -> Rows:
@@ -87,7 +86,7 @@ def _measure_agents(history: History, collections: Path) -> Rows:
     _write_marker_of_agents(history)
     for agent in history.scene.agents:  # otherwise, the playbook would write letters that ask for these proofs
         agent.prove(history.scene.vault_path, vault=history.logins.log_in(agent.name))
-    controller = Controller(history, collections)
+    controller = Controller(history, collections, list(history.key_ids))
     unchanged = r"localhost .* changed=0 "
     yield "agents --check, without state", controller.play("agents", "migrator", unchanged, "--check")
     controller.play("agents", "migrator", unchanged)  # a run in check mode leaves no state on the controller
@@ -96,7 +95,7 @@ def _measure_agents(history: History, collections: Path) -> Rows:
 
 def _measure_retirement(history: History, collections: Path) -> Rows:
     _write_marker_of_agents(history)
-    controller = Controller(history, collections)
+    controller = Controller(history, collections, list(history.key_ids))
     for row, host in (("without state", HOSTS[2]), ("the next host", HOSTS[1])):
         variables = json.dumps({"keyops_host": host, "keyops_reason": "replaced"})
         cost = controller.play("retire_host", "migrator", '"Revoked:"', "-e", variables)

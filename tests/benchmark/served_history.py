@@ -29,6 +29,7 @@ from vaults import openbao_duties
 from vaults.openbao_cluster import Cluster
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import paths
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import key_holders
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault import paging
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
@@ -85,6 +86,9 @@ def serve(parent: Path, generations: int) -> Iterator[History]:
         saved = json.loads((fleet / "history.json").read_text())
         with DistantServer(directory / "openbao") as server:
             logins = openbao_duties.Server(server, agents)  # also writes the policies of this checkout
+            with open_vault(logins.log_in("archiver")) as vault:
+                # In a play, the first new archive does this. The modules above ran without an inventory.
+                key_holders.index_hosts(vault, saved["key_ids"])
             yield History(story.Scene(fleet, agents), saved["issuer"], saved["key_ids"], server, logins)
         shutil.rmtree(directory)
 
