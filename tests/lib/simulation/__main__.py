@@ -18,7 +18,7 @@ from pathlib import Path
 
 from harness import prerequisites, soak
 
-from simulation import checks, history, starts, tokens
+from simulation import checks, harms, history, starts, tokens
 from simulation.history import Result
 from simulation.steps import STEPS
 
@@ -86,7 +86,7 @@ def _run_histories(arguments: argparse.Namespace, parent: Path) -> int:
     names = [*(f"step: {name}" for name in STEPS), *(f"check: {check.__name__}" for check in checks.ALL)]
     names += [f"start: {start.name}" for start in starts.CYCLE]
     counts = Counter(dict.fromkeys(names, 0))  # so that what is never reached is shown too
-    failures = 0
+    failures: list[str] = []
     gc.freeze()
     gc.set_threshold(100_000, 50, 100)
     draw = functools.partial(_draw, length=arguments.steps, parent=parent)
@@ -94,20 +94,23 @@ def _run_histories(arguments: argparse.Namespace, parent: Path) -> int:
         for seed, result, seconds in pool.imap_unordered(draw, seeds):
             counts.update(result.counts)
             start = history.choose_start(seed)
-            print(f"KEYOPS_SEED={seed}: {result.promise or 'passed'} ({start.name}, {seconds:.0f} s)", flush=True)
+            verdict = f"{result.promise} [{harms.classify(result.promise).value}]" if result.promise else "passed"
+            print(f"KEYOPS_SEED={seed}: {verdict} ({start.name}, {seconds:.0f} s)", flush=True)
             if result.promise:
-                failures += 1
+                failures.append(result.promise)
                 if not arguments.keep_going:
                     pool.terminate()
                 print(f"\n# KEYOPS_SEED={seed} STEPS={arguments.steps}")
                 _report(history.shrink(result, arguments.shrink))
                 if not arguments.keep_going:
+                    print(harms.summarize(failures))
                     return 1
 
     print("\nHow often each start, step, run, fault, remedy and check was exercised:")
     print(*(f"{count:7} {name}" for name, count in sorted(counts.items())), sep="\n")
-    print(f"\n{len(seeds) - failures} of {len(seeds)} histories have passed.")
-    return int(failures > 0)
+    print(f"\n{len(seeds) - len(failures)} of {len(seeds)} histories have passed.")
+    print(harms.summarize(failures))
+    return int(bool(failures))
 
 
 def _draw(seed: str, length: int, parent: Path) -> tuple[str, Result, float]:
@@ -120,6 +123,8 @@ def _report(result: Result) -> None:
     """Print a failing history in the form that ``--replay`` reads: what is not a command is a comment."""
     lines = [f"#{line[1:]}" if line.startswith(" ") else line for line in result.trace]
     lines += [f"# {line}" for line in result.detail.splitlines()]
+    if result.promise:
+        lines.append(f"# [{harms.classify(result.promise).value}]")
     print(*lines, "", sep="\n", flush=True)
 
 
