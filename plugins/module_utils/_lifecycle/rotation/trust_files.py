@@ -213,6 +213,11 @@ class _Update:
     def _update_file(self, plan: _Plan) -> None:
         file = plan.file
         content = plan.content
+        # In check mode, the real run may create a missing key. The run for an incident never does.
+        may_get_key = self._task.check_mode and not self._request["is_incident"]
+        if plan.old is None and not may_get_key and not any(key.key_id for key in file.keys):
+            self._warnings.append(f"{file.path} is not written until its key exists")
+            return
         if plan.gap and plan.gap["is_predicted"]:
             self._report_change(file, plan.old, "(known once the CA has signed)\n")
             if file.option == "crl_file" and content.present and not plan.gap["is_unsigned"]:
@@ -221,9 +226,6 @@ class _Update:
                     "CA does not exist yet. If that CA has moved to another host, copy its files there first"
                 )
             self._report_problems(plan)
-            return
-        if plan.old is None and not self._task.check_mode and not any(key.key_id for key in file.keys):
-            self._warnings.append(f"{file.path} is not written until its key exists")
             return
 
         needed = self._request["needed"] or []
