@@ -46,8 +46,12 @@ class Holding:
     is_unlocated: bool = False
 
     def has_file(self, path: str) -> bool:
-        """Return whether the host may have the key at this path, or as the successor of the key there."""
-        return self.is_unlocated or any(_is_same_item(file, path) for file in self.files)
+        """Return whether the host may have the key in this file, or as the successor of the key there.
+
+        The location of an age identity stands for its whole file.
+        """
+        file = age_locations.get_file(path)
+        return self.is_unlocated or any(_is_same_item(age_locations.get_file(held), file) for held in self.files)
 
 
 @dataclass(frozen=True)

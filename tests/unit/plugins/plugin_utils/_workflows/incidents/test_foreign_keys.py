@@ -184,3 +184,20 @@ def test_a_key_that_was_left_to_another_host_needs_no_revocation_until_it_ends(s
     assert list_keys_to_revoke(site) == {key_id}
     site.retire(is_gone=True)
     assert list_keys_to_revoke(site) == set()
+
+
+def test_a_shared_identity_file_is_removed_with_its_last_holder(site, second):
+    item = site.declare("sops", "key_agreement", format="age", algorithm="x25519")
+    site.provision()
+    second.run(
+        "key_archive", keys=[{"key": f"{item['key']}#age"}], key_owner="owner", recovery_groups=site.firm.groups()
+    )
+    before = Path(item["key"]).read_bytes()
+
+    result = site.retire()
+    assert Path(item["key"]).read_bytes() == before
+    assert "mail2 may use this very file" in " ".join(result["lines"])
+
+    second.run("host_retirement", host="mail2", reason="replaced", finish=True, recovery_groups=site.firm.groups())
+    site.retire()
+    assert not Path(item["key"]).exists()
