@@ -25,7 +25,8 @@ from simulation.staff_site import StaffSite
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import FileError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.remedy_rows import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.people import packing, releases
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._workflows.people import orders
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import key_recovery
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._workflows.people import leftovers, orders
 
 _CAREFULLY = Manner(is_previewed=True, is_repeated=True)
 
@@ -390,6 +391,27 @@ def test_any_run_writes_a_history_whose_keys_are_recovered(staff_site, monkeypat
         assert not staff_site.run(**order).succeeded
 
     _succeed(staff_site, _CAREFULLY)
+
+    assert staff_site.list_parcels(person)[-1].is_history
+
+
+@pytest.mark.system
+@pytest.mark.parametrize("has_nightly_run", [True, False])
+def test_keys_of_an_unlogged_recovery_are_removed_and_need_no_new_approval(staff_site, monkeypatch, has_nightly_run):
+    person = staff_site.supply()
+    order = staff_site.order(person, "new_device")
+    _succeed(staff_site, **order)
+    staff_site.approve()
+    with monkeypatch.context() as patches:
+        patches.setattr(key_recovery, "_log_recovery", _fail_with_full_disk)
+        patches.setattr(leftovers, "remove", lambda _run: None)  # as if the run had been killed
+        assert not staff_site.run(**order).succeeded
+    assert staff_site.simulation.state.copies
+
+    if has_nightly_run:
+        _succeed(staff_site, _CAREFULLY)
+        assert not staff_site.simulation.state.copies
+    _succeed(staff_site, _CAREFULLY, **order)
 
     assert staff_site.list_parcels(person)[-1].is_history
 

@@ -117,6 +117,12 @@ def find_affected_host(event: Event) -> str | None:
     return event.host if _select_moved(event) else None
 
 
+def find_recovered(vault: Vault, host: str) -> frozenset[str]:
+    """Return the IDs of the keys that a host has recovered, and has not removed since."""
+    movements = read(vault, [host]).hosts[host]
+    return movements.recovered - movements.removed
+
+
 def find_delivered(vault: Vault) -> set[str]:
     """Return the IDs of the keys that any host has exported and then removed."""
     exported: set[str] = set()

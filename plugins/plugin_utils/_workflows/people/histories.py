@@ -159,9 +159,7 @@ class Histories:
 
     @cached_property
     def _logged_recoveries(self) -> frozenset[str]:
-        host = self.run.host
-        movements = key_movements.read(host.required_vault, [host.name]).hosts[host.name]
-        return movements.recovered - movements.removed
+        return key_movements.find_recovered(self.run.vault, self.run.host.name)
 
     def _build_request(self, person: Person, delivery: Delivery, owner: str) -> protocol.HistoryRequest:
         occasions = [f"{_OCCASIONS[order.kind]}: {order.reason}" for order in person.list_orders_of(delivery)]

@@ -12,7 +12,8 @@ from dataclasses import replace
 from ....module_utils._base.formats.names import join_first
 from ....module_utils._protocol import _people_keys as protocol
 from ..._lifecycle.removal import people_evidence
-from ..._state.ledger import location_notes, unwanted_requests
+from ..._lifecycle.removal.derived_removals import DerivedRemoval
+from ..._state.ledger import key_movements, location_notes, unwanted_requests
 from ..._state.ledger.entries import observed_keys
 from ..._state.ledger.key_evidence import KeyEvidence
 from ..._state.ledger.person import Delivery, Person, Stage
@@ -93,6 +94,7 @@ def _remove_keys(run: PeopleRun) -> None:
         if work:
             removals.update(people_evidence.collect_leftovers(delivery, work, run.observed.origins))
             owners.update(dict.fromkeys(work["keys"], person.id))
+    removals.update(_collect_unlogged_recoveries(run))
     if not removals:
         return
 
@@ -103,6 +105,24 @@ def _remove_keys(run: PeopleRun) -> None:
     unarchived = [key for key, removal in removals.items() if removal.evidence and removal.key_id not in recoverable]
     for location, error in key_files.remove(run, removals, unarchived).items():
         run.record_problem(owners[location], error)
+
+
+def _collect_unlogged_recoveries(run: PeopleRun) -> dict[str, DerivedRemoval]:
+    """Return, by location, the removal of each key that an interrupted recovery has written, but has not logged.
+
+    Such a key is never packed, so it would stay until somebody repeats the order. The recovery request is still open,
+    and that repetition recovers the key again. Only the key's archive justifies its removal.
+    """
+    recovered: dict[str, str] = {}
+    for _person, delivery in run.list_deliveries():
+        work = run.observed.get_work(delivery)
+        if work and delivery.is_history and delivery.is_in_progress and not delivery.has_file:
+            wanted_ids = {key.key_id for key in delivery.keys}
+            recovered.update({location: key_id for location, key_id in work["keys"].items() if key_id in wanted_ids})
+    if not recovered:
+        return {}
+    logged = key_movements.find_recovered(run.vault, run.host.name)
+    return {location: DerivedRemoval(key_id, ()) for location, key_id in recovered.items() if key_id not in logged}
 
 
 def _forget_missing_keys(run: PeopleRun) -> None:
