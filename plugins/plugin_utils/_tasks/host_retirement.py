@@ -434,6 +434,8 @@ def _plan_removal(
     plan.unrecoverable += unrecoverable
     plan.volumes += retiring_keys.describe_volumes(survey, host)
     plan.warnings += retiring_keys.warn_of_banned_keys(task.vault, search, set(keys.staying))
+    if is_searched:
+        plan.warnings += retiring_keys.warn_of_unsearched_tokens(task.vault, search, host, declared)
 
     retiring = ending_keys.RetiringHost(host, proven, keys.present, sharing.on_shared_hsms, is_searched=is_searched)
     return _CheckedHost(retiring, _collect_spared_ids(keys, sharing.declarations), _explain_outliving(keys, ownership))

@@ -32,7 +32,7 @@ from ..._oversight.host_survey.survey import (
     UnreadableKey,
     reject_unknown,
 )
-from ..._state.ledger import slot_notes, standing
+from ..._state.ledger import holdings, slot_notes, standing
 from ..._state.vault.contract import Vault
 from . import host_keys
 
@@ -257,6 +257,24 @@ def warn_of_banned_keys(vault: Vault, found: HostSurvey, staying: Collection[str
     banned = standing.find_banned(vault, key_ids.values())
     paths = [path for path, key_id in key_ids.items() if key_id in banned]
     return [f"{path}: this key is banned, but it stays; delete it once no data needs it" for path in paths]
+
+
+def warn_of_unsearched_tokens(vault: Vault, found: HostSurvey, host: str, declared: Sequence[Declaration]) -> list[str]:
+    """Return a line for each key that stays on a token because the search skips items with ``state: absent``."""
+    absent = [item for item in declared if item.has_key and item.is_absent]
+    if not absent:
+        return []
+    recorded = holdings.find_token_keys(vault, host)
+    found_ids = {key.key_id for key in found.keys if not key.is_in_file}
+    lines = []
+    for item in absent:
+        if not found_ids.issuperset(recorded.list_key_ids(item.location.identity)):
+            lines.append(
+                f"{escape_controls(item.key)}: this key stays on the token, because its item has state: absent, which "
+                "provision has not applied. If the host is not retired yet, run provision first. Otherwise delete the "
+                "key with the token's own tools, once no other host uses it"
+            )
+    return lines
 
 
 def describe_volumes(survey: Survey, host: str) -> list[str]:
