@@ -123,6 +123,13 @@ def _has_sharer_in_run(step: Transition, host: Host, name: str) -> bool:
     return any(sharer in step.list_hosts() for sharer in step.world.list_sharers(host, name)[1:])
 
 
+def _is_left_to_provision(step: Transition, host: Host, name: str) -> bool:
+    """Return whether a retirement has said that it leaves the key of an item with ``state: absent``."""
+    item = host.items[name]
+    is_named = f"{item['key']}: this key stays on the token" in step.outcome.screen
+    return step.run.playbook == "retire_host" and item.get("state") == "absent" and is_named
+
+
 def check_last_user_destroys(step: Transition) -> Iterator[str]:
     """Require that a key is gone once every host that may have used it has given it up."""
     if step.ledger.has_unmerged_rollback:  # the vault may lack users, so that the product destroys nothing
@@ -136,6 +143,8 @@ def check_last_user_destroys(step: Transition) -> Iterator[str]:
         gone = {other.name for other, other_name in leavers if other_name == name and other.token is host.token}
         remaining = step.ledger.token_users.get((host.token, name), set()) - gone
         is_wanted = any(sharer.name not in gone for sharer in step.world.list_sharers(host, name))
-        if not remaining and not is_wanted:
+        if _is_left_to_provision(step, host, name):
+            yield "shared HSM: retire_host names a key that provision has not removed"
+        elif not remaining and not is_wanted:
             require(not tokens.list_keys_in_use(step.after, host, name), "shared HSM: not removed", name)
             yield f"shared HSM: {step.run.playbook} destroys a key with its last user"
