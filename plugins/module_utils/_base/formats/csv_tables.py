@@ -21,6 +21,8 @@ from ..errors import OptionError
 _DELIMITERS = ",;\t|"
 #: The last line that may be the header. Titles, empty rows and Excel's ``sep=`` may precede it.
 _MAX_HEADER_LINE = 50
+#: The largest limit that the module csv accepts on every platform. The callers limit the size of the whole file.
+_MAX_CELL_LENGTH = 2**31 - 1
 #: The encodings by byte order mark. UTF-32 comes first, because its little-endian mark begins with that of UTF-16.
 _ENCODINGS_BY_BOM = {
     codecs.BOM_UTF32_LE: "utf-32",
@@ -133,13 +135,25 @@ def _parse_lines(
     reader = csv.reader(lines, strict=is_strict, delimiter=delimiter, skipinitialspace=skips_spaces)
     line = first_line
     try:
-        for cells in reader:
+        while (cells := _read_row(reader)) is not None:
             yield line, cells
             line = first_line + reader.line_num
     except csv.Error:
         raise OptionError(
             f'line {line} is not valid CSV; put quotes around a cell that has a quote, and double the inner quote ("")'
         ) from None
+
+
+def _read_row(reader: Iterator[list[str]]) -> list[str] | None:
+    """Return the cells of the next row, however long they are, or None after the last row.
+
+    The limit of the module csv applies to the whole process, so it is raised only while this row is parsed.
+    """
+    former_limit = csv.field_size_limit(_MAX_CELL_LENGTH)
+    try:
+        return next(reader, None)
+    finally:
+        csv.field_size_limit(former_limit)
 
 
 def _build_records(rows: Iterator[tuple[int, list[str]]], columns: list[str]) -> Iterator[Record]:

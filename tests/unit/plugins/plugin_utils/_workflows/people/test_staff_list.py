@@ -6,6 +6,7 @@
 
 from __future__ import annotations
 
+import csv
 import datetime
 from pathlib import Path
 
@@ -39,6 +40,19 @@ def test_every_form_gives_the_same_person(tmp_path: Path, text: str, encoding: s
     staff = read(tmp_path, text, encoding)
     assert (staff.rows, staff.mistakes) == ([ANNA], [])
     assert len(staff.warnings) == (encoding == "cp1252")
+
+
+def test_a_long_cell_in_an_unused_column_is_ignored(tmp_path: Path) -> None:
+    limit = csv.field_size_limit()
+    staff = read(tmp_path, f"id,name,email,photo\n007,Anna Müller,anna@example.com,{'f' * (limit + 1)}\n")
+    assert (staff.rows, staff.mistakes) == ([ANNA], [])
+    assert csv.field_size_limit() == limit
+
+
+def test_a_long_cell_in_a_used_column_concerns_only_its_row(tmp_path: Path) -> None:
+    staff = read(tmp_path, f"id,name,email\n007,Anna Müller,anna@example.com\n8,{'B' * 200_000},ben@example.com\n")
+    assert staff.rows == [ANNA]
+    assert len(staff.mistakes) == 1
 
 
 def test_a_relative_path_starts_at_the_working_directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
