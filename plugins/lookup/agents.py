@@ -17,6 +17,7 @@ description:
     the C(agent.yml) that one agent created with the role P(keyops.lifecycle.agent#role).
   - Everyone with a file in this directory can take part in recovering keys. Confirm each file with its agent before you
     add it.
+  - If a file contains several agents, only the last agent is returned, and a warning names the others.
 options:
   _terms:
     description:
@@ -112,9 +113,21 @@ def _is_hidden_or_backup(path: Path) -> bool:
 def _read_agent(path: Path) -> dict[str, Any]:
     """Return a recovery agent's name and certificates from a YAML file; raise LookupFailed if it is invalid."""
     try:
-        agent = agent_files.read(path)
+        file = agent_files.read(path)
     except (OSError, ValueError, yaml.YAMLError) as error:
-        raise LookupFailed(f"agents: {path} cannot be read as YAML; ask the agent to send it again") from error
+        raise LookupFailed(
+            f"agents: {path} cannot be read as one YAML document; ask the agent to send it again, and save each "
+            "agent's agent.yml as a separate file"
+        ) from error
+
+    agent = file.agent
     if not isinstance(agent, dict) or "name" not in agent or not set(agent) <= _MEMBERS:
         raise LookupFailed(f"agents: {path} is not a valid agent.yml from the role agent; remove it from the directory")
+    if file.ignored_names:
+        # Returning the others would change the group of archived keys, and a refusal would stop renewals.
+        Display().warning(
+            f"agents: {path} contains several agents. Only {agent['name']!r} is read from it, and not "
+            f"{', '.join(map(repr, file.ignored_names))}. Save each agent's agent.yml as a separate file. "
+            "If that adds an agent to a group with archived keys, run the playbook keyops.lifecycle.agents."
+        )
     return agent

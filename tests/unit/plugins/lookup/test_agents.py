@@ -11,6 +11,7 @@ from pathlib import Path
 from unittest import mock
 
 import pytest
+from ansible.utils.display import Display
 
 from ansible_collections.keyops.lifecycle.plugins.lookup.agents import LookupModule
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.plugin_errors import LookupFailed
@@ -19,6 +20,40 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.plugin_e
 def names(folder: Path) -> list[str]:
     (agents,) = LookupModule().run([str(folder)])
     return [agent["name"] for agent in agents]
+
+
+def format_agent(name: str) -> str:
+    return f"name: {name}\nencryption_certificate: {name}-e\nsigning_certificate: {name}-s\n"
+
+
+def read_with_warnings(folder: Path, text: str) -> tuple[list[dict[str, str]], list[str]]:
+    (folder / "joined.yml").write_text(text)
+    with mock.patch.object(Display(), "warning") as warning:
+        (agents,) = LookupModule().run([str(folder)])
+    return agents, [call.args[0] for call in warning.call_args_list]
+
+
+def test_joined_files_keep_the_group_and_name_the_ignored_agents(tmp_path: Path) -> None:
+    agents, (warning,) = read_with_warnings(tmp_path, "".join(map(format_agent, ("anna", "ben", "cleo"))))
+    assert [agent["name"] for agent in agents] == ["cleo"]
+    assert "Only 'cleo' is read from it, and not 'anna', 'ben'." in warning
+
+
+@pytest.mark.parametrize("member", ["wrapping_certificate", "post_quantum_certificate"])
+def test_an_agent_gets_no_certificate_of_another(tmp_path: Path, member: str) -> None:
+    agents, _warnings = read_with_warnings(tmp_path, f"{format_agent('anna')}{member}: anna-x\n{format_agent('ben')}")
+    assert agents == [{"name": "ben", "encryption_certificate": "ben-e", "signing_certificate": "ben-s"}]
+
+
+def test_an_appended_certificate_replaces_the_former_one(tmp_path: Path) -> None:
+    agents, warnings = read_with_warnings(tmp_path, f"{format_agent('anna')}signing_certificate: renewed\n")
+    assert agents == [{"name": "anna", "encryption_certificate": "anna-e", "signing_certificate": "renewed"}]
+    assert not warnings
+
+
+def test_joined_documents_are_refused(tmp_path: Path) -> None:
+    with pytest.raises(LookupFailed, match="separate file"):
+        read_with_warnings(tmp_path, f"---\n{format_agent('anna')}---\n{format_agent('ben')}")
 
 
 def test_every_file_is_an_agent(tmp_path: Path) -> None:
@@ -43,7 +78,7 @@ def test_a_file_is_parsed_again_only_when_it_changes(tmp_path: Path) -> None:
     file.write_text("name: anna\n")
     before = file.stat()
     LookupModule().run([str(tmp_path)])[0][0]["name"] = "changed by the caller"
-    with mock.patch("yaml.safe_load", side_effect=AssertionError("parsed again")):
+    with mock.patch("yaml.SafeLoader", side_effect=AssertionError("parsed again")):
         assert names(tmp_path) == ["anna"]
 
     file.write_text("name: cleo\n")
