@@ -15,7 +15,8 @@
 - name: Check the settings of sudo
   keyops.lifecycle._check_sudo:
     stdout: "{{ __keyops_sudo.stdout | default('') }}"
-    module_stderr: "{{ __keyops_sudo.module_stderr | default('') }}"
+    # Without pipelining, SSH uses a terminal, and the host's errors arrive as standard output.
+    module_stderr: "{{ __keyops_sudo.module_stdout | default('') }}\n{{ __keyops_sudo.module_stderr | default('') }}"
     msg: "{{ __keyops_sudo.msg | default('') }}"
     rc: "{{ __keyops_sudo.rc | default('unknown') }}"
 

@@ -23,6 +23,30 @@ def test_a_python_without_its_library_names_the_missing_module(tmp_path):
     assert "No module named 'encodings'. Check" in explain(process.stderr)
 
 
-@pytest.mark.parametrize(("output", "cause"), [("Welcome\nKilled\n", "Killed"), ("\n", "it printed no error")])
-def test_without_an_error_the_last_line_is_the_cause(output, cause):
+@pytest.mark.parametrize("advice_lines", [0, 2, 50])
+@pytest.mark.parametrize(
+    ("command", "cause"),
+    [("missing-python", "missing-python: command not found"), ("./python", "./python: No such file or directory")],
+)
+def test_a_wrappers_advice_does_not_hide_the_cause(tmp_path, command, cause, advice_lines):
+    script = command + "; echo 'Ask the help desk for another version' >&2" * advice_lines
+    process = subprocess.run(
+        ["/bin/bash", "-c", script], cwd=tmp_path, env={"LC_ALL": "C"}, capture_output=True, text=True, check=False
+    )
+
+    assert cause in explain(process.stderr)
+
+
+@pytest.mark.parametrize(
+    ("output", "cause"),
+    [("No version is set\n\nSee \x1bhelp\n", "No version is set / See \\u001bhelp"), ("\n", "it printed no error")],
+)
+def test_a_short_output_is_shown_whole(output, cause):
     assert f"(exit status 1): {cause}. Check" in explain(output)
+
+
+def test_a_long_output_without_a_failure_is_shown_by_its_end():
+    message = explain("Welcome\n" * 1000 + "Killed\n")
+
+    assert "Killed. Check" in message
+    assert len(message) < 600
