@@ -60,6 +60,11 @@ def read_period(text: str, name: str, option_name: str, warn: Warn) -> str:
     raise OptionError(f"{name}: {quote_value(text)} is not a valid period; {remedy}")
 
 
+def resembles_period(text: str) -> bool:
+    """Return whether a text is a number with or without a unit, such as ``30`` or ``720h``, and cannot be a date."""
+    return bool(re.fullmatch(r"[+-]?(\d{1,3}|\d+ ?[A-Za-z]+)", text.strip()))
+
+
 def _split_period(text: str) -> tuple[str, str]:
     """Return the leading digits of a period and the rest, each without surrounding whitespace."""
     text = text.strip()

@@ -150,3 +150,15 @@ def test_time_is_read_like_that_of_a_rotation(fleet, playbook):
 
     fleet.run(playbook, keyops_renew_before="2030-01-01 02:05:00+02:00")
     assert read(item) != certificate
+
+
+@pytest.mark.parametrize(("playbook", "period"), [("rotate", "30d"), ("rotate", 30), ("apply", "720h")])
+def test_period_in_the_users_own_variable_of_that_name_only_warns(fleet, playbook, period):
+    fleet.add_tls()
+    fleet.run("provision")
+    fleet.pass_time()
+
+    outcome = fleet.run(playbook, keyops_renew_before=period)
+
+    assert not outcome.changed
+    assert "keyops_renew_before is ignored" in outcome.screen

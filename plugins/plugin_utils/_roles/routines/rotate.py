@@ -60,6 +60,7 @@ class Rotate(Routine[Inputs]):
     def __init__(self, run: Run, inputs: Inputs) -> None:
         super().__init__(run, inputs)
         self._options: calls.RotateOptions = inputs["options"]
+        self._ignore_renewal_period()
         self._declared = declarations.read_leniently(self._options["keys"])  # rotated_keys refuses anything else
         #: These three are from the latest result of rotated_keys. It has no progress if nothing is left to do.
         self._values: RotatedValues = {}
@@ -115,6 +116,17 @@ class Rotate(Routine[Inputs]):
         self._crl_failures += self._renew_delivered_crls()
         if not self.inputs.get("defers_shared_keys"):
             self._switch_shared_keys()  # 4
+
+    def _ignore_renewal_period(self) -> None:
+        """Warn of a period in ``keyops_renew_before``. Inventories had that name for their own use before 1.7.0."""
+        if not typed_times.resembles_period(str(self._options.get("renew_before"))):
+            return
+        self._options = self._options.copy()
+        del self._options["renew_before"]
+        self.run.warn(
+            "keyops_renew_before is ignored, because it is a period and not a time. To renew certificates that long "
+            "before they expire, set keyops_rotate_ahead. If the variable is your own, use a prefix other than keyops_"
+        )
 
     def _check_times(self) -> None:
         """Refuse a wrong time under its variable's name. The module would name its own option."""
