@@ -9,7 +9,8 @@ bugfixes:
     restore_host - the playbook left out a PKCS#12 keystore that ``match`` had archived, and succeeded. It now restores the keystore if the item has ``format:
     pkcs12``. Without that option, ``archive`` warns.
   - >-
-    keyops_keys - if the ``certificate`` of a keystore's item is the keystore's own path, the key is now recovered as a keystore. If the keystore is missing,
-    the key is reported as lost, and the audit fails with KL031. If you have removed the keystore on purpose, remove its item from ``keyops_keys``.
+    audit, recover - if the ``certificate`` of a keystore's item is the keystore's own path, the audit passed although the keystore was missing, and the key
+    could not be recovered as a keystore. The audit now reports the lost key as KL031 and fails, and recovery writes a keystore. If you have removed the
+    keystore on purpose, give its item ``state: absent``, and run ``provision``.
   - >-
     retire_host, private_key - if the run refuses to remove a PKCS#12 keystore with a decryption key, the error now gives a remedy that works.
