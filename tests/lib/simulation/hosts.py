@@ -48,7 +48,8 @@ def is_for_decryption(item: dict) -> bool:
 
 def is_self_signed(item: dict) -> bool:
     """Return whether an item asks for a self-signed certificate."""
-    return item.get("issuer") == "self_signed"
+    issuer = item.get("issuer")
+    return "self_signed" in issuer if isinstance(issuer, dict) else issuer == "self_signed"
 
 
 def set_algorithm(item: dict, is_post_quantum: bool, is_strong: bool = False) -> None:
