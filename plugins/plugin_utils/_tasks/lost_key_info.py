@@ -522,6 +522,11 @@ def _describe_location(
         return f"{row['key']} was not inspected, because {_NOT_INSPECTED}; add one to check it. The vault has {key}"
 
     if row["state"] == "unreadable" and not row["named"]:  # a healthy key of a role may only lack its passphrase here
+        if unreadable_lists:
+            return (
+                f"{row['key']} cannot be read ({row['problem']}). Its item may be in a role's list that cannot be "
+                f"read. The vault has {key}"
+            )
         return f"{row['key']} has no item in keyops_keys, and cannot be read ({row['problem']}). The vault has {key}"
 
     move = "move it away to recover the archived key"
