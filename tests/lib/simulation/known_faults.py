@@ -10,6 +10,12 @@ Delete an entry together with its fault. README.md lists the situations that his
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable
+
+from cryptography import x509
+
+from simulation import locations, pki
+from simulation.ledger import State
 
 #: By description, what the message of a failed run contains.
 _MESSAGES: dict[str, re.Pattern] = {}
@@ -21,3 +27,22 @@ def find(message: str) -> str | None:
         if pattern.search(message):
             return description
     return None
+
+
+def find_needless_orders(
+    before: State, items: Iterable[dict], orders: Iterable[x509.Certificate]
+) -> list[x509.Certificate]:
+    """Return each order for a lost key's replacement, if the same run has also certified that key's successor."""
+    orders_by_key = {pki.compute_key_id(order.public_key()): order for order in orders}
+    old_ids = {copy.key.key_id for copy in before.copies}
+    for_new_keys = [order for key_id, order in orders_by_key.items() if key_id not in old_ids]
+
+    needless = []
+    for item in items:
+        if item.get("lost") != "replace" or before.find_key(item["key"]):
+            continue
+        successor = before.find_key(locations.locate_successor(item["key"]))
+        if successor and successor.key_id in orders_by_key:
+            subject = orders_by_key[successor.key_id].subject
+            needless += [order for order in for_new_keys if order.subject == subject][:1]
+    return needless

@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from cryptography import x509
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 
-from simulation import locations, pki
+from simulation import known_faults, locations, pki
 from simulation.checks.transition import Transition, require
 from simulation.hosts import Host, is_self_signed
 from simulation.ledger import State
@@ -53,16 +53,21 @@ def check_certificates_are_ordered_once(step: Transition) -> Iterator[str]:
     if step.run.playbook != "apply" or step.is_mistyped or (step.fault and step.fault.kind == "second_run"):
         return
     items = [item for _host, item in _list_items(step) if "certificate" in item]
-    require(len(step.orders) <= len(items), "apply: ordered twice", f"{len(step.orders)} for {len(items)} items")
+    needless = known_faults.find_needless_orders(step.before, items, step.orders)
+    if needless:
+        yield "known fault: apply certifies both a lost key's replacement and its successor"
+    orders = [order for order in step.orders if order not in needless]
+
+    require(len(orders) <= len(items), "apply: ordered twice", f"{len(orders)} for {len(items)} items")
     declared = Counter(item.get("request", {}).get("subject") for item in items)
-    for subject, count in Counter(order.subject.rfc4514_string() for order in step.orders).items():
+    for subject, count in Counter(order.subject.rfc4514_string() for order in orders).items():
         require(count <= declared.get(subject, count), "apply: ordered twice", f"{count} orders for {subject}")
         yield "apply: a certificate is ordered once"
 
     if step.outcome.succeeded:
         paths = [f"{item['certificate']}{suffix}" for item in items for suffix in ("", ".next")]
         installed = [_read_leaf(step.after, path) for path in paths]
-        for order in step.orders:
+        for order in orders:
             require(order in installed, "apply: unused order", order.subject.rfc4514_string())
 
 
