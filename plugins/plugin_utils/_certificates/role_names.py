@@ -66,6 +66,20 @@ def is_vouched_for(installed: IssuedCertificate, cas: Iterable[str]) -> bool:
     return any(trusted_cas.has_issued(ca, leaf) for ca in trusted_cas.list_under(anchors, intermediates))
 
 
+def is_self_signed(installed: IssuedCertificate) -> bool:
+    """Return whether a certificate's own key has signed it."""
+    leaf = installed.chain[0]
+    return trusted_cas.has_issued(leaf, leaf)
+
+
+def explain_listed_names(host: str, item: Declaration) -> str:
+    """Return the warning for a successor that does not get the names of a self-signed certificate."""
+    return escape_controls(
+        f"{host}: {item.key}: its new key gets the names in the list of the role {item.role}. The old key's "
+        "certificate has other names, but it is self-signed, so those names cannot be verified"
+    )
+
+
 def explain_kept_names(host: str, item: Declaration) -> str:
     """Return the warning for a certificate that keeps other names than the role's list has."""
     return escape_controls(

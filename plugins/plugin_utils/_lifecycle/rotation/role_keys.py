@@ -73,6 +73,9 @@ def has_other_names(state: RotationState, planned: PlannedKey) -> bool:
 def keep_names(state: RotationState, planned: PlannedKey) -> None:
     """Have a role's key certified with the names of its present certificate, if the role's list has others.
 
+    The role's call refuses a banned key, or a departed owner's. If such a key's certificate is self-signed, no CA can
+    ever vouch for it, so the successor gets the names in the role's list.
+
     Raises:
         CertificateRefused: No CA that the controller knows has issued that certificate.
     """
@@ -88,6 +91,9 @@ def keep_names(state: RotationState, planned: PlannedKey) -> None:
     if certificate.facts.key_id != planned.row["key_id"]:
         raise role_names.explain_unverified(item)
     if not role_names.is_vouched_for(certificate, _list_cas(state, issuer, certificate)):
+        if role_names.is_self_signed(certificate) and _must_be_replaced_first(state, planned):
+            state.warnings.append(role_names.explain_listed_names(state.host.name, item))
+            return
         if not registry.load(issuer).needs_crl_task():
             raise role_names.explain_unverified(item)
         state.progress.unverified[key] = certificate.pem  # the role rotate asks that CA before it sends the CSR

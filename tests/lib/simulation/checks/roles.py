@@ -24,6 +24,7 @@ def check_other_runs_keep_the_names(step: Transition) -> Iterator[str]:
 
     If that file is gone, they must be the names of any earlier certificate. The successor of a stolen key, or of a
     departed owner's, gets those of its item if that key never had a certificate, or is stolen and shared.
+    It may also get them if that key's certificate is self-signed, and a CA issues the new one.
     """
     if step.run.calls_roles:
         return
@@ -33,7 +34,8 @@ def check_other_runs_keep_the_names(step: Transition) -> Iterator[str]:
         for certificate in _list_new_certificates(step, item):
             names = _read_names(certificate)
             is_first = former is None and _must_replace_uncertified_key(step, item)
-            is_allowed = names in allowed or (is_first and _has_declared_names(certificate, item))
+            may_change = is_first or _replaces_unverifiable(step, item, former, certificate)
+            is_allowed = names in allowed or (may_change and _has_declared_names(certificate, item))
             require(is_allowed, "role: other names", f"{item['key']} on {host.name} is certified for {names}")
             is_changed = not _has_declared_names(certificate, item)
             yield f"role: {step.run.playbook} keeps the names{' that the role has changed' if is_changed else ''}"
@@ -61,9 +63,21 @@ def _must_replace_uncertified_key(step: Transition, item: dict) -> bool:
     if step.after.vault.has(f"freezes/ban/{key.key_id}"):
         holders = {copy.host.name for copy in step.before.copies if copy.key is key and copy.host}
         return not key.certificates or len(holders) > 1  # a shared key's certificates may all be another host's
-    if key.certificates:
+    return not key.certificates and _has_owner_left(step, key.key_id)
+
+
+def _replaces_unverifiable(
+    step: Transition, item: dict, former: x509.Certificate | None, new: x509.Certificate
+) -> bool:
+    """Return whether a CA has certified the successor of a self-signed key that the role's call would refuse."""
+    key = step.before.find_key(item["key"])
+    if key is None or former is None or former.issuer != former.subject or new.issuer == new.subject:
         return False
-    owners = {revision["key_owner"] for revision in step.before.vault.records.get(key.key_id, ())}
+    return step.after.vault.has(f"freezes/ban/{key.key_id}") or _has_owner_left(step, key.key_id)
+
+
+def _has_owner_left(step: Transition, key_id: str) -> bool:
+    owners = {revision["key_owner"] for revision in step.before.vault.records.get(key_id, ())}
     return not owners.isdisjoint(step.ledger.told.departed)
 
 
