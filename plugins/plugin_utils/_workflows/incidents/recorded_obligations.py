@@ -57,6 +57,7 @@ def _concerns_keys(obligation: Obligation) -> bool:
         Kind.REPLACE_STOLEN_KEY,
         Kind.FINISH_REPLACEMENT,
         Kind.REMOVE_COPY,
+        Kind.CHECK_RECORD,
     )
 
 

@@ -2,18 +2,20 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Name the hosts that have an incident's keys according to the vault, and that the run has not searched.
+"""Name the hosts and tokens that have an incident's keys according to the vault, and that the run has not searched.
 
 These obligations only warn. A host that the inventory lacks may have been deleted (presence.py), and the certificate
-that a run has once seen on a host is only that host's claim.
+that a run has once seen on a host is only that host's claim. So is a host's note of a key on a token.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 
 from ....module_utils._base.errors import AlgorithmUnavailable
 from ....module_utils._base.formats.names import escape_controls
+from ....module_utils._base.locations.location import KeyLocation
+from ..._oversight.host_survey.survey import HostSurvey
 from ..._state.ledger import holders, presence
 from ..._state.ledger.key_evidence import KeyEvidence
 from ..._state.ledger.obligations import Kind, Obligation
@@ -49,6 +51,31 @@ def list_left_out(evidence: KeyEvidence, left_out: Collection[str]) -> list[Obli
             )
             obligations.append(Obligation(Kind.CHECK_UNSEARCHED_HOST, host, key_id, remedy=remedy))
     return obligations
+
+
+def list_on_tokens(evidence: KeyEvidence, searches: Mapping[str, HostSurvey]) -> list[Obligation]:
+    """Return an obligation for each stolen key that a host has noted on a token, where its search has not looked.
+
+    The search opens a token only for a key whose item is present, and then lists all keys on that token.
+    """
+    claimants = set().union(*evidence.token_claimants.values())
+    answered = sorted(host for host in claimants if host in searches and not searches[host].problem)
+    obligations = []
+    for host, journal in evidence.read_journals(answered).items():
+        for location, key_id in sorted(journal.current.items()):
+            if key_id in evidence.key_ids and not _has_searched_token(searches[host], location):
+                remedy = escape_controls(
+                    f"{host} was last seen with the stolen key {key_id[:16]} at {location}, and this run has not "
+                    "looked there. To remove that key, give it an item with state: absent, and run provision."
+                )
+                obligations.append(Obligation(Kind.CHECK_RECORD, host, key_id, location, remedy=remedy))
+    return obligations
+
+
+def _has_searched_token(search: HostSurvey, location: str) -> bool:
+    """Return whether a search reports on the token of this location."""
+    token = KeyLocation.parse(location).store_identity
+    return any(KeyLocation.parse(seen.path).store_identity == token for seen in search.locations if seen.path)
 
 
 def _list_unknown(evidence: KeyEvidence, inventory: Collection[str], consequence: str) -> list[Obligation]:

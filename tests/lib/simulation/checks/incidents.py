@@ -59,6 +59,7 @@ def check_status_shows_unfinished_incidents(step: Transition) -> Iterator[str]:
             retired = retired.split(",")
         named = {*variables.get("keyops_compromised_keys", ()), host, *retired}
         named -= _list_awaiting_provision(step, status["next"])
+        named -= _list_named_on_unsearched_tokens(step)
         require(subjects.isdisjoint(named - {""}), "4: never finished", f"the status still asks for {status['next']}")
         yield "4: a finished incident leaves the status"
     elif step.run.playbook == "compromise":
@@ -88,6 +89,18 @@ def _list_awaiting_provision(step: Transition, rows: list[dict]) -> set[str]:
         is_identity = record["place"].partition("#")[0] == identity_file
         if is_identity and all("only run provision" in text for text in texts):
             waiting.add(key_id)
+    return waiting
+
+
+def _list_named_on_unsearched_tokens(step: Transition) -> set[str]:
+    """Return the stolen keys that the run leaves to provision with a warning, because their items are absent."""
+    waiting = set()
+    for key_id in step.run.variables.get("keyops_compromised_keys", ()):
+        for host in step.world.hosts:
+            absent = [item["key"] for item in host.items.values() if item.get("state") == "absent"]
+            warning = f"{host.name} was last seen with the stolen key {key_id[:16]} at pkcs11:"
+            if warning in step.outcome.screen and any(key.startswith("pkcs11:") for key in absent):
+                waiting.add(key_id)
     return waiting
 
 
