@@ -74,7 +74,7 @@ def check_status_shows_unfinished_incidents(step: Transition) -> Iterator[str]:
 
 
 def _list_awaiting_provision(step: Transition, rows: list[dict]) -> set[str]:
-    """Return the deleted keys for which the status only asks to provision an absent item or an identity file."""
+    """Return the deleted keys for which only provision is left: absent items, identity files and named losses."""
     present = {copy.key.key_id for copy in step.after.copies}
     waiting = set()
     for key_id in step.after.vault.records.keys() - present:
@@ -84,6 +84,8 @@ def _list_awaiting_provision(step: Transition, rows: list[dict]) -> set[str]:
         is_absent = any(item["key"] == record["place"] and item.get("state") == "absent" for item in items)
         texts = [row["text"] for row in rows if key_id in (row["command"] or "")]
         if is_absent and all("state: absent, and run provision" in text for text in texts):
+            waiting.add(key_id)
+        if f"stolen key {key_id[:16]}. This run has not found it there" in step.outcome.screen:
             waiting.add(key_id)
         identity_file = host.items.get("sops", {}).get("key") if host else None
         is_identity = record["place"].partition("#")[0] == identity_file
