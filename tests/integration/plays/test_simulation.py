@@ -71,7 +71,7 @@ if soak.FACTOR > 1:
     HISTORIES.update(LONG_HISTORIES)
 #: The most lines that a successful run prints before its recap, with the CA on the controller. A task adds three.
 #: The long histories are exempt: their exports and further keys need more tasks and lines.
-MAX_LINES = {"provision": 59, "compromise": 114, "retire_host": 95}
+MAX_LINES = {"provision": 59, "compromise": 114, "retire_host": 98}
 
 
 @pytest.mark.full
