@@ -79,6 +79,7 @@ _LOOKUPS = (
     "keyops.lifecycle._can_check_host",
     "keyops.lifecycle._errands",
     "keyops.lifecycle._has_posted",
+    "keyops.lifecycle._unreadable_lists",
     "keyops.lifecycle.declared_keys",
     "keyops.lifecycle.vault",
 )

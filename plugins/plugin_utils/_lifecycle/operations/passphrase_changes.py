@@ -55,6 +55,9 @@ def change(
         HostFailed: The host has failed.
     """
     items = [item for item in declared if item.key in keys and item.has_old_passphrase]
+    if not items:
+        return Changed()
+
     changes = {item.key: _read_change(item) for item in items}
     errors = _find_policy_refusals(host, items)
     allowed = [item for key, item in changes.items() if key not in errors]
