@@ -5,5 +5,5 @@ minor_changes:
     mode. This recovers the keys of roles that the inventory does not describe, also on a reinstalled host.
   - >-
     request, restore_host - for a lost key that has no item in the inventory, the playbooks print a ``request`` command with the key's path in
-    ``keyops_request_places``. The playbooks ``request``, ``restore_host``, ``status``, ``recover`` and ``compromise`` advise you to finish with the play that
-    declares the key.
+    ``keyops_request_places``. The playbooks ``request``, ``restore_host``, ``status``, ``agents``, ``recover`` and ``compromise`` advise you to finish with
+    the play that declares the key.

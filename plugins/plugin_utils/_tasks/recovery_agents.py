@@ -43,6 +43,7 @@ from .._custody.membership import absence_recording, handover_states
 from .._custody.membership.group_policy import FindPolicy
 from .._custody.recoverability.explanations import format_key_count
 from .._custody.retention.revision_retirement import RevisionRetirement
+from .._oversight.status.undeclared_items import InventoryItems
 from .._state.ledger import alarms, decisions, records, retirement_waits
 from .._state.ledger.entries import freezes
 from .._state.log import event_log, known_heads
@@ -144,9 +145,10 @@ class _Round:
     ) -> None:
         """Read from the archive what must be done so that its recovery agents match ``groups``, from the inventory."""
         self._task = task
+        items = InventoryItems(task.list_key_locations)
         #: Reads the agenda from the objects themselves, as a write-off and a destruction require.
         self._read_agenda_without_scan = partial(
-            read_agenda, task.vault, groups, _read_unfreeze_steps(task), find_policy
+            read_agenda, task.vault, groups, _read_unfreeze_steps(task), find_policy, items
         )
         self._agenda = self._read_agenda()
         self.has_objection = False

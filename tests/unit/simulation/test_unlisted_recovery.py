@@ -52,6 +52,7 @@ def test_request_and_recover_warn_of_a_key_without_an_item(simulation, has_item)
     requested = play(simulation, "request", HOST | selection, **inventory)
     agents.exchange_letters(simulation, rounds=1)
     status = play(simulation, "status", {}, **inventory)
+    agenda = play(simulation, "agents", {}, **inventory)
     recovered = play(simulation, "recover", HOST, **inventory)
 
     for outcome in (requested, recovered):
@@ -61,6 +62,8 @@ def test_request_and_recover_warn_of_a_key_without_an_item(simulation, has_item)
         assert ("keyops_apply_recover=true" in outcome.screen) != has_item
     before_command, command, _rest = status.screen.partition("keyops.lifecycle.recover")
     assert command and ("keyops_apply_recover=true" in before_command) != has_item
+    assert "is approved" in agenda.screen
+    assert ("keyops_apply_recover=true" in agenda.screen) != has_item
     assert ("old_passphrase: ''" in recovered.screen) != has_item
     assert has_item or Path(path).stat().st_mode & 0o777 == 0o600
 

@@ -33,7 +33,9 @@ from ..._custody.recoverability.explanations import format_key_count
 from ..._custody.recoverability.survey import Survey, find_obsolete, read_survey
 from ..._custody.retention import obsolete_archives, revision_retirement
 from ..._custody.retention.revision_retirement import RevisionRetirement
+from ..._items.list_advice import RECOVER_IN_PLAY
 from ..._oversight.status import activity
+from ..._oversight.status.undeclared_items import InventoryItems
 from ..._state.ledger import (
     agent_standing,
     alarms,
@@ -97,7 +99,11 @@ class Agenda:
 
 
 def read_agenda(
-    vault: Vault, groups: Sequence[DesiredGroup], unfreezing: Mapping[str, Step], find_policy: group_policy.FindPolicy
+    vault: Vault,
+    groups: Sequence[DesiredGroup],
+    unfreezing: Mapping[str, Step],
+    find_policy: group_policy.FindPolicy,
+    items: InventoryItems,
 ) -> Agenda:
     """Compare the key archive with the inventory's recovery groups, and return the work that is due.
 
@@ -106,6 +112,7 @@ def read_agenda(
     Args:
         unfreezing: By key ID, the operator's requests to lift the block on recovering a key.
         find_policy: Returns the policy of a host's keys.
+        items: The keys that the inventory declares.
     """
     builder = _AgendaBuilder(vault, groups)
     agenda = builder.agenda
@@ -115,7 +122,7 @@ def read_agenda(
     is_changing = builder.add_agent_changes(find_policy)
     has_planned_change = bool(agenda.plan)
     builder.add_revision_retirements()
-    builder.add_open_requests()
+    builder.add_open_requests(items)
     builder.add_unfreezing(unfreezing.values())
 
     if has_planned_change:
@@ -369,7 +376,7 @@ class _AgendaBuilder:
             former_names = ", ".join(pending.list_former_names(roster))
             self.agenda.codes[pending.decision_id] = f"retiring {former_names}"
 
-    def add_open_requests(self) -> None:
+    def add_open_requests(self, items: InventoryItems) -> None:
         """Add the recovery requests and decisions that await the recovery agents' approval to the to-do list.
 
         Each agent who has yet to approve gets a letter (a task file). Agents authenticate it with a code that they hear
@@ -381,6 +388,8 @@ class _AgendaBuilder:
         self.agenda.logged_alarms = alarms.find_in_events(events)
         open_items = activity.read_activity(self._vault, self._survey, events)
         violations = policy_notes.summarize_requests(events)
+        approved = [request for request in open_items.requests if not (request["needed"] or request["drill"])]
+        without_item = items.find_requests_without_item(self._vault, approved)
 
         for request in open_items.requests:
             if not request["possible"]:
@@ -394,6 +403,11 @@ class _AgendaBuilder:
                 f"recover {format_option('keyops_host', request['host'])} "
                 f"{format_option('keyops_request_id', request['id'])}",
             )
+            if request["id"] in without_item:
+                self.agenda.plan.append(
+                    f"Request {request['id'][:8]} has a key without an item in the inventory, which recover would "
+                    f"write unencrypted. If a play passes that key to the role apply, instead {RECOVER_IN_PLAY}."
+                )
 
         for decision in open_items.decisions:
             if not decision["possible"] or decision["purpose"] in retirement.REASONS:
