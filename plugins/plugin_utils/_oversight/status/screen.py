@@ -10,6 +10,7 @@ import re
 import textwrap
 from collections.abc import Iterable, Iterator, Mapping, Sequence, Sized
 
+from ....module_utils._base.formats import times
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._lifecycle.certification.held_requests import DENIED, PENDING
 from ....module_utils._protocol.archive_status import (
@@ -35,6 +36,7 @@ from ....module_utils._protocol.archive_status import (
 )
 from ..._custody.approvals import mailbox
 from ..._custody.recoverability.explanations import explain_deposit, format_key_count
+from ..._state.ledger import agent_standing
 from ..._state.ledger.commands import format_renewal_options
 from ..._state.ledger.held_request import UNWANTED
 from . import certificate_states, unlisted_hosts, volume_states
@@ -443,6 +445,8 @@ def _format_agent(row: AgentRow, now: str) -> str:
     """Return a line with a recovery agent's groups, last decryption test, certificate expiry and number of keys."""
     if row["state"] == "unproven" and not row["last_proof"]:
         proof = "no proof yet"
+    elif row["state"] == "unproven" and _is_recent(row["last_proof"] or "", now):
+        proof = "was lost or removed, so needs a new proof"
     else:
         proof_time = row["last_proof"] or ""
         proof = _PROOF_TEXTS[row["state"]].format(proof_time[:10])
@@ -453,6 +457,11 @@ def _format_agent(row: AgentRow, now: str) -> str:
         f"{row['name']} ({', '.join(row['groups'])}): {proof}, {expiry}, can approve "
         f"{format_key_count(row['key_count'])}"
     )
+
+
+def _is_recent(proof_time: str, now: str) -> bool:
+    """Return whether a proof of this time has not expired."""
+    return times.parse(proof_time) >= times.parse(now) - agent_standing.PROOF_VALIDITY
 
 
 def _format_approval_progress(row: OpenRow, subject: str, held: int = 0) -> str:
