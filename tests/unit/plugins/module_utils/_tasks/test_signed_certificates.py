@@ -88,6 +88,13 @@ def test_the_chain_up_to_the_root_goes_along(root: CaFiles, tmp_path: Path) -> N
     assert verify_with_certtool(root.certificate, row["issued"])
 
 
+def test_the_chain_has_an_intermediate_with_the_name_of_its_root(root: CaFiles, tmp_path: Path) -> None:
+    middle = authority(tmp_path / "root", root)
+    (row,) = sign(middle, authorities.create_csr(tmp_path, "web", *SERVER))
+    assert row["issued"].count("BEGIN") == 2
+    assert "OK" in verify_with_openssl(root.certificate, row["issued"])
+
+
 def test_it_ends_with_its_authority(tmp_path: Path) -> None:
     short = authority(tmp_path / "short", days=2)
     (row,) = sign(short, authorities.create_csr(tmp_path, "web", *SERVER), days=365)
