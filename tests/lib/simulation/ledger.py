@@ -240,6 +240,8 @@ class Ledger:
         rollbacks: Each restore of the vault, oldest first.
         mesh_chains: Each chain that a member of the mesh has presented.
         people_chains: By serial number, the chain of each certificate from the mesh that was released to a person.
+        circulated: The serial numbers of the certificates that were ever on a disk outside a CA's records, also in a
+            PKCS#12 file.
         parcel_reader: It knows all pages that the station has written.
     """
 
@@ -259,6 +261,7 @@ class Ledger:
         self.rollbacks: list[Rollback] = []
         self.mesh_chains: list[bytes] = []
         self.people_chains: dict[int, bytes] = {}
+        self.circulated: set[int] = set()
         self.parcel_reader = parcels.ParcelReader()
         self._released: list[Parcel] = []
         self._world = world
@@ -382,6 +385,7 @@ class Ledger:
             key = self.add_key(private_key)
             for certificate in parcel.list_certificates(key_id):
                 key.certificates[certificate.serial_number] = certificate
+                self.circulated.add(certificate.serial_number)
                 key.signs |= pki.allows_signing(certificate)
 
     def _record_release(self, parcel: Parcel, note: dict) -> None:
@@ -498,6 +502,8 @@ class Ledger:
                 if key_id not in self.keys:
                     continue
                 self.keys[key_id].certificates[certificate.serial_number] = certificate
+                if "/ca-records/" not in path:
+                    self.circulated.add(certificate.serial_number)
                 if pki.allows_signing(certificate):
                     signing.add((os.path.dirname(path), key_id))
                 if pki.allows_encryption(certificate) and path.endswith(".pem"):

@@ -173,7 +173,9 @@ def check_histories_are_complete(step: Transition) -> Iterator[str]:
                 yield "people: a key that a history lacks is named"
                 continue
             serials = {certificate.serial_number for certificate in parcel.list_certificates(key_id)}
-            require(serials >= key.certificates.keys(), promise, f"{parcel.name} lacks a certificate of {key.name}")
+            # After a kill, a certificate can exist only in its CA's records. Nobody has encrypted to that one.
+            circulated = step.ledger.circulated.intersection(key.certificates)
+            require(serials >= circulated, promise, f"{parcel.name} lacks a certificate of {key.name}")
             yield f"people: a history has {'an earlier' if key_id in order.earlier else 'a later or imported'} key"
 
 

@@ -97,6 +97,7 @@ def import_keystore(
     chain = simulation.world.authority.issue("bob.example.com", key.private_key.public_key(), signs)
     certificate = x509.load_pem_x509_certificate(chain)
     key.certificates[certificate.serial_number] = certificate
+    simulation.ledger.circulated.add(certificate.serial_number)
     encryption = serialization.BestAvailableEncryption(services.PASSPHRASE.encode())
     content = pkcs12.serialize_key_and_certificates(b"bob", key.private_key, certificate, None, encryption)
     (directory / "bob.p12").write_bytes(content)
