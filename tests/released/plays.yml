@@ -149,6 +149,9 @@ differences:
       fails_with: "= checks("
       adds: The private plugin _sample_hosts.
   "d16da9f":
+    - test: "tests/unit/roles/test_limit.py::test_every_playbook_has_a_row_and_begins_with_the_check"
+      fails_with: "'apply'"
+      adds: The playbook apply.
     - test: "tests/integration/incidents/test_removal_plays.py::test_retire_host_has_the_stages_in_the_order_that_the_unit_tests_follow"
       fails_with: "assert [] =="
       adds: A last play gives the verdict if the user's tasks have ended the main play.
