@@ -139,9 +139,10 @@ class Mesh:
         return target
 
     def list_abandoned_items(self, host: Host) -> dict[str, dict]:
-        """Return the items of the intermediates whose files have stayed on a host after their items have moved."""
+        """Return the items of the CAs whose files have stayed on a host after their items have moved."""
         abandoned = {}
-        for name, item in self.issuer_host.items.items():
+        declared = {**self.root_host.items, **self.issuer_host.items}
+        for name, item in declared.items():
             former = dict(item)
             _move_paths(former, host)
             if name not in host.items and Path(former["certificate"]).exists():

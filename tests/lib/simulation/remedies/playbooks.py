@@ -189,7 +189,7 @@ def _omit_serial(simulation: Simulation, failed: Run, unknown: str) -> None:
 
 
 def _repeat_with_abandoned_cas(simulation: Simulation, failed: Run) -> None:
-    """Repeat a run while the intermediates are declared whose keys have stayed on their former hosts."""
+    """Repeat a run while the CAs are declared whose keys have stayed on their former hosts."""
     mesh = simulation.world.mesh
     declared = {host: host.items for host in mesh.hosts}
     for host in mesh.hosts:
