@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 import datetime
+import os
 from collections.abc import Iterator
 
 from cryptography import x509
@@ -210,6 +211,7 @@ def check_deliveries_have_a_cause(step: Transition) -> Iterator[str]:
         others = [other for other in list_new_parcels(step) if other.person_id == employee.id and not other.is_history]
         is_needed = list_lacking(step, step.before, employee, now + _DUE) and len(others) == 1
         is_needed = is_needed or (len(others) == 2 and _was_interrupted(step, employee))
+        is_needed = is_needed or (len(others) == 2 and _finishes_due_delivery(step, employee, others))
         is_needed = is_needed or (parcel.is_for_added_device and _replaces_withdrawn_file(step, employee, parcel))
         is_needed = is_needed or (
             _replaces_withdrawn_file(step, employee, parcel) and _has_waiting_banned_key(step.before, employee)
@@ -237,6 +239,21 @@ def _was_interrupted(step: Transition, employee: Employee) -> bool:
     note = parcels.read_notes(step.before.vault.objects).get(employee.id, {"deliveries": []})
     unfinished = [delivery for delivery in note["deliveries"] if delivery["stage"] == "written"]
     return any(delivery["cause"] != "history" and not delivery["is_withdrawn"] for delivery in unfinished)
+
+
+def _finishes_due_delivery(step: Transition, employee: Employee, released: list[Parcel]) -> bool:
+    """Return whether one of these files completes a needed delivery of an earlier run, and is already due."""
+    due_date = step.world.clock.now() + _DUE
+    before = parcels.read_notes(step.before.vault.objects).get(employee.id)
+    if not before or not list_lacking(step, step.before, employee, due_date):
+        return False
+
+    started = {delivery["token"] for delivery in before["deliveries"] if delivery["stage"] == "started"}
+    after = parcels.read_notes(step.after.vault.objects)[employee.id]
+    paths = [delivery["file"] for delivery in after["deliveries"] if delivery["token"] in started]
+    names = {os.path.basename(path) for path in paths}
+    finished = [parcel for parcel in released if parcel.name in names]
+    return any(certificate.not_valid_after_utc <= due_date for certificate in find_latest(finished).values())
 
 
 def _was_dismissed(step: Transition, employee: Employee) -> bool:
