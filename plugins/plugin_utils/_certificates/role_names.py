@@ -13,7 +13,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from ...module_utils._base.errors import CertificateRefused, FormatError
+from ...module_utils._base.errors import CertificateRefused, FormatError, KeyNotFound
 from ...module_utils._base.formats import key_id_placeholder
 from ...module_utils._base.formats.names import escape_controls
 from ...module_utils._base.remedy_rows import offer
@@ -94,6 +94,16 @@ def explain_missing(host: str, item: Declaration, missing: str) -> str:
     return escape_controls(
         f"{host}: {item.key}: the role {item.role} has not created its {missing} yet. {_offer_own_call(item)}, "
         "which must pass its list to the role provision as keyops_keys"
+    )
+
+
+def explain_unreplaced(item: Declaration) -> KeyNotFound:
+    """Return the error for a lost key that has no certificate from which its replacement could take the names."""
+    return KeyNotFound(
+        escape_controls(
+            f"{item.key}: the key and its certificate are gone, so only the role's own call can replace them. "
+            f"{_offer_own_call(item)}"
+        )
     )
 
 
