@@ -77,6 +77,8 @@ def _replaces_unverifiable(
 
 
 def _has_owner_left(step: Transition, key_id: str) -> bool:
+    if step.before.vault.has(f"freezes/departed/{key_id}"):  # a key without an archive has only this note
+        return bool(step.ledger.told.departed)
     owners = {revision["key_owner"] for revision in step.before.vault.records.get(key_id, ())}
     return not owners.isdisjoint(step.ledger.told.departed)
 
