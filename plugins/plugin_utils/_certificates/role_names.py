@@ -98,11 +98,11 @@ def explain_missing(host: str, item: Declaration, missing: str) -> str:
 
 
 def explain_unreplaced(item: Declaration) -> KeyNotFound:
-    """Return the error for a lost key that has no certificate from which its replacement could take the names."""
+    """Return the error for a lost key whose certificate is gone too, or has other names than the role's list."""
     return KeyNotFound(
         escape_controls(
-            f"{item.key}: the key and its certificate are gone, so only the role's own call can replace them. "
-            f"{_offer_own_call(item)}"
+            f"{item.key}: the key is gone, and no certificate confirms the names in the role's list. So only the "
+            f"role's own call can replace it. {_offer_own_call(item)}"
         )
     )
 
