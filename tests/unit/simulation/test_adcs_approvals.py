@@ -181,7 +181,7 @@ def test_rotate_replaces_a_key_that_was_denied_for_its_size(world, adcs):
     world.variables["keyops_issuer"] = {"adcs": adcs.build_settings()}
     adcs.minimum_key_size = 384
     host = world.add_host("www")
-    assert "playbook rotate" in _play(world, "provision").message
+    assert "rotate a host's key" in _play(world, "provision").message
     host.items["www"]["algorithm"] = "ec-p384"
 
     outcome = _play(world, "rotate")
