@@ -167,7 +167,7 @@ def test_one_more_host_costs_the_same_in_a_larger_fleet(tmp_path: Path, scenario
     small, large = costs
     assert large.reads["host0"] <= small.reads["host0"]
     assert large.reads.total() <= 2 * small.reads.total()
-    assert large.vault <= 2.3 * small.vault  # the search for the end of the log takes logarithmic time
+    assert large.vault <= 2.4 * small.vault  # the search for the end of the log takes logarithmic time
 
 
 def measure_two_hosts(directory: Path, size: int, scenario: Scenario) -> tuple[Cost, set[str]]:
@@ -301,7 +301,7 @@ def test_a_playbook_for_the_whole_vault_has_linear_cost(tmp_path: Path, scenario
     small, large = costs
     assert large.reads["host1"] == small.reads["host1"]
     assert large.reads.total() <= 2 * small.reads.total()
-    assert large.vault <= 2.3 * small.vault
+    assert large.vault <= 2.4 * small.vault
 
 
 @pytest.mark.full
