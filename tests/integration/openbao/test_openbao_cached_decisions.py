@@ -93,9 +93,10 @@ class Site:
         metadata = self.cluster.root("GET", f"keyops/data/{path}")["data"]["metadata"]
         digest = hashlib.sha256(f"{path}\n{metadata['version']} {metadata['created_time']}\n".encode() + content)
         (cache_file,) = list_cache_files(self.state_home)
-        with contextlib.closing(sqlite3.connect(cache_file)) as database, database:
+        with contextlib.closing(sqlite3.connect(cache_file)) as database:
             update = "UPDATE contents SET content = ?, digest = ? WHERE path = ?"
             assert database.execute(update, (content, digest.digest(), path)).rowcount == 1
+            database.commit()
 
 
 @pytest.fixture(name="people", scope="module")

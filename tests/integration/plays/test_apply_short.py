@@ -43,7 +43,7 @@ def test_two_calls_replace_the_due_key_and_warn_last_of_a_key_without_an_item(tm
     after = read_key_ids()
     assert [name for name in days if after[name] != before[name]] == ["blog"]
     assert read_certificate(project.keys / "blog.pem").not_valid_after_utc > old_expiry
-    during_play, _, after_play = output.partition("PLAY RECAP")
+    during_play, _recap, after_play = output.partition("PLAY RECAP")
     undeclared = re.compile(r"(\w+)\.key was provisioned but is not in keyops_keys")
     assert undeclared.findall(during_play) == []
     assert undeclared.findall(after_play) == ["forgotten"]

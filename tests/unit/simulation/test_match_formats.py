@@ -137,7 +137,7 @@ def test_a_match_returns_with_its_certificate(app, pair):
 @pytest.mark.system
 @pytest.mark.parametrize("is_pruned", [True, False])
 def test_all_identities_of_a_matched_age_file_return_with_the_items_mode(app, is_pruned):
-    identities = [generate_identity().splitlines()[-1] for _ in range(3)]
+    identities = [generate_identity().splitlines()[-1] for _number in range(3)]
     path = write(app, "enc-1.txt", b"\n".join(identities[:2]) + b"\n")
     if is_pruned:
         write(app, "enc-2.txt", identities[2] + b"\n")
@@ -237,8 +237,8 @@ def test_a_format_that_does_not_apply_is_refused(app, options, message):
 
 def test_overwritten_identities_of_a_match_are_no_finding(app):
     app.item["format"] = "age"
-    for _ in range(2):
-        write(app, "enc-1.txt", b"".join(generate_identity().splitlines()[-1] + b"\n" for _ in range(2)))
+    for _number in range(2):
+        write(app, "enc-1.txt", b"".join(generate_identity().splitlines()[-1] + b"\n" for _number in range(2)))
         app.run("archive")
 
     assert "KL031" not in app.run("audit").screen

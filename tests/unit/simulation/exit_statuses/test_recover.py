@@ -50,11 +50,12 @@ def request_again(fleet):
 
 
 def damage_one_archive(fleet):
-    with contextlib.closing(sqlite3.connect(fleet.world.vault_path)) as vault, vault:
+    with contextlib.closing(sqlite3.connect(fleet.world.vault_path)) as vault:
         for (trigger,) in vault.execute("SELECT name FROM sqlite_master WHERE type = 'trigger'").fetchall():
             vault.execute(f"DROP TRIGGER {trigger}")  # they keep the objects unchanged
         path, content = vault.execute("SELECT path, content FROM object WHERE path LIKE 'sealed/%'").fetchone()
         vault.execute("UPDATE object SET content = ? WHERE path = ?", (content[:-1], path))
+        vault.commit()
 
 
 def request_key_of_host1(fleet):

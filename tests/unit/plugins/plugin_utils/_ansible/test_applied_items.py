@@ -14,8 +14,8 @@ SHOP = {"key": "/etc/tls/shop.key", "purpose": "tls_server", "names": ["shop.exa
 ISSUER = {"self_signed": {"days": 90}}
 
 
-def call(*items, host="web1", caller="the role web", issuer=ISSUER):
-    applied_items.add(host, caller, declarations.read(items), issuer)
+def call(*items, host="web1", caller="the role web", **options):
+    applied_items.add(host, caller, declarations.read(items), options.get("issuer", ISSUER))
 
 
 @pytest.mark.parametrize(

@@ -137,7 +137,7 @@ def test_a_refusal_has_the_short_key_id_and_at_most_three_files(paths, listed):
 )
 def test_other_evidence_counts_when_the_stored_usage_is_ignored(declared_usage, key_usage, refusal):
     evidence = Evidence(key("signature", container="token"), declared_usage, named=(certificate(key_usage),))
-    assert type(eligibility.find_refusal_ignoring_stored_usage(evidence)) is refusal
+    assert eligibility.find_refusal_ignoring_stored_usage(evidence).__class__ is refusal
 
 
 def test_only_a_declared_signing_usage_is_refused_before_the_key_exists():

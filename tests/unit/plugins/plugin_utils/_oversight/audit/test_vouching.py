@@ -225,7 +225,7 @@ def test_a_root_with_a_signing_bit_freezes_its_key(audit, vault, key, tmp_path, 
 
 
 def test_a_root_in_a_trust_store_is_sent_only_if_its_key_is_on_the_host(tmp_path):
-    keys = [made.new_key() for _ in range(20)]
+    keys = [made.new_key() for _number in range(20)]
     roots = [made.certificate(key, usage=("keyCertSign",), ca=True) for key in keys]
     rows = scan(tmp_path, {"bundle.crt": encode(*roots), "own.key": encode_key(keys[0])})["certificates"]
     assert [row["key_id"] for row in rows if "_root_content" in row] == [made.key_id_of(keys[0])]
