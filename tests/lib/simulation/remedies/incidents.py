@@ -11,6 +11,7 @@ import datetime
 from cryptography.hazmat.primitives.serialization import Encoding
 
 from simulation import pki
+from simulation.hosts import SERVED_TOKEN_KEYS
 from simulation.ledger import Key
 from simulation.player.runs import Run
 from simulation.remedies.hosts import delete_copy
@@ -81,7 +82,9 @@ def has_left_no_trace(simulation: Simulation, compromise: Run) -> bool:
 
 @action
 def investigate(simulation: Simulation, remedy: dict, failed: Run) -> None:
-    """Give up revoking the certificates of a CA whose key is lost. Nothing else that a person finds out is acted on."""
+    """Act on two things that a person finds out: a deleted item of a shared key, and a CA that cannot revoke."""
+    if "the same shared_hsm" in remedy["text"]:
+        _release_undeclared_shared_keys(simulation, remedy["from"])
     if "keyops_revoked_by_hand" not in remedy["text"]:
         return
     serials = []
@@ -141,3 +144,19 @@ def has_seen(simulation: Simulation, problem: str) -> bool:
     seen = simulation.notes.setdefault("seen problems", [])
     seen.append(problem)
     return seen.count(problem) > 1
+
+
+def _release_undeclared_shared_keys(simulation: Simulation, refused_host: str) -> None:
+    """Set state: absent on the hosts of an HSM that lack the item of a shared key, as the refusal also advises."""
+    world = simulation.world
+    user = world.find_host(refused_host)
+    if user is None or user.token is None or user.token is not world.shared_token:
+        return
+    shared = [name for name in SERVED_TOKEN_KEYS if name in user.list_present_items()]
+    for host in world.hosts:
+        missing = [name for name in shared if name not in host.items]
+        if host.token is not user.token or host.is_out_of_service or not missing:
+            continue
+        for name in missing:
+            host.add_item(name)["state"] = "absent"
+        simulation.run(Run("provision", limit=host.name))
