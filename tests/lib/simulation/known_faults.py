@@ -18,7 +18,11 @@ from simulation import locations, pki
 from simulation.ledger import State
 
 #: By description, what the message of a failed run contains.
-_MESSAGES: dict[str, re.Pattern] = {}
+_MESSAGES: dict[str, re.Pattern] = {
+    "restore_host takes up an earlier request for an old key, and its error has no remedy for a program": re.compile(
+        "The recovery request has no destination for the key"
+    ),
+}
 
 
 def find(message: str) -> str | None:
