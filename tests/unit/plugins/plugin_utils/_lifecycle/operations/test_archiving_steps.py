@@ -19,6 +19,7 @@ from plays import story
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base import errors
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import canonical, paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys.identity import key_id_of_certificate
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.usage import ssh
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_archive as protocol
 from ansible_collections.keyops.lifecycle.plugins.modules.key_archive import ARGUMENT_SPEC
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import hsm_keys
@@ -66,8 +67,12 @@ def key_id(scene, host):
 
 
 @pytest.fixture
-def archive(scene):
+def archive(scene, monkeypatch, tmp_path):
     """Run key_archive for items or names of files. ``job`` has the attributes of the job that only roles set."""
+    # An ordinary user cannot read the SSH files of this machine's other accounts, which would cause warnings.
+    accounts = tmp_path / "passwd"
+    accounts.touch()
+    monkeypatch.setattr(ssh.SshPaths.__init__, "__defaults__", (str(accounts), str(tmp_path / "ssh"), ()))
 
     def run(host, *keys, job=None, **options):
         items = [{"key": str(host.folder / key)} if isinstance(key, str) else key for key in keys or ["mail.key"]]
