@@ -1465,12 +1465,12 @@ releases:
       breaking_changes:
       - SoftHSM2 - root may no longer write to another user's token. Set ``ansible_become_user``
         to the token's owner.
-      - compromise - it fails while a ``crl_file`` whose key has no item still accepts
-        a revoked certificate. If that service is gone, provision an item for its
-        key with ``state=absent``.
       - compromise - it fails if the file from which a stolen key was archived is
         encrypted, has no item, and is older than that archive. If you have put an
         older key there, give its passphrase in ``keyops_audit_search``.
+      - compromise - it fails while a ``crl_file`` whose key has no item still accepts
+        a revoked certificate. If that service is gone, provision an item for its
+        key with ``state=absent``.
       - keyops-agent - at a terminal, it asks for the officer's code before it hands
         over or repairs shares. Adapt scripts that answer through a pseudo-terminal.
       - keyops_keys - a variable whose name begins with ``keyops_keys__`` is now a
@@ -1481,19 +1481,19 @@ releases:
         A warning names them.
       - provision - the role sets ``keyops_provisioned``. Rename a result that your
         play registers under that name.
+      - schedule - a scheduled ``rotate`` then also works in batches, unless the file
+        of ``keyops_rotation_notify`` shows that it needs all hosts. If other tasks
+        of yours do, give the job the variable ``keyops_serial=100%``.
       - schedule - deploy the files of the recovery agents before the role installs
         a job that needs them.
       - schedule - once the role has run again, a job waits for one step on a host
         for only a tenth of its ``timeout``, and at least 15 seconds. Set ``keyops_step_timeout``
         if a step needs longer.
-      - schedule - a scheduled ``rotate`` then also works in batches, unless the file
-        of ``keyops_rotation_notify`` shows that it needs all hosts. If other tasks
-        of yours do, give the job the variable ``keyops_serial=100%``.
+      - vault role - with the updated policies, ``retire_host``, and ``compromise``
+        for a host, need the duty ``migrator``.
       - vault server - after a task has waited for ``timeout`` in vain, later tasks
         try only once. If your play then starts or unseals the server, let it wait
         for that, for example with ``until``.
-      - vault role - with the updated policies, ``retire_host``, and ``compromise``
-        for a host, need the duty ``migrator``.
       bugfixes:
       - SoftHSM2 - a key or certificate that root wrote to another user's token was
         hidden from that user, so a rotation left a service without its key. Such
@@ -1512,14 +1512,14 @@ releases:
         is not in ``keyops_keys`` or its host has no ``keyops_trusted_roots``, is
         listed under "Left to do" and fails the run. The run used to pass while that
         host still accepted the revoked certificate.
+      - compromise - ``--check`` no longer fails on the CRL of an expired CA whose
+        key the real run replaces.
       - compromise - it exited with 0, without revoking or reporting, if a task file
         such as that of ``keyops_rotation_notify`` could not be loaded on any host.
       - compromise - it passed while a stolen, archived key without an item was still
         in its key file, if that was encrypted or outside ``keyops_audit_paths``.
-      - compromise - ``--check`` no longer fails on the CRL of an expired CA whose
-        key the real run replaces.
-      - compromise, retire_host - if a host's search reaches a limit, the remedy
-        is to raise it, instead of making the host reachable.
+      - compromise, retire_host - if a host's search reaches a limit, the remedy is
+        to raise it, instead of making the host reachable.
       - fleet_audit - with ``outcome_dir``, the first 100 ``findings`` are followed
         by one of each type that they lack.
       - job_statistics callback - the file is no longer rewritten after every result.
@@ -1589,12 +1589,12 @@ releases:
         certificate, if that differs from its item.
       - provision - the fact ``keyops_age_recipients`` keeps the identities of the
         run's earlier calls.
-      - provision, rotate - a CA that only ``keyops_people_keys`` names, and that
-        the run cannot evaluate or read, causes a warning. ``crl_file`` keeps its
-        entries.
       - provision, rotate - ``ca_file`` and ``crl_file`` keep a root on which valid
         certificates depend if its item has moved to another host and got a new key
         there.
+      - provision, rotate - a CA that only ``keyops_people_keys`` names, and that
+        the run cannot evaluate or read, causes a warning. ``crl_file`` keeps its
+        entries.
       - rotate - a shared decryption key that is not archived is no longer replaced
         on one host when nothing is due on the other.
       - schedule - ``KEYOPS_FAILED_KEYS`` names the declared keys that were not found
@@ -1754,3 +1754,462 @@ releases:
     - undefined-staff-list.yml
     - vault-outages.yml
     release_date: '2027-01-04'
+  1.7.0:
+    changes:
+      bugfixes:
+      - ACME issuer - the CA's ``Retry-After`` is now also obeyed on HTTP 500, and
+        for renewal information (RFC 9773), which the controller keeps for at most
+        a day.
+      - ACME issuer, acme_certificates - if two keys had the same names, the renewal
+        for the second key lost its exemption from the rate limits of Let's Encrypt.
+        The order for each key now names the certificate that it replaces.
+      - ACME issuer, acme_order, acme_certificates - a delay that the CA demands after
+        an order without ``replaces`` no longer holds back renewals for the same names.
+      - SoftHSM2 - a play of 1.5.0 that runs as root on the token of a service's user
+        works again. Root creates new keys and certificates as the token's owner,
+        so the service can read them, and the play no longer needs to change their
+        owner. The write is still refused if the task cannot create files as that
+        user, for example because it does not run as root.
+      - The playbooks ``compromise`` and ``rotate`` now replace a role's banned key
+        that has a self-signed certificate, after its item has got other names and
+        a CA as the issuer. Before, ``rotate`` asked for the role's play, and that
+        play refused the banned key.
+      - agents lookup - a file that was joined from the files of several agents gave
+        only the last agent, without a message. A warning now names the ignored agents.
+        The last agent also no longer receives the wrapping certificate or the post-quantum
+        certificate of an ignored agent.
+      - all modules - a task that ran out of memory on the controller failed with
+        an empty message. It now names the cause, as do hosts and ``keyops-agent``.
+      - all modules - if a host's Python did not start, the error could quote a last
+        line without the cause, such as the advice of pyenv. The error now quotes
+        the cause, such as ``command not found``.
+      - archive - a host that had nothing to archive failed in 1.6.0 if it had an
+        archived key outside ``keyops_keys``, and the run lacked the host's password
+        or connection plugin. The run now warns that it has not checked that key,
+        so a play of 1.5.0 works again. The first host of the play still needs its
+        connection plugin and its login password, but not its ``ansible_become_password``.
+      - archive - the keys that ``match`` selects are sealed and stored in smaller
+        portions. A large backlog of RSA keys could exceed the deadline of a step
+        in every run, so that none was archived.
+      - archive, audit - a file name that is not UTF-8 no longer stops the archiving
+        or the audit of a host. The file is named, and the other keys are processed.
+      - audit - the findings KL026 and KL027 now have a remedy that fits a wrong variable,
+        a missing directory, or a login that lacks a permission. Errors in ``keyops_audit_search``
+        and ``keyops_audit_expiring_within`` name these variables.
+      - audit, compromise, private_key_info - a CA with more than 5,000 recorded certificates
+        made the search of its host incomplete, which failed the audit and left ``compromise``
+        unfinished. A CA's records, and the old certificates and CSRs that the collection
+        keeps, no longer use up ``max_results``. A private key in such a file is still
+        found.
+      - audit, fleet_report - reading a small file reserved memory for the largest
+        allowed one, which is 2 GiB for ``audit.json``. No report was written on a
+        controller with less memory. Files are now read in chunks.
+      - audit, lifecycle_log_info - a lost head of the event log is reported once,
+        even if it is expected several times.
+      - 'audit, recover - if the ``certificate`` of a keystore''s item is the keystore''s
+        own path, the audit passed although the keystore was missing, and the key
+        could not be recovered as a keystore. The audit now reports the lost key as
+        KL031 and fails, and recovery writes a keystore. If you have removed the keystore
+        on purpose, give its item ``state: absent``, and run ``provision``.'
+      - compromise - ``--check`` no longer fails for the ``ca_file`` or ``crl_file``
+        of a key that has not been provisioned yet. It warns, as the real run does.
+      - compromise - a playbook of 1.5.0 that imports ``compromise`` runs its later
+        plays on the fleet again. This applies if the only work left is a ``crl_file``,
+        or an encrypted file whose key has no item. The run still fails, and later
+        plays on localhost are skipped.
+      - compromise - a warning and the report name each host that has a stolen key,
+        or a key of a person who has left, if the inventory lacks that host and it
+        is not retired. A sliced AWX job reported that nothing was left to do. The
+        warning and the report also name a host with a stolen signing key that is
+        outside ``keyops_hosts`` and has no ``keyops_keys``.
+      - compromise - if ``meta`` in one of your own tasks has ended a host while its
+        stolen key was replaced, the report names that cause under "Failures".
+      - compromise - the playbook succeeded although the vault recorded a stolen key
+        as in use on a host that was not searched, because it is outside ``keyops_hosts``
+        and has no ``keyops_keys``. It now fails and names the host. If a searched
+        host no longer has a stolen key that the vault records there, the playbook
+        warns, because the status goes on listing the key.
+      - compromise - the playbook succeeded while a declared ``crl_file`` still accepted
+        the stolen key's certificate, for example when a task in ``keyops_rotation_notify``
+        ended the play. It now checks each ``crl_file`` after the update. If a file
+        lacks the revocation, the playbook names the file in the saved report, and
+        fails. For the keys of a person who has left, it only warns.
+      - 'compromise - the report now names a stolen key on a token that was not searched,
+        because the key''s item is deleted or has ``state: absent``. Before, the run
+        succeeded and did not mention a signing key, or said that it had not found
+        an archived key.'
+      - key_archive - a certificate for the wrong kind of encryption, such as one
+        that allows only ``encipherOnly``, no longer raises the alarm that an archived
+        key signs. The key is still refused with ``UsageConflictRefused``.
+      - keyops_host - the playbooks that take ``keyops_host`` now work on exactly
+        that host if its name contains a space, a colon or a comma, or begins with
+        ``!`` or ``&``. Ansible read such a name as a pattern, and ran the play on
+        other hosts or on none.
+      - people - a play of 1.5.0 that sends files by ``waiting.json`` or ``waiting.csv``
+        works again after ``keyops_people_dir`` has changed to another path of the
+        same directory, such as a symbolic link. 1.6.0 left out the files that were
+        already waiting. The tables now list them, under the present ``keyops_people_dir``.
+      - people - a run that was interrupted while it recovered a person's decryption
+        keys could leave those keys on the station, and later runs without the order
+        succeeded and kept them. The next run now removes these keys. Repeat the command
+        of the order to recover them again.
+      - people, key_import - a CSV cell of more than 128 KiB, such as a photo in an
+        unused column, caused the whole list to be refused as invalid CSV. The list
+        is now read.
+      - people, rotate - if a due CRL cannot be renewed, a warning names the hosts
+        that use it and that the inventory lacks.
+      - playbooks - a command that a message prints now selects exactly its host.
+        For a host named ``Clone of web1``, the printed ``--limit`` selected ``web1``,
+        so the command replaced the key of the wrong host. A printed limit now ends
+        with a comma, and a printed value of ``-e`` is in JSON if Ansible would otherwise
+        split it.
+      - playbooks - a role's list of keys that the playbooks cannot read no longer
+        stops the other keys of its host, or the calls of other roles. The other keys
+        are renewed, archived and audited, and the host then fails with an error that
+        names the role and its line ``keyops_keys__NAME``. Until the list is corrected,
+        the host is not retired, and no key is recovered on it without an item or
+        explicit options.
+      - playbooks - if a role's list of keys read a passphrase or PIN with the lookup
+        ``password`` and a relative path, the lookup generated a new secret inside
+        the installed collection. The playbooks, including ``recover``, now fail for
+        that key, and process the other keys. A key also fails if the file with its
+        secret is not found.
+      - prepare - the role installed no python-pkcs11 for a host that has a ``pkcs11:``
+        item in ``keyops_keys``, but no ``keyops_tokens``. It now installs the library
+        if the host's interpreter is the virtual environment's, and warns if it cannot.
+        The error for the missing library names ``keyops_has_tokens``, which a host
+        needs if another role or play declares its keys.
+      - provision - an existing key file that ``archive`` accepts, for example because
+        of ``accept_declared_usage``, is now kept and archived. It was reported as
+        not matching its item.
+      - provision, rotate, compromise - a former root was dropped from ``ca_file``
+        if the root's item had moved away from a host with a second CA. Services then
+        rejected valid certificates below that root. The root is now kept while valid
+        certificates depend on it.
+      - provision, rotate, compromise - a sliced AWX job dropped a root from ``ca_file``,
+        or a CRL from ``crl_file``, although a host outside the job's inventory had
+        a valid certificate from that CA. Services then rejected that host. The root
+        and the CRL are now kept. A warning names the host until it is retired with
+        ``retire_host`` or its certificates expire.
+      - 'provision, rotate, people - a run exited with 0 although ``meta: end_play``
+        in one host''s own tasks had kept it from visiting or finishing other hosts.
+        Those hosts now fail. A host that its own task has ended is named as unfinished,
+        with a warning.'
+      - recover - a key that was recovered under the name of an old key (``KEY.ID``)
+        lacked its certificate, without which some applications cannot decrypt. The
+        archived certificate is now written to a separate file, and later runs no
+        longer warn that no rotation has replaced the key.
+      - recover, restore_host - a directory that recovery creates for a key that ``match``
+        selects now gets the item's ``owner`` and ``group``, so that the application
+        can write in it.
+      - recover, restore_host, key_recovery - a key that cannot be written to its
+        destination no longer blocks the other keys. The run writes the other keys,
+        and then fails and names the unwritten key. The approvals for that key remain
+        valid.
+      - request - if the path of a lost key that ``match`` had selected had a control
+        character or more than 1,000 characters, the host's other lost keys could
+        not be requested. They are now requested, and ``archive`` warns of the path.
+      - request - the playbook refuses the path of a PKCS#12 keystore whose item does
+        not declare a keystore. Before, ``recover`` refused that path only after the
+        agents had approved.
+      - request - the summary now explains how to see the request ID and the code,
+        which Ansible hides with ``display_ok_hosts=false``.
+      - 'restore_host - the playbook left out a PKCS#12 keystore that ``match`` had
+        archived, and succeeded. It now restores the keystore if the item has ``format:
+        pkcs12``. Without that option, ``archive`` warns.'
+      - retire_host - an age identity file that another host may use, for example
+        on a network share, now keeps all its identities. Before, the run removed
+        the file's first identity, which is the one in use.
+      - retire_host - the playbook warns if ``meta`` in an issuer's revocation tasks
+        has ended the play before the host's keys were removed. The run used to end
+        in silence.
+      - 'retire_host - the report now names a key that stays on a token because its
+        item has ``state: absent`` and ``provision`` has not removed it yet. Before,
+        the run succeeded and did not mention that key.'
+      - retire_host - with ``keyops_host_is_gone``, a deleted clone that had only
+        a copy of another host's decryption key can be retired. Its name was refused
+        as mistyped.
+      - retire_host, private_key - if the run refuses to remove a PKCS#12 keystore
+        with a decryption key, the error now gives a remedy that works.
+      - rotate - a scheduled job of 1.5.0 works again if its ``keyops_rotation_notify``
+        includes or imports a file with a task for all hosts, such as one with ``run_once``.
+        In 1.6.0, that task saw only one batch, and the job still succeeded. The job
+        now searches the files that are included with literal paths, and rotates all
+        hosts in one batch if one of these files has a task for all hosts. If it cannot
+        read some tasks beforehand, such as those of a role, it keeps its batches,
+        and a warning names ``keyops_serial`` with the value ``100%``.
+      - rotate - if ``keyops_rotate_before`` has a wrong value, the error now names
+        that variable. It named a module's option.
+      - rotate - in a run without batches, a host without keys and disks no longer
+        fails if the run lacks its password or its connection plugin. The run warns
+        that it has not checked the keys outside ``keyops_keys``. The first host of
+        the play still needs its connection plugin and its login password.
+      - rotate, key_rotation_info - a warning names the hosts that share a due decryption
+        key, if the inventory lacks them and they are not retired. A sliced AWX job
+        gave each host its own key without any message. The key is still replaced.
+      - schedule role - a job exits with 124 at its ``timeout`` and with 143 on SIGTERM
+        even if its user may not signal a local step under ``become``. It exited with
+        74, and left other processes running.
+      - schedule role - a job of 1.5.0 with a slow step works again, such as a ``rotate``
+        with a ``timeout`` of five minutes and one step of 33 seconds. In the last
+        or only batch of a play, a step now has half of the time that the job has
+        left, if that is more than a tenth of ``timeout``. In earlier batches, a step
+        still has a tenth of ``timeout``. ``keyops_step_timeout`` still overrides
+        both limits.
+      - schedule role - a job reported success if Ansible exited with 0 before one
+        of the collection's playbooks had accounted for its hosts. The job now fails
+        with status 70, and calls the failure hook. Run the role ``schedule`` again
+        to update installed jobs.
+      - schedule role - a log that cannot be written no longer stops the playbook,
+        the metrics or the failure hook. The job does its work and then fails with
+        status 74. Unexpected errors of the runner also reach the metrics and the
+        hook.
+      - schedule role - a play of 1.5.0 works again if it runs the role first, and
+        deploys the files of the recovery agents later. If those files are missing,
+        or a role that declares keys is missing, the role ``schedule`` warns and installs
+        the job. It still refuses the job if the missing path is relative and the
+        job has no ``directory``.
+      - schedule role - a run that is skipped while the previous run is past its ``timeout``
+        now fails with status 124 and calls the failure hook. It exited with 75, which
+        systemd counts as a success, although no work was being done.
+      - schedule role - a scheduled ``rotate`` could count a key as ``unchanged``
+        and advance its expiry metric although its services had not been notified.
+        Until its services are notified, the key now counts as ``failed``, and keeps
+        its former expiry time.
+      - schedule role - after ``ansible-playbook`` had died of a signal, its workers
+        kept the job's lock, and every later run was skipped without an alert. The
+        runner now ends those processes, and an orphaned worker no longer holds the
+        lock.
+      - schedule role - if ``ansible-playbook`` dies of a signal, the exit status,
+        the metric and ``KEYOPS_STATUS`` are all 128 plus the signal's number. The
+        metric and the hook had a negative number, which differed from the exit status.
+      - schedule role - none of the manual's alerting rules fired while the controller
+        was down, although the manual promised that. If you have copied those rules,
+        add ``KeyopsMetricsAreMissing`` and ``KeyopsJobHasVanished`` from ``examples/prometheus/keyops.rules.yml``.
+      - schedule role - the expiry metrics of a host that has left the inventory are
+        dropped even while another host fails. The expiry metrics of a host that is
+        unfinished or outside the job's ``--limit`` are now kept. Before, a successful
+        run dropped them.
+      - schedule role - the hosts of a shared HSM that hangs no longer wait for one
+        deadline each, which could use up every run of a job. After one step on the
+        HSM has missed its deadline, the other hosts' keys on that HSM fail at once
+        with ``TokenError``, and their other keys continue. The next ``rotate`` takes
+        the hosts of that HSM last; run the role ``schedule`` again for that.
+      - schedule role - the role warned of an access issue if the directory for units
+        or for crontabs did not exist.
+      - schedule role - the runner of a scheduled job printed the path of its configuration
+        as a Python list when a run failed.
+      - schedule role - when jobs change from systemd to cron, their timers are stopped
+        and disabled. Only the unit files were removed.
+      - services - a key was never restored if its service rejected it only after
+        the deadline of a step. The same or the next run now restores it. No run starts
+        a second reload or restart of a service while an earlier one may still be
+        running.
+      - services - a reload, restart or check of a service that missed the deadline
+        of a step made its whole host count as unreachable, which also stopped a CA
+        on that host. If the host still answers, only the keys of that service now
+        fail, and the summary names the service.
+      - services - on an SSH host without systemd, a restart that missed the deadline
+        of a step could end between ``stop`` and ``start``, and leave the service
+        stopped. The restart now runs to its end.
+      - signed_certificates and the issuer ``authority`` - the chain of a new certificate
+        now includes an intermediate CA that has the same subject as its own issuer.
+        Before, that intermediate was mistaken for a root and left out, so the run
+        succeeded but clients could not verify the certificate. A certificate that
+        was issued without its chain gets one at its next renewal.
+      - status - a recent proof was called too old if its agent had since been reported
+        as lost, or removed from the group and added again. The status now gives that
+        reason.
+      - status - a relative ``XDG_STATE_HOME`` no longer causes a warning about a
+        missing directory.
+      - status - the remedy for a damaged archive now mentions ``bao kv undelete``.
+      - validate, key_export - the warning about password files in the installed collection
+        advised moving them into the project, which could overwrite the real passphrase.
+        It now advises keeping an existing file.
+      - vault server - in 1.6.0, after one task had waited in vain for the server,
+        later tasks tried only once. Each task now waits for the full ``timeout``,
+        as in 1.5.0. So a later task, or a repetition with ``until``, can wait until
+        the vault has started or is unsealed. The hosts of one task still wait only
+        once together.
+      - vault server - the error for an unavailable server states how long the host
+        has really tried. It stated the whole ``timeout`` even after a single attempt.
+      minor_changes:
+      - all modules - a future release of ansible-core may lack an internal function
+        that the collection uses. Only a task that needs the function then fails,
+        with ``AnsibleNotKnown`` and the function's name. A task continues if it can
+        work and protect its secrets without the function.
+      - apply - the new role and the new playbook ``apply`` make a host match its
+        keys in one run. They generate, archive and certify new keys, correct names
+        and permissions, and renew or replace the keys that are due. Each certificate
+        is ordered once, and each service is reloaded once. A play can call the role
+        several times on a host.
+      - apply role - with ``keyops_apply_recover=true``, a call first completes the
+        approved recovery requests for its own items, with their passphrase, owner
+        and mode. This recovers the keys of roles that the inventory does not describe,
+        also on a reinstalled host.
+      - apply, rotate - ``keyops_renew_before`` renews each certificate that was installed
+        before the given time, with the same key and the usual rollback. You no longer
+        need to move a certificate away to renew it. The module ``rotated_keys`` has
+        the option ``renew_before``.
+      - 'archive, audit - if an unknown key has overwritten a declared, archived key,
+        the run that archives the new key warns, and the audit reports the former
+        key as KL064 (``low``). The warning and the finding show the ``request`` command
+        that recovers the former key next to the new key. If you no longer need the
+        former key, run ``provision`` once with ``lost: replace``.'
+      - audit playbook - a host takes one task instead of seven, unless a host has
+        tokens or ``keyops_audit_fix``. The roles ``audit`` and ``report`` also take
+        fewer tasks in your own play. A host with a wrong value in one of the audit's
+        variables still fails, and its finding KL026 now names the variable.
+      - examples/team - the role ``website`` calls ``apply`` and has no line in the
+        inventory. The CI job renews its keys with the team's own play.
+      - keyops_keys - an item with ``match`` accepts the option ``format``, with the
+        values ``der``, ``combined``, ``pkcs12`` (with ``alias``) and ``age``. Recovery
+        writes that format, also for keys that earlier releases archived. The module
+        ``key_recovery`` accepts the same values. If a matching file would be recovered
+        in another format or with another alias, ``archive`` warns and prints the
+        option to set.
+      - keyops_keys - the option ``match`` accepts one level of subdirectories, as
+        in ``key-*/enc.pem``. If a pattern matches only subdirectories, the warning
+        suggests a pattern with two levels.
+      - keyops_keys - the option ``old_passphrase`` changes, adds or removes the passphrase
+        of a key file. The roles ``apply``, ``provision`` and ``rotate`` re-encrypt
+        the file, its successor and its old keys with the item's ``passphrase``, and
+        reload no service for that. If a key file is not encrypted although its item
+        has a passphrase, the error advises ``old_passphrase``.
+      - keyops_vouched_certificates - this new variable (the option ``vouched_certificates``
+        of the modules) lists self-signed certificates without a key usage. ``archive``,
+        ``provision``, ``rotate``, ``apply``, ``import_keys`` and ``audit`` ignore
+        the listed certificates as evidence of usage, so you can archive the decryption
+        keys of programs such as hiera-eyaml and Shibboleth. If an unlisted certificate
+        causes a refusal, the error prints the entry to add. The audit reports each
+        listed certificate as KL065 (``low``). Upgrade every controller that runs
+        the audit before you use the list.
+      - people - if a new certificate is not added to the address book, the warning
+        now states whether the person's former certificate stays published. The former
+        certificate can stay after an upgrade from 1.4.0 if the issuer ``tasks`` certifies
+        some of the keys. To prevent that, list that CA's root in ``keyops_trusted_roots``
+        before the upgrade.
+      - provision, rotate - a call from your own role now warns if the collection's
+        playbooks would read other values from the role's list of keys (``keyops_keys__NAME``).
+        The cause can be a fact, a lookup with a relative path, or a secret that only
+        your play has. The names of a certificate may still use facts.
+      - provision, rotate, recover - for a TLS key without ``verify``, the summary
+        says that its service was "reloaded, not checked" or "restarted, not checked".
+        A service such as nginx can accept a reload and keep its old certificate.
+        Add ``verify`` to the key's item to detect that.
+      - request, restore_host - for a lost key that has no item in the inventory,
+        the playbooks print a ``request`` command with the key's path in ``keyops_request_places``.
+        The playbooks ``request``, ``restore_host``, ``status``, ``agents``, ``recover``
+        and ``compromise`` advise you to finish with the play that declares the key.
+      - request, restore_host, recovery_request - if a key cannot be written to its
+        destination file, the run warns before any agent is asked. The playbooks also
+        warn of a key whose archived certificates will not be written.
+      - retire_host - the playbook assesses only the archives of the retiring hosts,
+        and its steps share one pass over the vault's records and event log. Each
+        of its five steps assessed every archive, and read the whole log several times.
+        With OpenBao 2.7, the pass uses the same cache as ``status``.
+      - retire_host - the playbook warns of each ``crl_file`` that lacks the revocations,
+        and of each certificate that it leaves valid although the status lists it
+        as unfinished.
+      - retire_host, compromise - with a vault server, check mode no longer lists
+        all certificates and rotations once for each key.
+      - retire_host, compromise, status - the search for a key's other holders skips
+        the hosts that the vault's index of holders rules out.
+      - retire_host, provision, rotate - the report of a retirement, and the refusal
+        of a retired host, tell you to remove that host from the inventory.
+      - schedule role - a job can run the playbook ``apply``, or your own play that
+        calls the role ``apply`` several times on a host. The job keeps the expiry
+        metrics of every call, also if a call does not run. It fails if the role reaches
+        no host, or if the play has rescued or ignored a failure of the role. Run
+        the role ``schedule`` again before you schedule a play that calls ``apply``,
+        so that it installs the new runner.
+      - schedule role - a scheduled ``rotate`` waits for a vault server that is down,
+        and then continues. It stops waiting when a fifth of the job's ``timeout``
+        is left.
+      - schedule role - the alerting rules for Prometheus are shipped as ``examples/prometheus/keyops.rules.yml``.
+      - schedule role - the failure hook of a scheduled job gets the services that
+        have missed a deadline in ``KEYOPS_SLOW_SERVICES``.
+      - schedule role - the role warns if a job's ``on_calendar`` matches no future
+        date.
+      - status - "Without verify" counts the TLS keys that have ``reload`` or ``restart``
+        but no ``verify``. The JSON output lists them in ``certificates.unchecked``.
+        Adding ``verify`` checks nothing until the next renewal, so the status prints
+        the option with which ``rotate`` replaces and checks those keys now.
+      - status, audit, agents - with OpenBao 2.7 or later, these playbooks ask the
+        server once for the state of all objects, and keep unchanged public objects
+        in the controller's state directory. Their number of requests then hardly
+        grows with the history of the vault. For this, run the playbook ``vault``
+        again. It lets each duty scan the prefixes that it may list, and the auditor
+        also ``places/``. With the former policies, and with other servers, the playbooks
+        work as before.
+      release_summary: The new role and playbook ``apply`` make a host match its keys
+        in one run, also from your own role. Several runs that succeeded without having
+        done their work now fail or warn, and name what is left. With OpenBao 2.7,
+        ``status``, ``audit`` and ``agents`` read only what has changed. To upgrade
+        from 1.6.0, install this release on all controllers of a vault. Then run the
+        playbook ``vault`` if you have a vault server, and the role ``schedule`` if
+        you have scheduled jobs. If you have a role of your own named ``apply``, first
+        read "From 1.6.0" in ``docs/how-to/upgrade.md``.
+      security_fixes:
+      - audit - an archived key that has certified itself as a root CA, with a key
+        usage that allows signing, is now frozen. Before, the audit only raised an
+        alarm.
+    fragments:
+    - 1.7.0.yml
+    - acme-rate-limits.yml
+    - alerting-rules.yml
+    - apply-recover.yml
+    - apply.yml
+    - audit-of-self-signed-certificates.yml
+    - audit-tasks.yml
+    - bounded-reads.yml
+    - clearer-remedies.yml
+    - compromise-check-mode-unprovisioned-member.yml
+    - compromise-later-plays.yml
+    - failed-interpreter.yml
+    - former-certificate-warning.yml
+    - hosts-without-work.yml
+    - incident-obligations.yml
+    - included-notify-files.yml
+    - intermediate-named-as-its-issuer.yml
+    - joined-agent-files.yml
+    - long-csv-cells.yml
+    - match-formats.yml
+    - match-subdirectories.yml
+    - matches-of-applications.yml
+    - missing-private-names.yml
+    - old-passphrase.yml
+    - overwritten-keys.yml
+    - people-unlogged-recovery.yml
+    - prepare-token-keys.yml
+    - printed-commands.yml
+    - proof-of-returned-agent.yml
+    - recovery-destinations.yml
+    - renew-now.yml
+    - reports-read-a-scan.yml
+    - retire-shared-identity-file.yml
+    - retirement-history.yml
+    - role-line-differences.yml
+    - runner-cleans-up.yml
+    - schedule-apply.yml
+    - schedule-later-files.yml
+    - search-history.yml
+    - slow-services.yml
+    - softhsm-token-of-a-service.yml
+    - step-deadlines.yml
+    - stolen-self-signed-role-key.yml
+    - team-example-apply.yml
+    - unchecked-reloads.yml
+    - unknown-hosts.yml
+    - unreadable-role-list.yml
+    - unsearched-token-keys.yml
+    - vault-outage.yml
+    - verdict-on-hosts.yml
+    - vouched-certificates.yml
+    - waiting-table-links.yml
+    objects:
+      role:
+      - description: Make a host match its keys
+        name: apply
+        namespace: null
+    release_date: '2027-01-05'
