@@ -74,15 +74,15 @@ def interrupt() -> None:
     raise KeyboardInterrupt
 
 
-def write_interrupted_restart() -> None:
-    """Stop a run while it restarts a running service."""
-    fleet = Fleet("interrupted-restart")
+def write_interrupted_restart(scenario: str, **properties: str) -> None:
+    """Stop a run while it restarts a running service, for which systemd reports these properties."""
+    fleet = Fleet(scenario)
     host = fleet.add_host("web1")
     item = fleet.add_key(host, "www", "authentication")
     fleet.play("provision")
     item["restart"] = ["nginx"]
     item["fullchain"] = str(host.folder / "fullchain.pem")
-    roles = Roles(host, {"nginx": Service(load=interrupt)})
+    roles = Roles(host, {"nginx": Service(load=interrupt, properties=properties)})
     with contextlib.suppress(KeyboardInterrupt):
         roles.serve([item])
     assert roles.services["nginx"].actions == ["restarted"]
@@ -103,7 +103,8 @@ def main() -> None:
     write_imported_revocation()
     write_lost_records()
     write_rejected_certificate()
-    write_interrupted_restart()
+    write_interrupted_restart("interrupted-restart")
+    write_interrupted_restart("stamped-restart", InvocationID="first", StateChangeTimestampMonotonic="1")
     write_acme_delay()
 
 
