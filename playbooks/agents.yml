@@ -31,6 +31,7 @@
         recovery_groups: "{{ __keyops_all_groups }}"
         minimum_threshold: "{{ keyops_minimum_threshold | default(omit) }}"
         letters_dir: "{{ keyops_letters_dir | default(omit) }}"
+        proof_sample: "{{ keyops_proof_sample | default('') | string | default(omit, true) }}"
         unfreeze: "{{ keyops_unfreeze | default(omit) }}"
         write_off: "{{ keyops_write_off | default(omit, true) }}"
         reason: "{{ keyops_reason | default(omit) }}"

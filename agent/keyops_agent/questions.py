@@ -33,7 +33,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.statements.d
     RETIRE_REVISION,
     SHARE_PURPOSES,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.statements.letter_statement import Letter, Step
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.statements.letter_statement import (
+    ALL_SHARES,
+    Letter,
+    Step,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.statements.successors import Successor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import (
     agent_proof,
@@ -85,6 +89,8 @@ _REVISION_RETIREMENT_NOTES = (
     "If you are an old agent and doubt that the agents are lost, object with --decline REASON, and call the officer. "
     "That doubles the wait.",
 )
+#: The number of shares in a proof whose letter names none.
+_PERIODIC_SAMPLE = 20
 _NO_DEADLINE = "This letter has no deadline."
 _UNVERIFIED_GROUPS = f"Not verified: the officer's claims, and the lists of groups, owners and keys. {_NO_DEADLINE}"
 
@@ -283,14 +289,16 @@ def _build_unfreeze_question(vault: Vault, step: Step, _own_id: str) -> Question
     return Question("freeze_lift", options, lines, [(OFFICER, step.subject_id)])
 
 
-def _build_proof_question(_vault: Vault, _step: Step, _own_id: str) -> Question:
+def _build_proof_question(_vault: Vault, step: Step, _own_id: str) -> Question:
     """Build the prompt that asks a recovery agent to prove that they can still decrypt their key shares."""
+    sample = step.sample or _PERIODIC_SAMPLE
+    shares = "all your shares" if sample == ALL_SHARES else f"a random sample of up to {sample} of your shares"
     lines = [
         "The officer asks you to prove that your keys still work.",
-        "This machine draws a sample of your shares, decrypts it, and signs the count. No share leaves it.",
+        f"This machine decrypts {shares}, and signs the count. No share leaves it.",
         f"Not verified: who sent it. {_NO_DEADLINE}",
     ]
-    return Question("agent_proof", agent_proof.SampleOptions(sample=20), lines)
+    return Question("agent_proof", agent_proof.SampleOptions(sample=sample), lines)
 
 
 class _AffectedGroups:

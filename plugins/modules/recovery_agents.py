@@ -27,6 +27,13 @@ options:
         C(inbox), and removed once they are stored, stale or duplicates.
       - The default is C(letters) next to a SQLite vault. With a vault server, no files are written by default.
     type: path
+  proof_sample:
+    description:
+      - Asks every agent for a new proof now, in which they decrypt this number of their shares, or V(all) of them.
+        Later runs remember the request, and destroy no replaced shares until it is answered.
+      - The same value means the same request until a week after its last answer. Another value replaces the request.
+    type: str
+    version_added: 2.0.0
   unfreeze:
     description: ID of a frozen key that the agents are asked to unfreeze. Later runs remember it.
     type: str
@@ -151,6 +158,7 @@ ARGUMENT_SPEC = {
     **option_specs.POLICY,
     "destroyer_vault": option_specs.VAULT["vault"],
     "letters_dir": {"type": "path"},
+    "proof_sample": {"type": "str"},
     "unfreeze": {"type": "str"},
     "write_off": {"type": "list", "elements": "str", "default": []},
     "reason": {"type": "str"},

@@ -15,6 +15,7 @@ class Options(RecoveryGroupOptions, PolicyOptions, ExpectedHeadOptions):
     """The module's options."""
 
     letters_dir: str | None
+    proof_sample: str | None
     unfreeze: str | None
     write_off: list[str]
     reason: str | None

@@ -39,6 +39,7 @@ from ...module_utils._protocol import share_protection as protection_protocol
 from ...module_utils._protocol.common import GroupOption, TaskResult
 from .._ansible.controller_task import ControllerTask
 from .._custody.approvals import mailbox
+from .._custody.approvals.mailbox import SentLetter
 from .._custody.membership import absence_recording, handover_states
 from .._custody.membership.group_policy import FindPolicy
 from .._custody.recoverability.explanations import format_key_count
@@ -50,7 +51,7 @@ from .._state.log import event_log, known_heads
 from .._state.vault.contract import Vault
 from .._state.vault.predicted import PredictedVault
 from .._state.vault.suggestion import suggest_stored
-from .._workflows.letters import replies, retirement, revision_retiring, writing_off
+from .._workflows.letters import proof_requests, replies, retirement, revision_retiring, writing_off
 from .._workflows.letters.agenda import Agenda, read_agenda
 from .._workflows.letters.change_plan import DesiredGroup
 from .._workflows.letters.outbox import Outbox, choose_directory, create_directories
@@ -82,6 +83,7 @@ def run(task: ControllerTask[protocol.Options], find_policy: FindPolicy | None =
     group_options = task.params["recovery_groups"] or []
     parsed_groups = parse_groups(group_options, task.params["minimum_threshold"], None)
     groups = [DesiredGroup(group, option) for group, option in zip(parsed_groups, group_options)]
+    proof_sample = proof_requests.parse_sample(task.params["proof_sample"])
     directory = choose_directory(task.vault, task.params["letters_dir"])
     if directory and not task.check_mode:
         create_directories(directory)
@@ -89,7 +91,7 @@ def run(task: ControllerTask[protocol.Options], find_policy: FindPolicy | None =
     if task.check_mode:
         task = replace(task, vault=PredictedVault.of(task.vault))
 
-    work = _Round(task, groups, find_policy or (lambda _host: task.policy))
+    work = _Round(task, groups, find_policy or (lambda _host: task.policy), proof_sample)
     outbox = Outbox(task.vault, directory, task.check_mode)
     if directory:
         work.store_replies(os.path.join(directory, "inbox"))
@@ -109,13 +111,13 @@ def run(task: ControllerTask[protocol.Options], find_policy: FindPolicy | None =
     return work.build_result(letters, outbox)
 
 
-def _read_unfreeze_steps(task: ControllerTask[protocol.Options]) -> dict[str, Step]:
+def _read_unfreeze_steps(task: ControllerTask[protocol.Options], last_round: Iterable[SentLetter]) -> dict[str, Step]:
     """Return, by key ID, the requests that recovery agents lift the block on a key's recovery (unfreeze it).
 
     These are the requests that the last run sent to the agents, and the one in this task's option ``unfreeze``.
     """
     steps = {}
-    for sent in mailbox.read_last_round(task.vault):
+    for sent in last_round:
         step = sent.letter.step
         if step.name == "unfreeze":
             steps[step.key_id] = step
@@ -141,14 +143,21 @@ class _Round:
     """
 
     def __init__(
-        self, task: ControllerTask[protocol.Options], groups: Sequence[DesiredGroup], find_policy: FindPolicy
+        self,
+        task: ControllerTask[protocol.Options],
+        groups: Sequence[DesiredGroup],
+        find_policy: FindPolicy,
+        proof_sample: int | None,
     ) -> None:
         """Read from the archive what must be done so that its recovery agents match ``groups``, from the inventory."""
         self._task = task
         items = InventoryItems(task.list_key_locations)
+        last_round = mailbox.read_last_round(task.vault)
+        unfreezing = _read_unfreeze_steps(task, last_round)
+        proof_request = proof_requests.read(task.vault, proof_sample, last_round)
         #: Reads the agenda from the objects themselves, as a write-off and a destruction require.
         self._read_agenda_without_scan = partial(
-            read_agenda, task.vault, groups, _read_unfreeze_steps(task), find_policy, items
+            read_agenda, task.vault, groups, unfreezing, proof_request, find_policy, items
         )
         self._agenda = self._read_agenda()
         self.has_objection = False

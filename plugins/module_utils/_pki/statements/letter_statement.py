@@ -34,6 +34,8 @@ STEPS = {
     "take_over": "take over shares",
     "take_new_shares": "take new shares",
 }
+#: The size of a sample that includes every share of an agent.
+ALL_SHARES = 1_000_000_000
 DONE = "done"
 DECLINED = "declined"
 FAILED = "failed"
@@ -65,7 +67,8 @@ class Step:
     """The action that a letter asks for. Members that the action does not use are empty.
 
     Attributes:
-        subject_id: The ID of the recovery request, the decision, the freezes, or the departing or lost agent.
+        subject_id: The ID of the recovery request, the decision, the freezes, the departing or lost agent, or the
+            officer's request for proofs.
         new_agents: The successor, or all agents of the new group.
         recipient_id: The ID of the agent who collects the released shares in order to compute new ones.
         prover: The name of the new group's agent who verifies the new shares.
@@ -73,6 +76,7 @@ class Step:
         reason: Why a key is to be unfrozen, or how a recovery request violates the policy.
         recipient_layer: The recipient's ML-KEM certificate in PEM, if the shares of an ML-KEM key need it.
         request_ids: The recovery requests that the code of a joint letter covers.
+        sample: The number of shares for a proof that the officer has requested; 0 for a periodic proof.
     """
 
     name: str
@@ -87,6 +91,7 @@ class Step:
     reason: str = ""
     recipient_layer: str = since(2, "")
     request_ids: tuple[Digest, ...] = since(3, ())
+    sample: int = since(4, 0)
 
 
 @dataclass(frozen=True)
@@ -107,7 +112,7 @@ class Letter(Document):
     """
 
     FORMAT = "letter"
-    LATEST = 3
+    LATEST = 4
 
     to: Addressee
     step: Step
@@ -119,6 +124,8 @@ class Letter(Document):
         """Return the oldest format version that can express the step, so that agents need not upgrade for others."""
         if self.is_joint:
             return 3
+        if self.step.name == "prove" and self.step.sample:
+            return 4
         return 2 if self.step.recipient_layer else 1
 
     @property
@@ -146,7 +153,10 @@ class Letter(Document):
         if self.step.name in ("hand_over", "repair", "take_over") and len(self.step.new_agents) != 1:
             raise FormatError("letter: this step requires exactly one successor")
         if version != self.choose_version():
-            raise FormatError(f"letter: version 2 requires recipient_layer, and version 3 is for the step {JOINT}")
+            raise FormatError(
+                f"letter: version 2 requires recipient_layer, version 3 is for the step {JOINT}, and version 4 is for "
+                "a proof with a sample"
+            )
 
 
 @dataclass(frozen=True)

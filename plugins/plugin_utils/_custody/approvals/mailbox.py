@@ -77,6 +77,20 @@ def read_last_round(vault: Vault) -> list[SentLetter]:
 def read_listed(vault: Vault) -> list[SentLetter]:
     """Return the letters of ``read_last_round``, and the joint letters."""
     _number, letter_ids = _read_latest_letter_list(vault)
+    return _read_letters(vault, letter_ids)
+
+
+def read_history(vault: Vault) -> list[SentLetter]:
+    """Return every letter that was ever open, in the order in which they were first listed."""
+    list_paths = [paths.mailbox(number) for number in range(1, _find_latest_number(vault) + 1)]
+    contents = vault.read(list_paths)
+    letter_ids: dict[str, None] = {}  # an ordered set
+    for path in list_paths:
+        letter_ids.update(dict.fromkeys(_parse_letter_list(contents.get(path, b""))))
+    return _read_letters(vault, letter_ids)
+
+
+def _read_letters(vault: Vault, letter_ids: Iterable[str]) -> list[SentLetter]:
     sent_letters = []
     for letter_id in letter_ids:
         sent = read_letter(vault, letter_id)
@@ -177,9 +191,15 @@ def _read_latest_letter_list(vault: Vault) -> tuple[int, tuple[str, ...]]:
     Only consecutive numbers from 1 count, so an attacker who creates a much higher number blocks nothing.
     """
     number = _find_latest_number(vault)
-    try:
-        path = paths.mailbox(number)
-        content = vault.read([path]).get(path, b"")
-        return number, Mailbox.parse(content).letters
-    except FormatError:
+    if number == 0:
         return number, ()
+    path = paths.mailbox(number)
+    return number, _parse_letter_list(vault.read([path]).get(path, b""))
+
+
+def _parse_letter_list(content: bytes) -> tuple[str, ...]:
+    """Return the IDs in a list of open letters. A damaged list has none, and the next run replaces it."""
+    try:
+        return Mailbox.parse(content).letters
+    except FormatError:
+        return ()

@@ -55,6 +55,7 @@ from . import blocking_keys, change_plan, former_quorums, retirement, revision_r
 from .change_plan import DesiredGroup
 from .change_rounds import ChangeRounds
 from .excerpts import DueLetters, add_due_letter
+from .proof_requests import ProofRequest
 from .retirement import ShareRetirement
 
 #: The age at which an agent's proof is requested again: half of the time for which a proof counts.
@@ -102,6 +103,7 @@ def read_agenda(
     vault: Vault,
     groups: Sequence[DesiredGroup],
     unfreezing: Mapping[str, Step],
+    proof_request: ProofRequest | None,
     find_policy: group_policy.FindPolicy,
     items: InventoryItems,
 ) -> Agenda:
@@ -111,6 +113,7 @@ def read_agenda(
 
     Args:
         unfreezing: By key ID, the operator's requests to lift the block on recovering a key.
+        proof_request: The officer's request for new proofs, if there is one.
         find_policy: Returns the policy of a host's keys.
         items: The keys that the inventory declares.
     """
@@ -127,7 +130,11 @@ def read_agenda(
 
     if has_planned_change:
         agenda.plan.append("Then the agents prove their keys, and decide to destroy the replaced shares.")
+    if is_changing and proof_request:
+        agenda.notes.append("No proof is requested during a change of agents. Set keyops_proof_sample after it.")
     if not is_changing:
+        if proof_request:
+            builder.add_requested_proofs(proof_request)
         builder.add_due_proofs()
         builder.add_share_destruction()
         agenda.problems.extend(builder.describe_unrecoverable_keys())
@@ -167,6 +174,8 @@ class _AgendaBuilder:
         self._blocked_unfrozen: set[str] = set()
         #: Whether ``add_share_destruction`` has found shares to destroy.
         self._has_old_shares = False
+        #: The IDs of the agents who owe a proof that the officer has requested.
+        self._asked_for_proof: set[str] = set()
 
     def _collect_recorded_names(self, group_name: str) -> set[str]:
         """Return the names of all agents whom any archive record lists in the recovery group of this name."""
@@ -482,14 +491,28 @@ class _AgendaBuilder:
             self.agenda.plan.append(f"Unfreezing key {step.key_id} needs a quorum of its agents.")
             self.agenda.codes[step.subject_id] = f"unfreezing key {step.key_id[:16]}"
 
+    def add_requested_proofs(self, request: ProofRequest) -> None:
+        """Add a letter for each agent who is not lost, and has yet to give the proof that the officer has requested."""
+        proven_ids = request.read_proven_ids(self._vault)
+        agents = {agent for agent in self._survey.roster.agents if not (agent.is_lost or agent.agent_id in proven_ids)}
+        self._asked_for_proof = self._add_proof_letters(agents, request.step)
+        if self._asked_for_proof:
+            self.agenda.plan.append(f"Each agent gives a new proof, for {request.describe_sample()}.")
+        else:
+            self.agenda.notes.append(request.describe_completion())
+
     def add_due_proofs(self) -> None:
         """Add a task letter for each recovery agent who has not recently proven that they can decrypt their shares."""
         cutoff = times.format_time(times.now() - _PROOF_INTERVAL)
-        roster = self._survey.roster
-        due_agents = {agent for agent in roster.agents if _is_proof_due(agent, cutoff)}
-        if not due_agents:
-            return
+        unasked = [agent for agent in self._survey.roster.agents if agent.agent_id not in self._asked_for_proof]
+        self._add_proof_letters({agent for agent in unasked if _is_proof_due(agent, cutoff)}, Step("prove"))
 
+    def _add_proof_letters(self, due_agents: set[Agent], step: Step) -> set[str]:
+        """Add a letter for each of these agents who has a share, and return the IDs of those agents."""
+        if not due_agents:
+            return set()
+
+        roster = self._survey.roster
         holders: dict[str, tuple[RecordedAgent, set[str]]] = {}
         for key_id, revisions in self._select_changeable_revisions().items():
             for recorded in records.list_agents(revisions):
@@ -497,17 +520,20 @@ class _AgendaBuilder:
                     _holder, key_ids = holders.setdefault(recorded.agent_id, (recorded, set()))
                     key_ids.add(key_id)
 
+        asked_ids = set()
         for holder, key_ids in holders.values():
             incomplete = {key_id: self._in_use[key_id] for key_id in key_ids if self._survey.keys[key_id].key.missing}
             provable = key_ids - destroyed_archives.find_without_share(self._vault, incomplete, holder.name)
             if provable:
-                add_due_letter(self.agenda.due_letters, holder, Step("prove"), provable)
+                add_due_letter(self.agenda.due_letters, holder, step, provable)
+                asked_ids.add(holder.agent_id)
+        return asked_ids
 
     def add_share_destruction(self) -> None:
         """Add to the to-do list the destruction of secret shares that are no longer needed, and the agents' vote on it.
 
         The vote starts only if there are no open problems, and the recovery agents who hold the replacement shares
-        have proven that they can decrypt them.
+        have proven that they can decrypt them. It also waits for every proof that the officer has requested.
         """
         old_shares = self._find_old_shares()
         if not old_shares:
@@ -517,7 +543,7 @@ class _AgendaBuilder:
         self.agenda.plan.append(f"{format_key_count(len(old_shares.targets))}: the agents decide to {reason}.")
 
         unproven_ids = {agent.agent_id for agent in self._survey.roster.agents if not agent.is_proven}
-        if old_shares.successor_ids & unproven_ids or self.agenda.problems:
+        if old_shares.successor_ids & unproven_ids or self._asked_for_proof or self.agenda.problems:
             return
 
         self.agenda.old_shares = old_shares

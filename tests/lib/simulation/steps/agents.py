@@ -61,6 +61,16 @@ def correspond(simulation: Simulation, _choices: Choices) -> None:
     exchange_letters(simulation, rounds=8)
 
 
+@step("agents", weight=1)
+def request_proofs(simulation: Simulation, choices: Choices) -> None:
+    """Ask the agents for new proofs. If they answer at once, repeat the same command."""
+    run = Run("agents", {"keyops_proof_sample": choices.one("sample", ["all", "2"])})
+    is_answered = choices.flag("answered", 0.7)
+    simulation.run(run, Manner.choose(choices))
+    if is_answered and answer_all(simulation):
+        simulation.run(run)
+
+
 @step("agents", weight=2)
 def answer_letter(simulation: Simulation, choices: Choices) -> None:
     """Let one agent answer or decline, while the others ignore their letters."""
