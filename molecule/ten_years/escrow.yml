@@ -30,24 +30,18 @@
   hosts: localhost
   gather_facts: false
   vars:
-    agent_folder: "{{ scenario_folder }}/agency"
-    inventory: [-i, inventory.yml, -e, keyops_host=release1]
+    agency_folder: "{{ scenario_folder }}/agency"
   tasks:
     - name: Make a machine that has the deposit and nothing else
       ansible.builtin.copy:
-        content: "{{ item.content | to_nice_yaml }}"
-        dest: "{{ agent_folder }}/{{ item.name }}"
+        content: "{{ {'all': {'vars': variables, 'hosts': {'release1': {'ansible_connection': 'local'}}}} | to_nice_yaml }}"
+        dest: "{{ agency_folder }}/inventory.yml"
         mode: "0600"
-      loop:
-        - name: inventory.yml
-          content: {all: {hosts: {release1: {ansible_connection: local}}}}
-        - name: approve.yml
-          content:
-            keyops_vault: {path: "{{ agent_folder }}/deposit.db"}
-            keyops_state_dir: "{{ agent_folder }}/state"
-            ansible_python_interpreter: "{{ ansible_playbook_python }}"
-      loop_control:
-        label: "{{ item.name }}"
+      vars:
+        variables:
+          keyops_vault: {path: "{{ agency_folder }}/deposit.db"}
+          keyops_state_dir: "{{ agency_folder }}/state"
+          ansible_python_interpreter: "{{ ansible_playbook_python }}"
 
     - name: Verify the deposit
       ansible.builtin.include_tasks: tasks/run.yml
@@ -55,51 +49,42 @@
         typed:
           - verify_deposit
           - -e
-          - "{{ {'keyops_deposit_file': agent_folder ~ '/deposit.db', 'keyops_depositor_certificate': 'owner.pem',
-                 'keyops_deposit_receipt': agent_folder ~ '/receipt', 'keyops_deposit_key': agent_folder ~ '/agency.key'} | to_json }}"
+          - "{{ {'keyops_deposit_file': agency_folder ~ '/deposit.db', 'keyops_depositor_certificate': 'owner.pem',
+                 'keyops_deposit_receipt': agency_folder ~ '/receipt', 'keyops_deposit_key': agency_folder ~ '/agency.key'} | to_json }}"
 
     - name: Ask for the keys
       ansible.builtin.include_tasks: tasks/run.yml
       vars:
-        typed: "{{ ['request'] + inventory + ['-e', asked | to_json] }}"
+        typed: "{{ ['request', '-e', asked | to_json] }}"
         asked:
+          keyops_host: release1
           keyops_key_owner: mail1
           keyops_request_all: true
           keyops_reason: court order 7 AZ 12
-          keyops_agent_files: "{{ agent_folder }}/letters"
 
-    - name: Note the request ID as it is read out to the agents
+    - name: Note the request ID
       ansible.builtin.set_fact:
         request_id: "{{ said.stdout | regex_search('Request ID: ([0-9a-f]{64})', '\\1') | first }}"
 
-- name: Approve as the agency's agents
-  hosts: agency
-  gather_facts: false
-  tasks:
-    - name: Approve the file that came
-      ansible.builtin.include_tasks: tasks/run.yml
-      vars:
-        letter: "{{ lookup('ansible.builtin.fileglob', scenario_folder ~ '/agency/letters/*-' ~ inventory_hostname ~ '.request') }}"
-        typed:
-          - approve
-          - -e
-          - "{{ {'keyops_request_file': letter, 'keyops_request_id': hostvars['localhost'].request_id, 'keyops_expected_owner': 'mail1'} | to_json }}"
+    - name: Answer the letters as the agency's agents
+      ansible.builtin.command:
+        argv: "{{ people + ['answer', agency_folder ~ '/letters/outbox', request_id | keyops.lifecycle.code] }}"
+      changed_when: true
 
 - name: Put the keys into a folder
   hosts: localhost
   gather_facts: false
   vars:
-    agent_folder: "{{ scenario_folder }}/agency"
-    released: "{{ agent_folder }}/released"
+    agency_folder: "{{ scenario_folder }}/agency"
+    released: "{{ agency_folder }}/released"
   tasks:
     - name: Recover
       ansible.builtin.include_tasks: tasks/run.yml
       vars:
-        typed: "{{ ['recover', '-i', 'inventory.yml', '-e', recovering | to_json] }}"
+        typed: "{{ ['recover', '-e', recovering | to_json] }}"
         recovering:
           keyops_host: release1
           keyops_request_id: "{{ request_id }}"
-          keyops_agent_files: "{{ agent_folder }}/letters"
           keyops_recover_into: {folder: "{{ released }}"}
 
     - name: Read the letter

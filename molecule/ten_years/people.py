@@ -5,6 +5,7 @@
 """Plays the people of this scenario, and provides its variants.
 
 people.py converge [CODE]     the officer repeats the playbook agents, and the agents answer
+people.py answer OUTBOX CODE  the agency's agents answer the letters in that directory
 people.py enrol-card          dora enrols again, with her keys on the card
 people.py openbao COMMAND...  run the scenario with a vault server
 people.py card COMMAND...     run it with an emulated MyEID card
@@ -54,8 +55,7 @@ def hand_out_logins(office: Office, cluster: Cluster) -> None:
 
 def enrol_card(office: Office) -> None:
     for path in (office.people / "dora").glob("*.*"):
-        if path.name != "approve.yml":
-            path.unlink()
+        path.unlink()
     (office.people / "dora" / "pin").write_text("1234")
     words = ["--algorithm", "encryption", "rsa-2048", "--algorithm", "wrapping", "rsa-2048"]
     for kind in ("encryption", "signing", "wrapping"):
@@ -64,12 +64,22 @@ def enrol_card(office: Office) -> None:
     assert [path.name for path in (office.people / "dora").glob("*.key")] == ["post-quantum.key"]
 
 
+def answer_as_agency(office: Office, outbox: Path, code: str) -> None:
+    office.codes["the requester"] = code
+    for name in ("nina", "otto"):
+        (letter,) = outbox.glob(f"{name}-*.letter.txt")
+        office.answer(name, str(letter))
+
+
 def main(action: str, *arguments: str) -> int:
     if action in ("openbao", "card"):
         return provide(action, list(arguments))
     office = Office([str(HERE / "inventory.yml")], Path(os.environ["MOLECULE_EPHEMERAL_DIRECTORY"]) / "people")
     if action == "enrol-card":
         enrol_card(office)
+        return 0
+    if action == "answer":
+        answer_as_agency(office, Path(arguments[0]), arguments[1])
         return 0
     if directory := os.environ.get("TEN_YEARS_CLUSTER"):
         hand_out_logins(office, Cluster(Path(directory)))

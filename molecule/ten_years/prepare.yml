@@ -2,24 +2,10 @@
 - name: Enrol all who will ever be agents
   ansible.builtin.import_playbook: ../shared/enrol_agents.yml
 
-- name: Give each agent what an agent has
+- name: Give one agent a card, in that variant
   hosts: agents
   gather_facts: false
   tasks:
-    - name: Write the file for its playbooks
-      ansible.builtin.copy:
-        content: "{{ known | to_nice_yaml }}"
-        dest: "{{ agent_folder }}/approve.yml"
-        mode: "0600"
-      vars:
-        known:
-          keyops_vault: "{{ keyops_vault }}"
-          keyops_agent: "{{ inventory_hostname }}"
-          keyops_agent_dir: "{{ agent_folder }}"
-          keyops_agent_passphrase: "{{ lookup('ansible.builtin.file', agent_folder ~ '/passphrase') }}"
-          keyops_approve_without_asking: true
-      no_log: true
-
     - name: Enrol with a card instead
       ansible.builtin.command:
         argv: "{{ people + ['enrol-card'] }}"
