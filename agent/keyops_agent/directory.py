@@ -4,8 +4,9 @@
 
 """Read a recovery agent's directory of keys and certificates.
 
-The playbook ``enrol`` and the command ``keyops-agent enrol`` create the same layout. A copy of it works under any path
-and on any system. New keys decrypt no existing share, so the first advice for anything missing is to restore it.
+The certificates say which keys the agent has. Each key is in the directory too, unless ``places.yml`` records another
+location. A copy of the directory works under any path and on any system. New keys decrypt no existing share, so the
+first advice for anything missing is to restore it.
 """
 
 from __future__ import annotations
@@ -199,6 +200,22 @@ def _require_certificates(agent_dir: AgentDirectory, kinds: Sequence[str]) -> No
     missing = [path for path in paths if not os.path.exists(path)]
     if missing:
         raise KeyNotFound(f"files of your keys are missing: {', '.join(missing)}. {advise_restoring(agent_dir.path)}")
+
+
+def replace_keys(agent_dir: AgentDirectory, locations: Mapping[str, str]) -> AgentDirectory:
+    """Return the directory with these paths or PKCS#11 URIs for some kinds of key. Nothing is saved."""
+    keys = dict(agent_dir.keys)
+    for kind, location in locations.items():
+        if kind not in keys:
+            raise OptionError(
+                f"--key {kind}: first save that key's certificate as {agent_dir.get_file_path(kind, 'pem')}. "
+                "The officer has it"
+            )
+        is_on_card = location.lower().startswith("pkcs11:")
+        if is_on_card and kind == "post_quantum":
+            raise OptionError("--key post_quantum: no card holds a post-quantum key; name its file")
+        keys[kind] = location if is_on_card else os.path.abspath(os.path.expanduser(location))
+    return AgentDirectory(agent_dir.path, agent_dir.name, keys)
 
 
 def replace_card_library(agent_dir: AgentDirectory, library: Path) -> AgentDirectory:

@@ -187,20 +187,30 @@ def passphrase(chosen: Path | None) -> None:
     type=click.Path(exists=True, dir_okay=False, path_type=Path),
     help="Your card's PKCS#11 library on this computer. It is remembered if your keys work with it.",
 )
-def check(chosen: Path | None, card_library: Path | None) -> None:
+@click.option(
+    "--key",
+    "keys",
+    type=(click.Choice(list(KEY_KINDS)), str),
+    multiple=True,
+    metavar="KIND LOCATION",
+    help="The file or PKCS#11 URI of a key that is not in your directory. It is remembered if your keys work.",
+)
+def check(chosen: Path | None, card_library: Path | None, keys: tuple[tuple[str, str], ...]) -> None:
     """Test your keys, and show the code that other agents ask you for."""
     from keyops_agent import enrolment  # lazy: about 140 ms, as in enrol
 
     agent_dir = choose_directory(chosen)
     directory.require_certificates(agent_dir)
+    agent_dir = directory.replace_keys(agent_dir, dict(keys))
     if card_library:
         agent_dir = directory.replace_card_library(agent_dir, card_library.absolute())
+    if keys or card_library:
         prechecks.require_writable(agent_dir.path)
     prechecks.require_keys(agent_dir)
     with KeyRing() as ring:
         options = dialogue.unlock_keys(agent_dir, ring)
         enrolment.check_keys(agent_dir, options)
-    if card_library:
+    if keys or card_library:
         enrolment.save_key_locations(agent_dir)
 
     expires = min(read_not_after(agent_dir.read_certificate(kind)) for kind in agent_dir.keys)

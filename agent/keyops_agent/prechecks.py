@@ -108,6 +108,8 @@ def require_key_files(agent_dir: AgentDirectory, kinds: Iterable[str] = tuple(KE
                 key_file.is_encrypted(key_files.read_content(path))
         except (FileError, KeyUnreadable) as error:
             problem = f"your {KEY_KINDS[kind]} key cannot be used: {error}. {advise_restoring(agent_dir.path)}"
+            if not os.path.exists(path):
+                problem += f". If the key is elsewhere or on a card, run: keyops-agent check --key {kind} LOCATION"
             if kind in required:
                 raise type(error)(problem) from error
             dialogue.print_lines(f"Warning: {wording.reword(problem)}. This letter may need that key.")
