@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Read a letter, and perform its step with the same controller and host code that the playbooks use."""
+"""Read a letter, and perform its step with the collection's controller and host code."""
 
 from __future__ import annotations
 

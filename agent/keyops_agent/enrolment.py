@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Generate, certify and test a recovery agent's keys, with the same host-side code that the role ``agent`` uses."""
+"""Generate, certify and test a recovery agent's keys."""
 
 from __future__ import annotations
 

@@ -25,8 +25,6 @@ _TERMS = {
     r"post_quantum_certificate": "post-quantum certificate",
     r"(encryption|signing|wrapping)_(certificate|request)": r"\1 \2",
     r"set allow_file: true": "add --allow-file",
-    r"Use the earlier keys \(keyops_agent_dir\)": "Restore your earlier keys",
-    r"Restore the key and run prove again, .* recovery group": "Restore the key from your backup, and tell the officer",
     r"recovery_groups: group": "group",
 }
 #: A term counts only as a word of its own, and not as a part of a path or a quoted name.
@@ -35,8 +33,8 @@ _WORD = r"(?<![^\s(])(?:{})(?![\w/\\-]|\.\w)"
 _OPERATOR_TERM = re.compile(
     _WORD.format(
         r"playbooks?|the (?:role|inventory)|ansible_\w+|keyops_(?!vault)\w+|recovery_groups|minimum_threshold"
-        r"|hand_over|take_over|replace_agent|complete_handover|share_handover|freeze_lift|key_archive_info|hsm_token"
-        r"|the option vault|(?:[Rr]un|[Rr]epeat) (?:reshare|merge|the audit|the task)|[Cc]reate a new (?:one|request)"
+        r"|key_archive_info|hsm_token|the option vault"
+        r"|(?:[Rr]un|[Rr]epeat) (?:merge|the audit|the task)|[Cc]reate a new (?:one|request)"
     )
 )
 _CLAUSE_START = re.compile(r"(?=[.;:] )")

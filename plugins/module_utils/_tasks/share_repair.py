@@ -130,7 +130,7 @@ def _process_shares(task: HostTask[protocol.Options]) -> FlowResult[protocol.Rep
     results = []
     with keys_of_agent.open_keys(task.params) as keys:
         if keys.agent_id == lost_id:
-            raise OptionError("lost: is this agent; an agent who still has their keys uses share_handover")
+            raise OptionError("lost: is this agent; an agent who still has their keys hands over their shares instead")
         released = None
         if keys.agent_id == relay["recipient_id"]:
             released = released_shares.read(relay["released"], lost_id, successor, keys.agent_id)

@@ -241,7 +241,7 @@ def evaluate_post_quantum_layer(
                 f"{classical_agent_count} agents of the recovery group {name} have no post-quantum key, and "
                 f"{threshold} can recover a key"
             )
-            remedy = "have them run the playbook enrol again, and put their new agent.yml into recovery_groups"
+            remedy = "have them run keyops-agent enrol again, and put their new agent.yml into recovery_groups"
             violations.append(_build_violation(rule, usage, text, remedy))
     return tuple(violations)
 

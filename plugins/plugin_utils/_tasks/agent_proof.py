@@ -126,13 +126,11 @@ def _record_failure(task: ControllerTask[protocol.Options], request: protocol.Fa
         agent_proofs.add(task.vault, agent_id, canonical.decode_base64(proof))
 
     if signed:
-        outcome = (
-            "A failed proof was recorded and cancels your earlier one; if this vault is a copy, return it for merge"
-        )
+        outcome = "A failed proof was recorded and cancels your earlier one"
     else:
         outcome = "The failure cannot be recorded without your signing key, so your earlier proof still counts"
     return (
-        f"{outcome}. Restore the key and run prove again, or have the administrator add "
+        f"{outcome}. Restore the key from your backup, and tell the officer. Without a backup, the officer must add "
         f"'lost: [{task.params['agent']}]' to your recovery group"
     )
 

@@ -48,7 +48,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     targets = _build_targets(task.vault, key_ids, purpose)
     if not any(target.sealed_keys for target in targets):
         raise OptionError(
-            "purpose: no share of these keys can be destroyed yet; run the playbook protect first, which adds the "
+            "purpose: no share of these keys can be destroyed yet; run the playbook agents first, which adds the "
             "missing layers (docs/reference/agents.md explains which shares are kept)"
         )
 

@@ -130,5 +130,5 @@ def _require_release_approved(target: Target, hold_entries: int, in_use: list[Re
         raise QuorumNotReached(f"key {target.key_id[:16]}... was placed on hold after the agents were asked; {remedy}")
     if not decisions.is_decided(poll, in_use):
         missing = decisions.describe_missing_approvals(poll, in_use)
-        remedy = offer("must run the playbook approve_decision", "collect_replies")
-        raise QuorumNotReached(f"key {target.key_id[:16]}...: {missing} {remedy}")
+        remedy = offer("collect the approvals with the playbook agents", "collect_replies")
+        raise QuorumNotReached(f"key {target.key_id[:16]}... needs the approval of {missing}; {remedy}")

@@ -32,7 +32,10 @@ from .._state.ledger.records import ValidRevisions
 
 #: The number of seconds between two progress messages.
 _PROGRESS_INTERVAL = 10.0
-_REMEDY = "Correct that and run hand_over again. If a share is lost, the other agents must run replace_agent"
+_REMEDY = (
+    "Correct that and answer the letter again. If a share is lost, the officer must add you to lost in "
+    "recovery_groups, so that the other agents restore it"
+)
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
@@ -75,7 +78,7 @@ def _hand_over(task: ControllerTask[protocol.Options], successor: Successor) -> 
         key_count += len(in_use)
         if time.monotonic() > last_report + _PROGRESS_INTERVAL:
             last_report = time.monotonic()
-            task.show(f"share_handover: {key_count} keys so far")
+            task.show(f"Handing over: {key_count} keys so far")
 
     problems = _collect_problems(attempted_key_ids, already_sent, results)
     result = key_summary.build_handover_result(results, "handed over", problems, _REMEDY, task.check_mode)

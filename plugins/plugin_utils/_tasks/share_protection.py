@@ -58,7 +58,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         previous_count = key_count
         key_count += len(valid)
         if key_count // _PROGRESS_INTERVAL > previous_count // _PROGRESS_INTERVAL:
-            task.show(f"share_protection: {key_count} keys so far, {added.total()} layers added")
+            task.show(f"recovery_agents: {key_count} keys so far, {added.total()} layers added")
 
     if added and not task.check_mode:
         detail = f"{added.total()} shares have got their post-quantum layer"

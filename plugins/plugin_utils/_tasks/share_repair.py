@@ -31,10 +31,7 @@ from .._state.ledger import current_revisions, stored_shares
 from .._state.ledger.records import ValidRevisions
 from .._state.vault.contract import Vault
 
-_RECIPIENT_REMEDY = (
-    "Choose a recipient who has one, and set keyops_recipient_file to their agent.yml (for the module, "
-    "recipient_post_quantum_certificate)"
-)
+_RECIPIENT_REMEDY = "The officer must choose a recipient who has one in recovery_groups, and run the playbook agents"
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
@@ -52,7 +49,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
 
 def _get_action_name(task: ControllerTask[protocol.Options]) -> str:
-    """Return the name of this task's playbook and of its action in the event log."""
+    """Return the name of this task's action in the event log."""
     return "reshare" if task.params["new_group"] else "replace_agent"
 
 
@@ -133,9 +130,9 @@ def _describe_remedy(task: ControllerTask[protocol.Options], replacements: list[
     for replacement in replacements:
         awaited |= replacement.awaited
     if not awaited:
-        return f"Another agent of the group must run {_get_action_name(task)} instead"
+        return "Another agent of the group must take part instead"
     names = " or ".join(sorted(awaited))
-    return f"{names} must run {_get_action_name(task)} first; then {task.params['agent']} runs it again"
+    return f"{names} must release their shares first; then {task.params['agent']} answers a new letter"
 
 
 def _build_group_rows(replacements: list[_Replacement]) -> list[protocol.GroupRow]:

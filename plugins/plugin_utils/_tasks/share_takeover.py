@@ -85,8 +85,8 @@ def _take_from_predecessor(task: ControllerTask[protocol.Options], own_id: str) 
     problems = {row["key_id"]: row["problem"] for row in results if row["problem"]}
     unfinished = {key_id: problems.get(key_id, "not handed over yet") for key_id in remaining_key_ids}
     remedy = (
-        f"{name} must run hand_over again; for a lost agent, the others repeat replace_agent (with another recipient "
-        "if a share was wrong). Then run take_over again"
+        f"The shares of {name} must be handed over or restored again. {missing_steps.LETTERS_ADVICE}. If a restored "
+        "share was wrong, first set another recipient in recovery_groups"
     )
     return key_summary.build_handover_result(results, "taken over", unfinished, remedy, task.check_mode)
 
@@ -219,8 +219,8 @@ def _take_from_resharing(task: ControllerTask[protocol.Options], own_id: str) ->
     inboxes = _read_inboxes(task, own_id, name, old_ids)
     if not inboxes:
         raise ObjectNotFound(
-            f"the group {name!r} has no new shares for this agent (agent ID {own_id}). The recipient must run the "
-            "playbook reshare with this agent's certificates"
+            f"the group {name!r} has no new shares for this agent (agent ID {own_id}). The recipient must create "
+            f"them for this agent's certificates. {missing_steps.LETTERS_ADVICE}"
         )
 
     results: list[protocol.Row] = []
@@ -274,9 +274,9 @@ def _build_resharing_result(
         if row["problem"] and _get_group_ref(row) not in accepted:
             problems[row["key_id"]] = row["problem"]
 
-    remedy = "If a share is wrong, the old agents must repeat reshare with another recipient"
+    remedy = "If a share is wrong, the officer must set another recipient in recovery_groups"
     if awaited and any(inbox.own_id == inbox.new_group.prover_id for inbox in inboxes):
-        remedy = f"{', '.join(awaited)} must run take_over first; then run it again. {remedy}"
+        remedy = f"{', '.join(awaited)} must take over their shares first; then answer a new letter. {remedy}"
     return key_summary.build_handover_result(results, "taken over", problems, remedy, task.check_mode)
 
 

@@ -97,8 +97,8 @@ def require_unexpired(certificates: Mapping[str, x509.Certificate], now: datetim
     if expired:
         raise OptionError(
             f"{'; '.join(expired)}. No key can be archived to this agent. Keep the keys, move the expired certificates "
-            "away (or replace them with new ones from your CA), run enrol again, and send the new agent.yml to the "
-            "administrators"
+            "away (or replace them with new ones from your CA), run keyops-agent enrol again, and send the new "
+            "agent.yml to the officer"
         )
 
 

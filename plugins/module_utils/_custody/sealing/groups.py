@@ -166,7 +166,8 @@ def require_wrapping_certificates(groups: tuple[RecoveryGroup, ...]) -> None:
         if missing:
             raise RecoveryGroupError(
                 f"recovery_groups: group {group.name!r}: archiving a key from a token requires a wrapping_certificate "
-                f"(RSA), which is missing for {', '.join(map(repr, missing))}; create one with the role agent"
+                f"(RSA), which is missing for {', '.join(map(repr, missing))}; "
+                "have them add one with keyops-agent enrol"
             )
 
 

@@ -21,7 +21,10 @@ from . import stored_requests
 
 #: How many approvals of one agent are read per key and recovery request. A later one replaces an invalid earlier one.
 MAX_APPROVALS = 16
-_UNFREEZE_HINT = "If the evidence is wrong, a quorum of its agents can unfreeze the key (freeze_lift)"
+_UNFREEZE_HINT = (
+    "If the evidence is wrong, a quorum of its agents can unfreeze the key: run the playbook agents with "
+    "keyops_unfreeze and keyops_reason"
+)
 
 
 @dataclass(frozen=True)

@@ -49,8 +49,8 @@ def find_pending_agents(
     warnings = []
     if names and own_id == new_group.prover_id:
         warnings.append(
-            f"you are the prover of the group {new_group.name} and should go last: {', '.join(names)} must run the "
-            "playbook take_over, too. Until then complete_handover changes nothing"
+            f"you are the prover of the group {new_group.name} and should go last: {', '.join(names)} must take "
+            "over their shares, too. Until then the change cannot be completed"
         )
     return {"awaited": names, "warnings": warnings}
 

@@ -19,15 +19,13 @@ from ....module_utils._pki.statements.handover_statement import Handover
 from ....module_utils._pki.statements.successors import NewGroup, Successor
 from ....module_utils._protocol.handover_completion import Row
 from ..._state.ledger import current_revisions
-from ..._state.ledger.commands import format_assignment
 from ..._state.vault import paging
 from ..._state.vault.contract import Vault
 from . import handovers
 
-_REPEAT_ADVICE = "Repeat hand_over (replace_agent for a lost agent) and take_over, then run this again"
-_MERGE_ADVICE = (
-    "If that was done in a copy of the vault, run merge now, with the new agents in recovery_groups. Then try again"
-)
+#: The remedy for every step that an agent has yet to take.
+LETTERS_ADVICE = "Run the playbook agents, which writes the letters"
+_REPEAT_ADVICE = f"Some shares have not been handed over and accepted. {LETTERS_ADVICE}"
 
 
 def explain_group(vault: Vault, names: Mapping[str, str], group: str, group_id: str, missing: Iterable[Row]) -> str:
@@ -45,13 +43,13 @@ def explain_group(vault: Vault, names: Mapping[str, str], group: str, group_id: 
         dealer_id, new_group = latest
         awaited = list_pending_agents(vault, new_group, dealer_id, group_refs)
         if awaited:
-            return f"New shares exist; {describe_pending_agents(new_group, awaited)}. {_MERGE_ADVICE}"
-        return "Repeat reshare, and take_over with the prover last, then run this again"
+            return f"New shares exist; {describe_pending_agents(new_group, awaited)}. {LETTERS_ADVICE}"
+        return _REPEAT_ADVICE
 
     released = _describe_released(_parse_handovers(statements), names)
     if released:
-        return f"{released} must run reshare, as the last of m old agents. {_MERGE_ADVICE}"
-    return f"No old agent has run reshare for the group with the ID {group_id}. {_MERGE_ADVICE}"
+        return f"{released} must create the new shares, as the last of a quorum. {LETTERS_ADVICE}"
+    return f"No old agent has released shares for the group with the ID {group_id}. {LETTERS_ADVICE}"
 
 
 def explain_agent(
@@ -89,23 +87,21 @@ def explain_agent(
             waiting_names.add(handover.successor.name)
 
     if waiting_names:
-        predecessor = format_assignment("keyops_predecessor", name)
-        return f"{', '.join(sorted(waiting_names))} must run take_over with {predecessor}. {_MERGE_ADVICE}"
+        return f"{', '.join(sorted(waiting_names))} must take over the shares of {name}. {LETTERS_ADVICE}"
     if has_known_successor:
         return _REPEAT_ADVICE
     if unknown_names:
         successors = ", ".join(sorted(unknown_names))
         return (
             f"The successor is {successors}, who is not in recovery_groups with these certificates. "
-            f"Replace {name} there with the successor, run merge again if agents work with a copy "
-            "of the vault, and try again"
+            f"Replace {name} there with the successor, and run the playbook agents again"
         )
     released = _describe_released(statements, names)
     if released:
-        return f"{released} must run replace_agent, as the last of m agents. {_MERGE_ADVICE}"
+        return f"{released} must restore the lost shares, as the last of a quorum. {LETTERS_ADVICE}"
     return (
-        f"{name} has not run hand_over; if the keys of {name} are lost, m other agents must run replace_agent. "
-        f"{_MERGE_ADVICE}"
+        f"{name} has not handed over their shares; if the keys of {name} are lost, add the name to the group's lost. "
+        f"{LETTERS_ADVICE}"
     )
 
 
@@ -117,11 +113,8 @@ def explain_missing_handover(
     statements = _select_by_departing_agent(about_successor, departing_ids)
     released = _describe_released(statements, names)
     if released:
-        return f"{released} must run replace_agent first"
-    return (
-        f"{name} must run hand_over first, with this agent's agent.yml; for a lost agent, m other agents must run "
-        "replace_agent"
-    )
+        return f"{released} must restore the lost shares first. {LETTERS_ADVICE}"
+    return f"{name} must hand them over first, or a quorum must restore them. {LETTERS_ADVICE}"
 
 
 def _select_by_departing_agent(
@@ -277,9 +270,9 @@ def describe_pending_agents(new_group: NewGroup, awaited: Iterable[Successor]) -
     others = [agent.name for agent in awaited if agent != new_group.prover]
     steps = []
     if others:
-        steps.append(f"{', '.join(others)} must run take_over")
+        steps.append(f"{', '.join(others)} must take over their shares")
     if new_group.prover in awaited:
         steps.append(f"{new_group.prover.name} must verify the shares as the prover")
     if not steps:
-        return "all agents have taken over their shares, but complete_handover has not been run"
+        return "all agents have taken over their shares, but the playbook agents has not completed the change"
     return ", and then ".join(steps)

@@ -62,8 +62,8 @@ class RecordedMembers:
         if own_id in self.names:
             raise AgentUnknown(f"agent: these keys belong to {self.names[own_id]!r}, not to {name!r}")
         raise AgentUnknown(
-            f"agent: the records list {name!r} with different keys (agent ID {own_id}). Use the earlier keys "
-            "(keyops_agent_dir); if they are lost, the other agents must run the playbook replace_agent"
+            f"agent: the records list {name!r} with different keys (agent ID {own_id}). Restore your earlier "
+            "keys; if they are lost, the officer must add you to lost in recovery_groups"
         )
 
     def require_group(self, option: str, name: str) -> None:

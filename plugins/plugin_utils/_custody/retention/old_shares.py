@@ -130,8 +130,8 @@ class OldShares:
         for name in sorted(self.successors_without_proof):
             warnings.append(
                 f"old shares are kept because the successor {name!r} has not proven in the last "
-                f"{agent_standing.PROOF_VALIDITY.days} days that their keys decrypt shares; have them run the "
-                "playbook prove, then try again"
+                f"{agent_standing.PROOF_VALIDITY.days} days that their keys decrypt shares; run the playbook "
+                "agents, which asks them for a proof, then try again"
             )
         if self.successors_without_approval:
             names = ", ".join(sorted(self.successors_without_approval))

@@ -67,7 +67,7 @@ def _explain(purpose: str, state: str) -> str:
     """Return the remedy for the keys that a decision has left in this state."""
     if state == "not approved":
         collect = offer("collect more approvals with the playbook agents", "collect_replies")
-        return f"{collect} (or approve_decision and merge), and {offer('run this again', 'repeat')}"
+        return f"{collect}, and {offer('run this again', 'repeat')}"
 
     if state == "in use":
         return offer("a volume depends on each, so rotate it or retire the volume, and run this again", "investigate")
@@ -76,6 +76,6 @@ def _explain(purpose: str, state: str) -> str:
         release = offer("have the holds released (keyops_purpose=lift_hold)", "request_decision", purpose="lift_hold")
         return f"{release}, and {ask}"
     if state == "not protected":
-        protect = offer("run protect", "run", playbook="protect")
-        return f"if no agent's step is pending, {protect} and {ask}, or rotate these keys (docs/reference/agents.md)"
+        add_layers = offer("run the playbook agents", "run", playbook="agents")
+        return f"if no agent's step is pending, {add_layers} and {ask}, or rotate these keys (docs/reference/agents.md)"
     return ask

@@ -33,7 +33,7 @@ _PURPOSE_BY_MEMBER = {
 }
 #: By purpose, the remedies that replace the usual one. No module reissues this certificate while the old one exists.
 _REMEDIES = {
-    "post-quantum": "Have the agent move post-quantum.pem away and run the playbook enrol again, which issues a new "
+    "post-quantum": "Have the agent move post-quantum.pem away and run keyops-agent enrol again, which issues a new "
     "certificate for the same key. Then put the new agent.yml into the recovery group.",
 }
 

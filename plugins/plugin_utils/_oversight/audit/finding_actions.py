@@ -52,7 +52,7 @@ PARTS = {
     kinds.QUORUM_UNREACHABLE: (Part("Renew the agents' certificates", "renew_agent"),),
     kinds.AGENT_CERTIFICATE_EXPIRING: (
         Part("Have the agent obtain a new certificate", "renew_agent"),
-        Part("Have the agent move post-quantum.pem away and run the playbook enrol again", "renew_agent"),
+        Part("Have the agent move post-quantum.pem away and run keyops-agent enrol again", "renew_agent"),
     ),
     kinds.RECEIPT_WITHOUT_RECORD: (Part("While the key still exists, archive it again", "run", _ARCHIVE),),
     kinds.HOST_NOT_AUDITED: (
@@ -69,7 +69,9 @@ PARTS = {
     kinds.KEY_FROZEN: (_REPLACE,),
     kinds.KEY_LOST: _LOST,
     kinds.KEY_MISSING: _LOST,
-    kinds.AGENTS_UNPROVEN: (Part("Have the agents run the playbook prove", "collect_replies"),),
+    kinds.AGENTS_UNPROVEN: (
+        Part("Run the playbook agents, and have the agents answer its letters", "collect_replies"),
+    ),
     kinds.AGENT_UNAVAILABLE: (Part("replace the agent", "replace_agent", {"agent": "{place}"}),),
     kinds.KEY_BANNED: (Part("Run the playbook compromise with its key ID", "run", _COMPROMISE),),
     kinds.KEY_RETURNED: (Part("rotate it again by its key ID", "run", _ROTATE),),

@@ -176,8 +176,8 @@ AGENT_CERTIFICATE_EXPIRING = Kind(
     severity="medium",
     title="Recovery agent's certificate is expiring or expired",
     remedy=(
-        "Have the agent obtain a new certificate for the same key (agent_certificates), and add it to the recovery "
-        "group."
+        "Have the agent obtain a new certificate for the same key, with keyops-agent renew or from the CA that issued "
+        "it, and add it to the recovery group."
     ),
 )
 VAULT_ORPHAN = Kind(
@@ -284,8 +284,8 @@ KEY_FROZEN = Kind(
     title="Archived key that is frozen",
     remedy=(
         "Review the evidence in the event log, revoke the key's certificates, and generate a new key. If the evidence "
-        "is wrong, a quorum of its agents can unfreeze the key (freeze_lift). Otherwise, once the key is out of use, "
-        "accept this finding."
+        "is wrong, a quorum of its agents can unfreeze the key (the playbook agents with keyops_unfreeze). "
+        "Otherwise, once the key is out of use, accept this finding."
     ),
 )
 FACTS_CONTRADICT = Kind(
@@ -320,7 +320,10 @@ AGENTS_UNPROVEN = Kind(
     slug="agents-unproven",
     severity="info",
     title="Recovery group with too few current proofs",
-    remedy="Have the agents run the playbook prove. It detects unusable agent keys before a recovery depends on them.",
+    remedy=(
+        "Run the playbook agents, and have the agents answer its letters. Their proofs detect unusable agent keys "
+        "before a recovery depends on them."
+    ),
 )
 RETENTION_OVER = Kind(
     id="KL034",
@@ -353,7 +356,7 @@ GROUP_UNPROVEN = Kind(
     severity="medium",
     title="Recovery group whose new shares are not yet verified",
     remedy=(
-        "Have all its new agents run the playbook take_over, the prover last, and then complete_handover. Until then "
+        "Repeat the playbook agents until it passes, and have the new agents answer its letters. Until then "
         "only the old agents can recover the keys, so they must keep their own keys."
     ),
 )

@@ -170,8 +170,7 @@ class ChangeRounds:
         keep = offer(
             f"Keep {recipient.name} in the group until this change is complete", "keep_agent", agent=recipient.name
         )
-        remedy = f"{keep}, or have the agents use the playbook reshare or replace_agent with keyops_recipient_file"
-        layer_requirement.refuse_unknown_recipient(remedy)
+        layer_requirement.refuse_unknown_recipient(keep)
 
     def _find_groups_with_same_share(self, group_ref: GroupRef) -> set[GroupRef]:
         """Find the revisions of a key's archive record in which the departing recovery agent has the same secret share.

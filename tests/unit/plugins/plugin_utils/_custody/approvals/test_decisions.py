@@ -313,7 +313,7 @@ def test_old_shares_go_when_their_agents_have_opened_the_new_ones(archive):
 def test_a_share_that_got_its_layer_after_the_agents_were_asked_stays(archive):
     """Its agent has not seen whether it opens."""
     first, _second, third = archive.scene.agents
-    with pytest.raises(OptionError, match="run the playbook protect first"):
+    with pytest.raises(OptionError, match="run the playbook agents first"):
         archive.ask("protect", key_owner=None)
     first.make_post_quantum_key()
     archive.office.run("share_protection", recovery_groups=archive.scene.groups())

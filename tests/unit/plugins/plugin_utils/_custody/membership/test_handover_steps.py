@@ -69,7 +69,7 @@ def test_a_renamed_agent_hands_over_the_shares_of_both_names(office):
 
 def test_a_replacement_in_the_wrong_order(office):
     path, (lost, second, third), berta = office.scene.vault_path, office.scene.agents, office.enrol("berta", False)
-    assert ". agent-2 must run replace_agent" in read_failure(third.repair(path, lost, third, berta))
+    assert ". agent-2 must release their shares" in read_failure(third.repair(path, lost, third, berta))
     second.repair(path, lost, third, berta)
     with pytest.raises(ObjectNotFound, match="agent-3"):
         berta.take_over(path, lost)
@@ -80,7 +80,7 @@ def test_a_prover_who_is_too_early(office):
     berta, carl = office.scene.agents = [office.enrol(name, False) for name in ("berta", "carl")]
     for agent in old:
         agent.reshare(path, office.scene.groups()[0], old[1], berta)
-    assert "carl must run take_over" in read_failure(berta.take_new_share(path))
+    assert "carl must take over their shares" in read_failure(berta.take_new_share(path))
     assert not any("failed" in agent.take_new_share(path) for agent in (carl, berta, berta))
 
 

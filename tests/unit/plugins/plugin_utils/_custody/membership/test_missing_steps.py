@@ -29,19 +29,21 @@ def test_each_state_of_a_new_group(office):
     old, (berta, carl, dora) = office.scene.agents[:3], office.enrol("berta", "carl", "dora")
     group = office.group([berta, carl, dora], 2)
     looked = office.complete(group, check_mode=True)
-    assert f"No old agent has run reshare for the group with the ID {looked['group_id']}" in looked["warnings"][0]
+    assert f"No old agent has released shares for the group with the ID {looked['group_id']}" in looked["warnings"][0]
     assert "failed" not in looked and office.complete(group)["failed"]
     for agent in old[:2]:
         agent.reshare(office.path, group, old[2], berta)
     remedy = read_remedy(office.complete(group))
-    assert "agent-1, agent-2 released shares to agent-3, and agent-3 must run reshare" in remedy
+    assert "agent-1, agent-2 released shares to agent-3, and agent-3 must create the new shares" in remedy
     assert office.complete(group, check_mode=True)["failed"]
     old[2].reshare(office.path, group, old[2], berta)
     carl.take_new_share(office.path)
-    assert "dora must run take_over, and then berta must verify the shares" in read_remedy(office.complete(group))
+    assert "dora must take over their shares, and then berta must verify the shares" in read_remedy(
+        office.complete(group)
+    )
     berta.take_new_share(office.path)
     remedy = read_remedy(office.complete(group))
-    assert "dora must run take_over" in remedy and "berta" not in remedy
+    assert "dora must take over their shares" in remedy and "berta" not in remedy
     dora.take_new_share(office.path)
     assert "failed" not in office.complete(group)
 
@@ -64,9 +66,9 @@ def test_each_state_of_a_handover(office):
     case = Departure(office)
     (stranger,) = office.enrol("stranger")
     remedy = read_remedy(case.complete())
-    assert "agent-1 has not run hand_over" in remedy and "replace_agent" in remedy
+    assert "agent-1 has not handed over" in remedy and "the group's lost" in remedy
     case.leaving.hand_over(office.path, case.berta)
-    assert "berta must run take_over with keyops_predecessor=agent-1" in read_remedy(case.complete())
+    assert "berta must take over the shares of agent-1" in read_remedy(case.complete())
     assert "The successor is berta, who is not in recovery_groups" in read_remedy(case.complete(stranger))
     case.berta.take_over(office.path, case.leaving)
     assert "failed" not in case.complete()
@@ -78,9 +80,9 @@ def test_each_state_of_a_replacement(office):
     for agent in helpers[:2]:
         agent.repair(office.path, case.leaving, helpers[2], case.berta)
     remedy = read_remedy(case.complete())
-    assert "agent-2, agent-3 released shares to agent-4, and agent-4 must run replace_agent" in remedy
+    assert "agent-2, agent-3 released shares to agent-4, and agent-4 must restore the lost shares" in remedy
     helpers[2].repair(office.path, case.leaving, helpers[2], case.berta)
-    assert "berta must run take_over" in read_remedy(case.complete())
+    assert "berta must take over" in read_remedy(case.complete())
     case.berta.take_over(office.path, case.leaving)
     assert "failed" not in case.complete()
 
@@ -96,7 +98,7 @@ def test_a_successor_whose_statements_were_not_merged(office):
     assert "run merge" in read_remedy(case.complete())
     controller.run("vault_merge", copy=str(copy))
     remedy = read_remedy(case.complete())
-    assert "berta must run take_over" in remedy and "run merge now" in remedy
+    assert "berta must take over" in remedy and "Run the playbook agents" in remedy
     groups = [office.group([case.berta, *case.rest], 3)]
     controller.run("vault_merge", copy=str(copy), recovery_groups=groups)
     assert "failed" not in case.complete()

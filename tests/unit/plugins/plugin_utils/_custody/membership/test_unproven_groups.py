@@ -50,10 +50,10 @@ def test_it_says_who_has_not_taken_over(office):
     assert proven["changed"] and proven["awaited"] == ["dora"]
     assert "dora" in proven["warnings"][0] and "carl" not in proven["warnings"][0]
     (finding,) = office.find_unproven()
-    assert "dora must run take_over" in finding.detail and "berta" not in finding.detail
+    assert "dora must take over their shares" in finding.detail and "berta" not in finding.detail
     assert dora.take_new_share(office.path)["awaited"] == []
     (finding,) = office.find_unproven()
-    assert "complete_handover has not been run" in finding.detail
+    assert "the playbook agents has not completed" in finding.detail
     office.complete(group)
     assert not office.find_unproven()
 

@@ -196,7 +196,7 @@ def test_names_come_only_from_the_keys_own_certificate_and_are_escaped(firm, cap
     [
         ("signing_key: no key at /playbook/signing_key", "your signing key: no key at /playbook/signing_key"),
         ("no group has both; the playbook status lists them", "no group has both. Tell the officer"),
-        ("no shares: ben must run hand_over first", "no shares. Tell the officer"),
+        ("no shares. Run the playbook agents, which writes the letters", "no shares. Tell the officer"),
         (
             "post_quantum_key: is missing. Give its path",
             "your post-quantum key is missing. Restore it from your backup",

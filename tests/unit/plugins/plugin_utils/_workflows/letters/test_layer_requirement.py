@@ -230,7 +230,7 @@ def test_shares_without_the_layer_do_not_accumulate_over_handovers(firm):
 
 def test_a_repair_without_letters_needs_the_recipients_certificate(firm):
     anna, ben, carl, dora = (firm.people[name] for name in ("anna", "ben", "carl", "dora"))
-    with pytest.raises(PostQuantumLayerRefused, match="keyops_recipient_file"):
+    with pytest.raises(PostQuantumLayerRefused, match="choose a recipient who has one"):
         ben.repair(firm.path, anna, carl, dora)
     with pytest.raises(OptionError, match="belongs to another agent"):
         ben.repair(
