@@ -111,12 +111,16 @@ def enrol(
     key_algorithms = {kind: settings.get(f"{kind}_algorithm", default) for kind, default in _DEFAULT_ALGORITHMS.items()}
     key_algorithms.update(requested)
     certificates = [agent_dir.get_file_path(kind, "pem") for kind in agent_dir.keys if kind != "post_quantum"]
-    if not all(os.path.exists(certificate) for certificate in certificates):
+    is_certified = all(os.path.exists(certificate) for certificate in certificates)
+    if not is_certified:
         print_lines("Generating your keys. This can take a minute.")
         enrolment.generate_keys(agent_dir, options, key_algorithms, findings)
     with KeyRing() as ring:
         unlocked = dialogue.UnlockedKeyOptions(**options, key_ring=ring)
         enrolment.certify(agent_dir, unlocked, days, kem=key_algorithms["post_quantum"])
+        if keys and is_certified:  # otherwise generate_keys has recorded the locations
+            enrolment.check_keys(agent_dir, unlocked)
+            enrolment.save_key_locations(agent_dir)
     enrolment.save_added_post_quantum_key(agent_dir)
     print_lines(*system.protect_directory(agent_dir.path, agent_dir.key_files))
 

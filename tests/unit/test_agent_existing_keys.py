@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import shutil
 import subprocess
-import tarfile
 from pathlib import Path
 
 import pytest
@@ -56,8 +55,8 @@ class Archive:
 @pytest.mark.parametrize("release", RELEASES, ids=lambda path: path.name)
 def test_an_agent_of_a_release_answers_a_letter(home, release):
     fleet = home / "fleet"
-    with tarfile.open(release) as recording:
-        recording.extractall(fleet, filter="data")
+    fleet.mkdir()
+    subprocess.run(["tar", "--extract", "--file", release, "--directory", fleet], check=True)
     fleet.chmod(0o700)
     agents = [yaml.safe_load(path.read_text()) for path in sorted(fleet.glob("agent-?/agent.yml"))]
     groups = [{"name": "security-office", "threshold": 2, "agents": agents}]
@@ -83,7 +82,7 @@ def anna(home):
 
 @pytest.fixture
 def archive(home, anna):
-    scene = story.Scene(home / "scene")
+    scene = story.Scene(home)
     scene.agents = [anna, story.make_agent(home / "pki", "ben", "EC:P-256")]
     host = scene.machine("mail1")
     scene.generate(host)
@@ -108,6 +107,12 @@ def test_key_files_from_other_tools_are_named_once(home, anna, archive, monkeypa
     assert run(*answer).exit_code == 0
     assert archive.list_letters().keys() == {"ben"}
     assert not list(home.glob("keyops/anna/*.key"))
+
+
+def test_enrolling_again_remembers_the_named_keys_too(anna):
+    options = name_keys(lambda kind: anna.folder / f"{kind}.key")
+    assert run("enrol", "anna", *options, "--key", "post_quantum", "").exit_code == 0
+    assert run("check").exit_code == 0
 
 
 @pytest.mark.system
