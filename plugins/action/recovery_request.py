@@ -21,7 +21,7 @@ class ActionModule(LifecycleAction):
     argument_spec = ARGUMENT_SPEC
     declared_guards = guards.Guards(destroys=(), policy=(guards.REQUEST,))
     policy_only_warns = True
-    path_options = ("agent_files", "letters_dir")
+    path_options = ("letters_dir",)
     recorded = ("request_id",)
     process = staticmethod(run)
     vault_required = True

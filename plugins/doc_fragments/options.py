@@ -84,8 +84,8 @@ options:
   letters:
     description:
       - Whether to exchange the letters of this recovery request, which agents answer with C(keyops-agent).
-        M(keyops.lifecycle.recovery_request) writes them, unless O(agent_files) is set. The modules that recover keys
-        store the replies, and withdraw the letters afterwards.
+        M(keyops.lifecycle.recovery_request) writes them. The modules that recover keys store the replies, and
+        withdraw the letters afterwards.
       - On a vault server, the agents answer there, and no files are written or read.
     type: bool
     default: false
@@ -102,12 +102,8 @@ options:
 options:
   agent_files:
     description:
-      - Path of a directory on the controller, for recovery agents who cannot reach the vault.
-      - M(keyops.lifecycle.recovery_request) writes a C(*.request) file there for each agent. The agent uses it to
-        approve, and returns a C(*.approval) file, which you put in the same directory. The modules that recover keys
-        read all of these files.
-      - The files contain only public information and data that is encrypted to that agent, so they can be sent by email
-        or chat.
+      - Path of a directory on the controller with C(*.approval) files, which agents returned up to release 1.7.0.
+      - Their approvals are stored in the vault, and count together with the replies to letters.
     type: path
 """
 

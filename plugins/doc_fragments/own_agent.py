@@ -47,7 +47,7 @@ options:
       Path of the agent's ML-KEM key, which must match their
       O(keyops.lifecycle.key_archive#module:recovery_groups[].agents[].post_quantum_certificate). Needed for shares that
       have the post-quantum layer. This machine then needs cryptography 48 or later. The default is C(post-quantum.key)
-      in the directory of O(encryption_key), where the role P(keyops.lifecycle.agent#role) generates it.
+      in the directory of O(encryption_key).
     type: path
   post_quantum_key_passphrase:
     description: Passphrase of O(post_quantum_key). The default is O(encryption_key_passphrase).

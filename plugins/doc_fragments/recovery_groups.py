@@ -109,34 +109,3 @@ options:
     default: []
     version_added: 1.1.0
 """
-
-    OPTIONAL_SUCCESSOR = r"""
-options:
-  successor:
-    description: The person who replaces this agent. Verify the certificates with the successor in person.
-    type: dict
-    suboptions:
-      name:
-        description: Name of the successor in the recovery groups.
-        type: str
-        required: true
-      encryption_certificate:
-        description: PEM text of the certificate to which the shares are encrypted.
-        type: str
-        required: true
-      signing_certificate:
-        description: PEM text of the certificate with which the successor signs approvals.
-        type: str
-        required: true
-      wrapping_certificate:
-        description: PEM text of the successor's wrapping certificate, required for keys that were archived from tokens.
-        type: str
-      post_quantum_certificate:
-        description: >-
-          The agent's ML-KEM certificate, as PEM text. If set, a post-quantum encryption layer is added to the agent's
-          shares before they are stored. Requires cryptography 48 or later on the controller, but not on hosts.
-        type: str
-"""
-
-    # With a type, because ansible-test reads plain assignments without running them.
-    SUCCESSOR: str = OPTIONAL_SUCCESSOR.replace("    type: dict\n", "    type: dict\n    required: true\n", 1)

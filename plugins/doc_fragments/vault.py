@@ -31,14 +31,11 @@ options:
         description:
           - The storage backend. V(sqlite) is a file on the controller. V(openbao) is an OpenBao or HashiCorp Vault
             cluster, and requires the Python library C(hvac) on the controller.
-          - V(request_file) is a recovery request in a file, for an agent who cannot reach the vault. Only
-            M(keyops.lifecycle.recovery_approval) accepts it.
         type: str
-        choices: [sqlite, openbao, request_file]
+        choices: [sqlite, openbao]
         default: sqlite
       path:
         description:
-          - For O(vault.backend=request_file), path of the file that the agent was sent.
           - For O(vault.backend=sqlite), path of the vault's file on the controller.
           - A missing file is created with mode V(0600). A file that other users can read is rejected.
         type: path

@@ -14,7 +14,7 @@ author:
   - keyops.lifecycle maintainers (@keyops)
 description:
   - Reads all files in a directory on the controller, and returns a list for C(agents) of a recovery group. Each file is
-    the C(agent.yml) that one agent created with the role P(keyops.lifecycle.agent#role).
+    the C(agent.yml) that one agent created with C(keyops-agent enrol).
   - Everyone with a file in this directory can take part in recovering keys. Confirm each file with its agent before you
     add it.
   - If a file contains several agents, only the last agent is returned, and a warning names the others.
@@ -122,7 +122,9 @@ def _read_agent(path: Path) -> dict[str, Any]:
 
     agent = file.agent
     if not isinstance(agent, dict) or "name" not in agent or not set(agent) <= _MEMBERS:
-        raise LookupFailed(f"agents: {path} is not a valid agent.yml from the role agent; remove it from the directory")
+        raise LookupFailed(
+            f"agents: {path} is not a valid agent.yml from keyops-agent; remove it from the directory"
+        )
     if file.ignored_names:
         # Returning the others would change the group of archived keys, and a refusal would stop renewals.
         Display().warning(

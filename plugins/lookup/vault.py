@@ -21,8 +21,8 @@ options:
   _terms:
     description:
       - The duty, V(archiver), V(restorer) or V(auditor).
-      - If there are C(logins), V(migrator) returns C(keyops_officer_vault), V(destroyer) returns
-        C(keyops_destroyer_vault), and V(agent) is an error.
+      - If there are C(logins), V(migrator) returns C(keyops_officer_vault), and V(destroyer) returns
+        C(keyops_destroyer_vault).
     type: list
     elements: str
     required: true

@@ -15,8 +15,7 @@ description:
   - Issues a recovery agent's self-signed signing certificate, and the encryption and wrapping certificates, which are
     signed with the same key. The contents are taken from the CSRs.
   - An existing certificate is kept, regardless of its issuer. To use your own CA, put its certificates at these paths.
-  - The role P(keyops.lifecycle.agent#role) uses this module. Unlike an external command, it does not expose the
-    passphrase to callbacks or debug output.
+  - The role P(keyops.lifecycle.testing#role) uses this module. A real agent runs C(keyops-agent enrol).
 options:
   signing_request:
     description: Path of the signing key's CSR.

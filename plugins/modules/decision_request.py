@@ -13,7 +13,7 @@ short_description: "Internal: Ask the agents of archived keys for a decision"
 version_added: 1.0.0
 description:
   - Requests the recovery agents' consent to destroy archived keys, or to release a hold on them. The decision takes
-    effect when a quorum of each key's agents has approved it with M(keyops.lifecycle.decision_approval).
+    effect when a quorum of each key's agents has approved it with C(keyops-agent).
   - Give RV(decision_id) to the agents out of band.
 options:
   purpose:
@@ -55,7 +55,6 @@ extends_documentation_fragment:
   - keyops.lifecycle.vault
   - keyops.lifecycle.attributes
 seealso:
-  - module: keyops.lifecycle.decision_approval
   - module: keyops.lifecycle.key_destruction
   - module: keyops.lifecycle.key_hold
 author:

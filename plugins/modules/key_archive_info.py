@@ -187,7 +187,7 @@ results:
     freeze_id:
       description: >-
         The ID that covers all current freezes of the key, unless every revision is unfrozen. Agents need it for
-        M(keyops.lifecycle.freeze_lift).
+        C(keyops-agent).
       type: str
       returned: success
     lifted_for:

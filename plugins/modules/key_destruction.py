@@ -18,7 +18,7 @@ description:
   - With O(purpose=protect), it destroys only shares that also exist with a post-quantum layer, and the key remains
     archived. Each share requires the approval of its own agent, whose machine has decrypted the protected copy. A
     former agent's shares require the approval of their successor or of a quorum of the new group, and a proof
-    (M(keyops.lifecycle.agent_proof)) from the last six months.
+    from the last six months.
   - With O(purpose=retire), it destroys former agents' shares whether or not they have the layer.
     M(keyops.lifecycle.recovery_agents) asks for that decision.
   - Nothing is destroyed in a vault that was rolled back, or in a SQLite vault that another process has open.
@@ -58,7 +58,6 @@ extends_documentation_fragment:
   - keyops.lifecycle.attributes
 seealso:
   - module: keyops.lifecycle.decision_request
-  - module: keyops.lifecycle.decision_approval
   - module: keyops.lifecycle.key_hold
 author:
   - keyops.lifecycle maintainers (@keyops)

@@ -43,7 +43,6 @@ extends_documentation_fragment:
   - keyops.lifecycle.attributes
 seealso:
   - module: keyops.lifecycle.decision_request
-  - module: keyops.lifecycle.decision_approval
   - module: keyops.lifecycle.key_destruction
 author:
   - keyops.lifecycle maintainers (@keyops)

@@ -174,7 +174,6 @@ extends_documentation_fragment:
   - keyops.lifecycle.attributes
 seealso:
   - module: keyops.lifecycle.recovery_request
-  - module: keyops.lifecycle.recovery_approval
 author:
   - keyops.lifecycle maintainers (@keyops)
 """

@@ -12,8 +12,8 @@ module: recovery_approval
 short_description: "Internal: Approve a recovery request by releasing an agent's shares"
 version_added: 1.0.0
 description:
-  - Runs on the agent's own machine, with C(connection=local); other connections are rejected. The agent's keys never
-    leave it.
+  - The role P(keyops.lifecycle.testing#role) uses this module. A real agent answers a letter with C(keyops-agent).
+  - Runs where the agent's keys are, with C(connection=local); other connections are rejected.
   - Recomputes the ID of the recovery request, verifies the requester's signature, decrypts the agent's shares, and
     checks that the archive record, the share and the request match. It then encrypts the shares to the request's
     ephemeral key and signs the approval.
@@ -51,48 +51,16 @@ author:
 """
 
 EXAMPLES = r"""
-- name: Approve, with passphrases from a prompt
-  hosts: localhost
-  connection: local
-  gather_facts: false
-  vars_prompt:
-    - name: request_id
-      prompt: Request ID, as read to you
-      private: false
-    - name: passphrase
-      prompt: Passphrase of your keys
-  tasks:
-    - name: Release my shares
-      keyops.lifecycle.recovery_approval:
-        vault:
-          path: /srv/keyops/vault.db
-        request_id: "{{ request_id }}"
-        expected_owner: mail.example.com
-        agent: agent-1
-        encryption_key: /home/agent/encryption.key
-        encryption_key_passphrase: "{{ passphrase }}"
-        signing_key: /home/agent/signing.key
-        signing_key_passphrase: "{{ passphrase }}"
-
-- name: Approve with a smart card
-  hosts: localhost
-  connection: local
-  gather_facts: false
-  vars_prompt:
-    - name: pin
-      prompt: PIN of your card
-  tasks:
-    - name: Release my shares
-      keyops.lifecycle.recovery_approval:
-        vault:
-          path: /srv/keyops/vault.db
-        request_id: "{{ request_id }}"
-        expected_owner: mail.example.com
-        agent: agent-2
-        encryption_key: pkcs11:token=agent-2;object=encryption?module-path=/usr/lib/x86_64-linux-gnu/opensc-pkcs11.so
-        encryption_key_pin: "{{ pin }}"
-        signing_key: pkcs11:token=agent-2;object=signing?module-path=/usr/lib/x86_64-linux-gnu/opensc-pkcs11.so
-        signing_key_pin: "{{ pin }}"
+- name: Approve as an agent of a test
+  keyops.lifecycle.recovery_approval:
+    vault:
+      path: /tmp/test/vault.db
+    request_id: "{{ keyops_request.request_id }}"
+    expected_owner: mail.example.com
+    agent: agent-1
+    encryption_key: /tmp/test/agent-1-encryption.key
+    signing_key: /tmp/test/agent-1-signing.key
+  delegate_to: localhost
 """
 
 RETURN = r"""

@@ -140,7 +140,6 @@ options:
     elements: str
     version_added: 1.6.0
 extends_documentation_fragment:
-  - keyops.lifecycle.options.agent_files
   - keyops.lifecycle.options.letters
   - keyops.lifecycle.options.recovery_policy
   - keyops.lifecycle.options.signing_key
@@ -150,7 +149,6 @@ extends_documentation_fragment:
   - keyops.lifecycle.vault
   - keyops.lifecycle.attributes
 seealso:
-  - module: keyops.lifecycle.recovery_approval
   - module: keyops.lifecycle.key_recovery
 author:
   - keyops.lifecycle maintainers (@keyops)
@@ -186,21 +184,9 @@ EXAMPLES = r"""
 """
 
 RETURN = r"""
-agent_files:
-  description: Paths of the files for the agents.
-  returned: with O(agent_files)
-  type: list
-  elements: str
-former_agent_files:
-  description:
-    - The paths in RV(agent_files) that are for agents who have a successor. Their old shares can still recover the keys
-      if the successors' shares fail.
-  returned: with O(agent_files)
-  type: list
-  elements: str
 letter_lines:
   description: Which letters to send to whom, and where the replies belong. The wording may change.
-  returned: with O(letters), unless O(agent_files) is set or check mode only predicts the request
+  returned: with O(letters), unless check mode only predicts the request
   type: list
   elements: str
   version_added: 1.2.0
@@ -251,7 +237,6 @@ ARGUMENT_SPEC = {
     **option_specs.VAULT,
     **option_specs.POLICY,
     **option_specs.STATE_DIR,
-    **option_specs.AGENT_FILES,
     **option_specs.LETTERS,
     **option_specs.RECOVERY_REQUEST_KEYS,
     "pins_from": {

@@ -58,7 +58,6 @@ extends_documentation_fragment:
   - keyops.lifecycle.vault
   - keyops.lifecycle.attributes
 seealso:
-  - module: keyops.lifecycle.handover_completion
   - module: keyops.lifecycle.key_destruction
 author:
   - keyops.lifecycle maintainers (@keyops)

@@ -6,7 +6,6 @@
 
 from __future__ import annotations
 
-import json
 import shutil
 import subprocess
 import tarfile
@@ -99,14 +98,13 @@ def test_only_a_copy_in_the_home_directory_is_made_private(home, tmp_path_factor
     assert (backup / "signing.key").stat().st_mode & 0o777 == 0o777
 
 
-@pytest.mark.full
-def test_the_playbook_enrol_uses_the_key_files_of_a_copy(home):
+@pytest.mark.system
+def test_enrolling_again_uses_the_key_files_of_a_copy(home):
     path = restore(home / "keyops" / NAME)
     assert run("renew").exit_code == 0
     record(path, signing=home / "old/signing.key", post_quantum="C:/Users/anna/post-quantum.key")
-    variables = {"keyops_agent": NAME, "keyops_agent_dir": str(path), "keyops_agent_passphrase": PASSPHRASE}
-    command = [CHECKOUT / "tests/tools/with-env", "ansible-playbook", "keyops.lifecycle.enrol"]
-    subprocess.run([*command, "-e", json.dumps(variables)], stdin=subprocess.DEVNULL, check=True)
+    result = run("enrol", NAME)
+    assert result.exit_code == 0, result.output
     assert not (home / "old").exists()
 
 

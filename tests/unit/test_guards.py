@@ -27,10 +27,8 @@ ROOT = Path(__file__).resolve().parents[2]
 ACTIONS = sorted(path.stem for path in ROOT.glob("plugins/action/*.py"))
 #: By file, why its tasks do not pass keyops_policy to actions that check a policy.
 WITHOUT_POLICY = {
-    "playbooks/complete_handover.yml": "the action reads each host's variable",
     "playbooks/agents.yml": "the action reads each host's variable",
     "playbooks/drill.yml": "a drill is exempt: its key encrypts nothing",
-    "roles/agent/tasks/keys.yml": "an agent's machine has no inventory",
     "roles/data_recovery/tasks/ask.yml": "a data recovery is exempt: its keys are only in memory",
     "roles/recovery/tasks/create_request.yml": "the action reads the variable, so that a missing file only warns",
     "roles/recovery/tasks/recover.yml": "the action reads the variable, so that a missing file only warns",

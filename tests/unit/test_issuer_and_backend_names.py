@@ -104,7 +104,6 @@ def test_each_choice_of_the_option_has_a_backend() -> None:
     [
         (None, "sqlite /keyops/vault"),
         ("sqlite", "sqlite /keyops/vault"),
-        ("request_file", "request_file /keyops/vault"),
         ("openbao", "openbao https://vault.example.com mount keys namespace team"),
     ],
 )

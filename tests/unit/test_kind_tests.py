@@ -31,7 +31,7 @@ KIND_TESTS = {
     r"[.\"]on_token\b(?!\":| =)|\buri is (not )?None": "if key.on_token:",
     r"(with\(|match\W+|\(\?i\))\W?pkcs11:|pkcs11:. (not )?in ": 'if key.startswith("pkcs11:"):',
     r"with\(age_locations\.FIRST": "if key.endswith(age_locations.FIRST):",
-    r"match\W+(\w+_(on_card|wants_pin)\b|A-Za-z0-9\]\+:)": "when: key is match(keyops_agent_on_card)",
+    r"match\W+A-Za-z0-9\]\+:": "when: key is match('[A-Za-z0-9]+:')",
 }
 KIND_TEST = re.compile("|".join(KIND_TESTS))
 #: Each of those has one of these words. Searching for them first is much faster.
@@ -40,7 +40,6 @@ WORDS = re.compile(
 )
 
 EXPORT_FORMAT = "the option format of key_export names a token or a file format"
-SECRET_OPTIONS = "the agents' modules have separate options for a passphrase and a PIN"
 
 #: The files that may test a kind, each with the stored format or released result that differs.
 ALLOWED = {
@@ -83,11 +82,6 @@ ALLOWED = {
     "plugin_utils/_tasks/key_export.py": "the value token of the policy's rule for exports",
     "plugin_utils/_tasks/key_recovery.py": "the option format: age",
     "plugin_utils/_custody/approvals/recovery_destinations.py": "the option format: age",
-    "playbooks/vars/agent_keys.yml": SECRET_OPTIONS,
-    "roles/agent/defaults/main.yml": "the default of keyops_agent_post_quantum_key",
-    "roles/agent/tasks/certificates.yml": SECRET_OPTIONS,
-    "roles/agent/tasks/hand_over.yml": "places.yml is stored only for an agent with a card",
-    "roles/agent/vars/main.yml": SECRET_OPTIONS,
     "roles/deliver/tasks/finish.yml": EXPORT_FORMAT,
     "roles/recovery/tasks/requester.yml": "keyops_requester_key is generated only if it is a path",
     # Released results, errors and findings.

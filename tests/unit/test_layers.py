@@ -18,6 +18,7 @@ from pathlib import Path
 import pytest
 import yaml
 from harness.imports import parse
+from plays import agent_steps
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import paths
 
@@ -109,9 +110,10 @@ def below_entry_files() -> list[Path]:
     return [path for path in (PLUGINS / "plugin_utils").rglob("*.py") if path.parent.name != "_tasks"]
 
 
-def test_entry_files_and_flows_are_named_after_their_modules() -> None:
+def test_entry_files_and_flows_are_named_after_their_modules_or_steps() -> None:
+    names = {*MODULES, *agent_steps.SPECS, "agent_post_quantum_key"}
     for side in ("plugin_utils", "module_utils"):
-        assert {path.stem for path in (PLUGINS / side / "_tasks").glob("*.py")} <= MODULES
+        assert {path.stem for path in (PLUGINS / side / "_tasks").glob("*.py")} <= names
 
 
 @functools.cache

@@ -244,7 +244,6 @@ SAFE = {
     "action/_check_job.py": {"ActionModule._run_entry_file": TEMPORARY},
     "plugin_utils/_ansible/spool.py": {"take": TEMPORARY},
     "plugin_utils/_certificates/acme/delay_files.py": {"write": STATE, "_remove_old_files": STATE},
-    "plugin_utils/_custody/approvals/request_files.py": {"write_requests": OWN_NAME},
     "plugin_utils/_custody/archive/import_report.py": {"Report.finish": OWN_FORMAT},
     "plugin_utils/_state/migration/vault_copy.py": {
         "Copier._complete": "objects in the new vault that are destroyed in the old one",
@@ -279,7 +278,6 @@ SAFE = {
     "plugin_utils/_tasks/key_adoption.py": {"run": OWN_NAME},
     "plugin_utils/_tasks/key_destruction.py": {"_destroy": VAULT, "_destroy_old_shares": VAULT, "run": OWN_FORMAT},
     "plugin_utils/_tasks/archive_status.py": {"_write": OWN_FORMAT},
-    "plugin_utils/_state/vault/carried.py": {"open_request.save": OWN_NAME},
     "plugin_utils/_state/vault/named.py": {"NamedVault._destroy": PRIMITIVE},
 }
 

@@ -13,7 +13,7 @@ VAULT = {
     "vault": {
         "type": "dict",
         "options": {
-            "backend": {"type": "str", "choices": ["sqlite", "openbao", "request_file"], "default": "sqlite"},
+            "backend": {"type": "str", "choices": ["sqlite", "openbao"], "default": "sqlite"},
             "path": {"type": "path"},
             "create": {"type": "bool", "default": True},
             "url": {"type": "str"},
@@ -80,7 +80,7 @@ ASSIGNMENT: ArgumentSpec = {"routine": {"type": "str", "required": True}, "numbe
 
 SETTLING_TIME: ArgumentSpec = {"settling_time": {"type": "float", "default": 10}}
 
-#: A directory on the controller; see _custody/approvals/request_files.py.
+#: A directory on the controller; see _custody/approvals/approval_files.py.
 AGENT_FILES = {"agent_files": {"type": "path"}}
 
 #: See _workflows/letters/request_letters.py.
@@ -148,12 +148,6 @@ REVOCATIONS: ArgumentSpec = {
     "revoked_by_hand": {"type": "list", "elements": "str", "default": []},
 }
 
-#: The ML-KEM key of a recovery agent on its own machine.
-POST_QUANTUM_KEY: ArgumentSpec = {
-    "post_quantum_key": {"type": "path", "no_log": False},
-    "post_quantum_key_passphrase": {"type": "str", "no_log": True},
-}
-
 #: The keys of a recovery agent on its own machine.
 AGENT_KEYS: ArgumentSpec = {
     "agent": {"type": "str", "required": True},
@@ -166,16 +160,8 @@ AGENT_KEYS: ArgumentSpec = {
     "wrapping_key": {"type": "str", "no_log": False},
     "wrapping_key_passphrase": {"type": "str", "no_log": True},
     "wrapping_key_pin": {"type": "str", "no_log": True},
-    **POST_QUANTUM_KEY,
-}
-
-#: The agent who replaces another one, with the same suboptions as in a recovery group.
-SUCCESSOR = {
-    "successor": {
-        "type": "dict",
-        "required": True,
-        "options": RECOVERY_GROUPS["recovery_groups"]["options"]["agents"]["options"],
-    }
+    "post_quantum_key": {"type": "path", "no_log": False},
+    "post_quantum_key_passphrase": {"type": "str", "no_log": True},
 }
 
 #: Internal options: the requested step, its data as JSON, ``HostTask.standalone``, and the scopes of rejected_pins.py.

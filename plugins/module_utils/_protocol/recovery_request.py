@@ -43,7 +43,6 @@ class _InternalOptions(TypedDict, total=False):
 class Options(StateDirOptions, PolicyOptions, _InternalOptions):
     """The module's options."""
 
-    agent_files: str | None
     letters: bool
     letters_dir: str | None
     keys: list[KeyItem] | None
@@ -112,13 +111,6 @@ class ReturnValues(TypedDict):
 
     request_id: str
     expires: str
-
-
-class AgentFiles(TypedDict):
-    """The additional return values for the option ``agent_files``."""
-
-    agent_files: list[str]
-    former_agent_files: list[str]
 
 
 CREATE: Step[CreateRequest, CreateReply, Row] = Step("request")

@@ -27,7 +27,7 @@ _OTHER_LOCATIONS = {
     "agent": "the agent's own keyops_vault, without logins",
     "issuer": "keyops_issuer.pki.vault",
 }
-_DUTIES = (*EVERYDAY_DUTIES, *SEPARATE_VARIABLES, "agent")
+_DUTIES = (*EVERYDAY_DUTIES, *SEPARATE_VARIABLES)
 #: The other options identify the vault, which must be the same for all duties.
 _LOGIN_OPTIONS = (
     "auth_method",

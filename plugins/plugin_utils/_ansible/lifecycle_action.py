@@ -556,7 +556,7 @@ class LifecycleAction(ModuleRunner):
         if vault is not None:
             open_vaults.callback(vault.close)
             self._vaults = [*self._vaults, vault]
-        if isinstance(vault, Vault) and options and not vault.holds_one_request:
+        if isinstance(vault, Vault) and options:
             expected_heads.watch(self._templar, self._variables, options, vault, self._warn)
             open_vaults.callback(run_heads.note, vault)
         return vault

@@ -36,7 +36,6 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     # Read first, so that an error here cannot fail work that is already done.
     warnings = task.vault.credential_warnings()
     with task.log.refusals_recorded("prove", []):
-        task.require_own_machine("agent_proof")
         result = _prove(task)
         return add_warnings(result, warnings)
 

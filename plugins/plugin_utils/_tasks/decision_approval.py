@@ -38,7 +38,6 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     vault_warnings = task.vault.credential_warnings()
     decision_id = check_id(task.params["decision_id"], "decision_id")
     with task.log.refusals_recorded("decide", []):
-        task.require_own_machine("decision_approval")
         return add_warnings(_approve(task, decision_id), vault_warnings)
 
 

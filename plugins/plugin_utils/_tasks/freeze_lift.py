@@ -46,7 +46,6 @@ def _approve_unfreezing(task: ControllerTask[protocol.Options]) -> TaskResult:
     key_id = check_id(task.params["key_id"], "key_id")
     freeze_id = check_id(task.params["freeze_id"], "freeze_id")
     with task.log.refusals_recorded("lift", [key_id]):
-        task.require_own_machine("freeze_lift")
         stored_freezes = freezes.read_contents(task.vault, [key_id])[key_id]
         if not stored_freezes:
             raise ObjectNotFound(

@@ -35,12 +35,12 @@ from .._ansible.failures import Failure
 from .._ansible.host_reply import HostFailed, HostReply, add_warnings
 from .._certificates import observed_certificates
 from .._custody.approvals import (
+    approval_files,
     approving_agents,
     disk_requests,
     layered_approvals,
     other_owners,
     recovery_destinations,
-    request_files,
     stored_requests,
     vault_contents,
 )
@@ -442,12 +442,12 @@ def _import_approval_files(
     if not directory:
         return task, []
 
-    files, problems = request_files.read_approval_files(task.vault, request_id, directory)
+    files, problems = approval_files.read_approval_files(task.vault, request_id, directory)
     predicted: dict[str, bytes] = {}
     for name, approvals in files.items():
-        new_approvals = request_files.find_new(task.vault, request_id, approvals)
+        new_approvals = approval_files.find_new(task.vault, request_id, approvals)
         if task.check_mode:
-            predicted.update(request_files.predict_stored_approvals(task.vault, request_id, new_approvals))
+            predicted.update(approval_files.predict_stored_approvals(task.vault, request_id, new_approvals))
         elif new_approvals:
             # The event comes first, as it does for an agent who writes to the vault.
             event_keys = [(key_id, f"agent {agent_id}") for key_id, agent_id in new_approvals]
@@ -500,8 +500,6 @@ def explain_missing_approvals(
 
 def _locate_replies(task: ControllerTask[_OptionsT], request_id: str) -> str:
     """Return a sentence on how the agents' answers reach this task."""
-    if task.params["agent_files"]:
-        return f"Save the approval files in {task.params['agent_files']}"
     if task.params["letters"]:
         directory = RequestLetters.open(task.vault, request_id, task.params["letters_dir"], check_mode=False).directory
         if directory:

@@ -30,7 +30,7 @@ from ...module_utils._protocol.common import TaskResult
 from ...module_utils._protocol.key_storage import UNKNOWN_FILE
 from .._ansible.controller_task import ControllerTask
 from .._ansible.host_reply import add_warnings
-from .._custody.approvals import disk_requests, layered_approvals, request_files, returned_requests, stored_requests
+from .._custody.approvals import disk_requests, layered_approvals, returned_requests, stored_requests
 from .._custody.approvals.vault_contents import describe_problems, explain_freeze
 from .._custody.archive import key_history, short_ids
 from .._custody.archive.key_history import KeyHistory, collect_owners
@@ -135,7 +135,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         stored_requests.require_eligible_requester(task.vault, canonical.decode_base64(envelope), host_state)
         if disk_keys:
             _note_disk_request(task.vault, disk_keys, request)
-        result = _store_request(task, key_ids, envelope, result, violations, alarm_reasons)
+        result = _store_request(task, key_ids, envelope, result, violations)
     return _write_letters(task, result, alarm_reasons)
 
 
@@ -246,7 +246,7 @@ def _write_letters(
 ) -> TaskResult:
     """Write the letters of a stored request if the task asks for them, and return the updated task result."""
     request_id = cast(protocol.ReturnValues, result)["request_id"]
-    if not task.params["letters"] or task.params["agent_files"] or not request_id:
+    if not task.params["letters"] or not request_id:
         return result
     if task.check_mode and not task.vault.exists([paths.recovery_request(request_id)]):
         return {**result, "changed": True}
@@ -467,12 +467,10 @@ def _store_request(
     envelope: str,
     result: TaskResult,
     violations: Mapping[str, Sequence[str]],
-    alarm_reasons: Mapping[str, str],
 ) -> TaskResult:
     """Log and store a host's request to recover archived keys, if it is new; return the updated task result.
 
-    ``envelope`` is the signed request in base64. If the option ``agent_files`` names a directory, the request is also
-    written there for recovery agents who work offline. The event records the policy's ``violations``, by key ID.
+    ``envelope`` is the signed request in base64. The event records the policy's ``violations``, by key ID.
     """
     request_id = cast(protocol.ReturnValues, result)["request_id"]
     path = paths.recovery_request(request_id)
@@ -484,9 +482,4 @@ def _store_request(
         task.log.write("request", "success", event_keys, detail, new_keys=True)
         task.vault.create({path: canonical.decode_base64(envelope)})
         result = {**result, "changed": True}
-
-    directory = task.params["agent_files"]
-    if not directory:
-        return result
-    agent_files = request_files.write_requests(task.vault, request_id, key_ids, directory, alarm_reasons)
-    return {**result, **agent_files}
+    return result

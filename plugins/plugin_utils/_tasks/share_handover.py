@@ -43,7 +43,6 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     # Read first, so that an error here cannot fail work that is already done.
     warnings = task.vault.credential_warnings()
     with task.log.refusals_recorded("hand_over", []):
-        task.require_own_machine("share_handover")
         successor = parse_successor(task.params["successor"])
         result = _hand_over(task, successor)
         return add_warnings(result, warnings)

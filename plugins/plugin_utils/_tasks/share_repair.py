@@ -43,7 +43,6 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     # Read first, so that an error here cannot fail work that is already done.
     warnings = task.vault.credential_warnings()
     with task.log.refusals_recorded(_get_action_name(task), []):
-        task.require_own_machine("share_repair")
         result = _repair(task)
         return add_warnings(result, warnings)
 

@@ -36,7 +36,6 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     # Read first, so that an error here cannot fail work that is already done.
     warnings = task.vault.credential_warnings()
     with task.log.refusals_recorded("take_over", []):
-        task.require_own_machine("share_takeover")
         result = _take_over(task)
         return add_warnings(result, warnings)
 

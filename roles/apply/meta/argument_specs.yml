@@ -176,7 +176,7 @@ argument_specs:
         description: Directory on the controller for letters and replies. The default is C(letters) next to a SQLite vault.
         type: str
       keyops_agent_files:
-        description: Directory on the controller for agents without access to the vault, as in C(agent_files) of the modules.
+        description: Directory on the controller with C(*.approval) files that agents returned up to release 1.7.0.
         type: str
       keyops_strict:
         description:

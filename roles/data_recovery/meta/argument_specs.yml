@@ -73,7 +73,7 @@ argument_specs:
         type: str
         version_added: 1.2.0
       keyops_agent_files:
-        description: Directory on the controller for agents without access to the vault, as in C(agent_files) of the modules.
+        description: Directory on the controller with C(*.approval) files that agents returned up to release 1.7.0.
         type: str
       keyops_state_dir:
         description: Directory on the host for receipts. The default is the same as in the modules.

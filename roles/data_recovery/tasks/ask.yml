@@ -12,7 +12,6 @@
     signing_key: "{{ keyops_requester_key }}"
     signing_key_passphrase: "{{ keyops_requester_passphrase | default(omit) }}"
     signing_certificate: "{{ __keyops_signing_certificate }}"
-    agent_files: "{{ keyops_agent_files | default(omit) }}"
     letters: true
     letters_dir: "{{ keyops_letters_dir | default(omit) }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"

@@ -17,7 +17,6 @@
     signing_key_passphrase: "{{ keyops_requester_passphrase | default(omit) }}"
     signing_key_pin: "{{ keyops_requester_pin | default(omit) }}"
     signing_certificate: "{{ __keyops_signing_certificate }}"
-    agent_files: "{{ keyops_agent_files | default(omit) }}"
     letters: true
     letters_dir: "{{ keyops_letters_dir | default(omit) }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
@@ -28,20 +27,15 @@
 
 - name: Show what to tell the agents
   ansible.builtin.debug:
-    msg: "{{ __keyops_request_lines + keyops_request.letter_lines | default(__keyops_file_lines) + __keyops_unlisted_advice + __keyops_next_run }}"
+    msg: "{{ __keyops_request_lines + __keyops_letter_lines + __keyops_unlisted_advice + __keyops_next_run }}"
   vars:
     __keyops_request_lines:
       - "Request ID: {{ keyops_request.request_id | default('(none in check mode)', true) }}"
       - "Key owner:  {{ keyops_request.key_owner }}{{ ' (' ~ keyops_request.volumes | join(', ') ~ ')' if keyops_request.volumes else '' }}"
       - "Code:       {{ keyops_request.request_id | keyops.lifecycle.code if keyops_request.request_id | default('') else '(none)' }}"
       - "ID file:    {{ keyops_request.id_file ~ ' (a copy of the ID, in case Ansible masks it)' if keyops_request.id_file | default('') else '(none)' }}"
-      - Tell the agents the code by telephone or in a meeting. Agents who use the playbook approve need the request ID and the key owner instead.
-    __keyops_former: "{{ keyops_request.former_agent_files | default([]) }}"
-    __keyops_file_lines:
-      - "{{ (keyops_request.agent_files | default([]) | difference(__keyops_former) | map('regex_replace', '^', 'Send to its agent: ') | list
-        + __keyops_former | map('regex_replace', '^', 'For a former agent, if the current agents cannot recover the keys: ') | list) | join('; ')
-        or ('The files for the agents are written to ' ~ keyops_agent_files ~ '.' if keyops_agent_files is defined
-        else '(check mode) No letter was written.') }}"
+      - Tell the agents the code by telephone or in a meeting.
+    __keyops_letter_lines: "{{ keyops_request.letter_lines | default(['(check mode) No letter was written.']) }}"
     __keyops_next_playbook: >-
       {{ 'drill' if __keyops_is_drill | default(false) else 'restore_host' if __keyops_skips_requested | default(false) else 'recover' }}
     # The host may have other open requests by the time this one is approved.

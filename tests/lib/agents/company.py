@@ -112,7 +112,7 @@ class Company:
     def complete(self, **options: str) -> dict:
         """Record in the key archive that new recovery agents have taken over secret shares; return the module's result.
 
-        ``options`` are further options of the module handover_completion, such as the departing ``agent``.
+        ``options`` are further options of the step handover_completion, such as the departing ``agent``.
         """
         return self.controller.run("handover_completion", recovery_groups=self.groups(), **options)
 

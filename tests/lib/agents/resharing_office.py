@@ -51,7 +51,7 @@ class Office:
         The last old agent computes the shares, and ``prover`` (by default the last new agent) verifies them.
 
         Returns:
-            The result of the final step, the module handover_completion.
+            The result of the final step, the step handover_completion.
         """
         group = self.group(new, threshold)
         prover = prover or new[-1]
@@ -63,7 +63,7 @@ class Office:
         return self.complete(group)
 
     def complete(self, group, check_mode=False, **options):
-        """Run the module handover_completion, which finalizes the change of a recovery group's agents or threshold."""
+        """Run the step handover_completion, which finalizes the change of a recovery group's agents or threshold."""
         options = {"group": group["name"], "recovery_groups": [group], **options}
         return self.scene.machine("controller").run("handover_completion", check_mode, **options)
 

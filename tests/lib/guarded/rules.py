@@ -136,18 +136,6 @@ def _start_resharing(bench: Bench) -> Attempt:
     return Attempt({"recovery_groups": bench.firm.groups()}, lambda: any(outbox.glob("*")))
 
 
-def _complete_resharing(bench: Bench) -> Attempt:
-    _weaken_group(bench)
-    firm = bench.firm
-    people = firm.people
-    for name in ("ben", "carl", "anna"):
-        people[name].reshare(firm.path, firm.group("office"), people["anna"], people["ben"])
-    for name in ("anna", "dora", "pia", "ben"):
-        own = {"post_quantum_key": str(people[name].folder / "post-quantum.key")} if name == "pia" else {}
-        people[name].take_new_share(firm.path, **own)
-    return Attempt({"group": "office", "recovery_groups": firm.groups()}, bench.watch_vault("records/"))
-
-
 def _provision(rule: str, is_done: str):
     """Return a row that provisions a certified key. ``is_done`` names the file or the vault's prefix that appears."""
 
@@ -269,7 +257,6 @@ ROWS = {
     ("key_recovery", guards.RECOVERY): _recover,
     ("key_export", guards.EXPORT): _export,
     ("recovery_agents", guards.GROUP_CHANGE): _start_resharing,
-    ("handover_completion", guards.GROUP_CHANGE): _complete_resharing,
     ("provisioned_keys", guards.KEY): _provision("protection", "mail.key"),
     ("provisioned_keys", guards.WAIVER): _waive_declared_archive,
     ("provisioned_keys", guards.ARCHIVING): _provision("minimum_threshold", "records/"),

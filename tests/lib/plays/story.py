@@ -35,7 +35,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.key_ac
 from ansible_collections.keyops.lifecycle.plugins.module_utils._module import compute_result_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.statements import signing_proof
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks.agent_post_quantum_key import run as make_key
-from ansible_collections.keyops.lifecycle.plugins.modules import agent_post_quantum_key
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed, HostReply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._custody.archive.vault_guard import VaultGuard
@@ -45,6 +44,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger imp
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.signing_register import SigningKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import find_path_to_create, open_vault
+from plays import agent_steps
 
 _COLLECTION = Path(__file__).parents[3]
 _PLUGINS = "ansible_collections.keyops.lifecycle.plugins"
@@ -53,20 +53,23 @@ _PLUGINS = "ansible_collections.keyops.lifecycle.plugins"
 @functools.cache
 def _load_module_parts(module: str) -> tuple[dict, Callable[[HostTask], FlowResult], Callable[[ControllerTask], dict]]:
     """Return a module's argument spec, and the functions that implement it on the host and on the controller."""
-    definition = importlib.import_module(f"{_PLUGINS}.modules.{module}")
+    spec = agent_steps.SPECS.get(module) or importlib.import_module(f"{_PLUGINS}.modules.{module}").ARGUMENT_SPEC
     controller = importlib.import_module(f"{_PLUGINS}.plugin_utils._tasks.{module}")
     flow = "key_rotation" if module == "key_rotation_info" else module
     # A module that runs only on the controller has no host side.
     if not (_COLLECTION / f"plugins/module_utils/_tasks/{flow}.py").exists():
-        return definition.ARGUMENT_SPEC, controller.run, controller.run
+        return spec, controller.run, controller.run
     host = importlib.import_module(f"{_PLUGINS}.module_utils._tasks.{flow}")
-    return definition.ARGUMENT_SPEC, host.run, controller.run
+    return spec, host.run, controller.run
 
 
 @functools.cache
 def _is_guarded(module: str) -> bool:
     """Return whether a module's action plugin checks that the vault is the one in which the host archived its keys."""
-    return "vault_guard = " in (_COLLECTION / f"plugins/action/{module}.py").read_text()
+    return (
+        module not in agent_steps.SPECS
+        and "vault_guard = " in (_COLLECTION / f"plugins/action/{module}.py").read_text()
+    )
 
 
 def run_flow(module: str, **options: object) -> FlowResult:
@@ -257,12 +260,12 @@ class Agent:
     def make_post_quantum_key(self, **more: object) -> dict:
         """Generate the recovery agent's ML-KEM key and its certificate, and return the module's result.
 
-        ``more`` has ``check_mode`` or further options of the module agent_post_quantum_key.
+        ``more`` has ``check_mode`` or further options of the step agent_post_quantum_key.
         """
         own = {"signing_key": str(self.folder / "signing.key"), "signing_certificate": str(self.folder / "signing.pem")}
         files = {"key": str(self.folder / "post-quantum.key"), "certificate": str(self.folder / "post-quantum.pem")}
         check_mode = bool(more.pop("check_mode", False))
-        validated = ArgumentSpecValidator(agent_post_quantum_key.ARGUMENT_SPEC).validate({**own, **files, **more})
+        validated = ArgumentSpecValidator(agent_steps.POST_QUANTUM_KEY).validate({**own, **files, **more})
         assert not validated.error_messages
         done = make_key(HostTask(validated.validated_parameters, check_mode, None, None))
         return {"changed": done.changed, "results": done.results, "warnings": done.warnings}
@@ -290,7 +293,7 @@ class Agent:
         """As this recovery agent, vote to make a blocked archived key recoverable again; return the module's result.
 
         ``freeze_id`` identifies the block, and ``vault_path`` is the key archive's file. ``more`` has further options
-        of the module freeze_lift.
+        of the step freeze_lift.
         """
         machine = Machine(self.name, self.folder, vault_path, on_relay=more.pop("on_relay", None), store=self.card)
         options: dict = {"key_id": key_id, "freeze_id": freeze_id, "reason": "a test", "agent": self.name, **more}
@@ -301,7 +304,7 @@ class Agent:
     def hand_over(self, vault_path: Path, successor: Agent, **more: object) -> dict:
         """As a departing recovery agent, pass all secret shares of archived keys on to a successor.
 
-        Run the module share_handover on the archive file ``vault_path``, with the further options ``more``, and return
+        Run the step share_handover on the archive file ``vault_path``, with the further options ``more``, and return
         its result.
         """
         return self._run("share_handover", vault_path, successor=successor.option(), **more)
@@ -309,7 +312,7 @@ class Agent:
     def take_over(self, vault_path: Path, predecessor: Agent, **more: object) -> dict:
         """As a new recovery agent, accept the secret shares that the departing agent ``predecessor`` has passed on.
 
-        Run the module share_takeover on the archive file ``vault_path``, with the further options ``more``, and return
+        Run the step share_takeover on the archive file ``vault_path``, with the further options ``more``, and return
         its result.
         """
         return self._run("share_takeover", vault_path, predecessor=predecessor.name, **more)
@@ -317,7 +320,7 @@ class Agent:
     def decide(self, vault_path: Path, decision_id: str, **more: object) -> dict:
         """As this recovery agent, vote for the decision ``decision_id``, such as to destroy archived keys.
 
-        Run the module decision_approval on the archive file ``vault_path``, with the further options ``more``, and
+        Run the step decision_approval on the archive file ``vault_path``, with the further options ``more``, and
         return its result.
         """
         machine = Machine(self.name, self.folder, vault_path, store=self.card)
@@ -329,7 +332,7 @@ class Agent:
         """As this recovery agent, supply their secret shares so that those of the agent ``lost`` can be recomputed.
 
         ``recipient`` is the agent who receives the shares from enough agents, and computes the missing ones for the new
-        agent ``successor``. Run the module share_repair on the archive file ``vault_path``, with the further options
+        agent ``successor``. Run the step share_repair on the archive file ``vault_path``, with the further options
         ``more``, and return its result.
         """
         people = {"lost": lost.name, "recipient": recipient.name, "successor": successor.option()}
@@ -338,7 +341,7 @@ class Agent:
     def reshare(self, vault_path: Path, group: dict, recipient: Agent, prover: Agent, **more: object) -> dict:
         """As this recovery agent, supply their secret shares so that each secret can be split anew for a changed group.
 
-        Run the module share_repair on the archive file ``vault_path``, with the further options ``more``, and return
+        Run the step share_repair on the archive file ``vault_path``, with the further options ``more``, and return
         its result.
 
         Args:
@@ -352,7 +355,7 @@ class Agent:
     def take_new_share(self, vault_path: Path, group: str = "office", **more: object) -> dict:
         """As this recovery agent, accept the new secret shares created when the group's agents or threshold changed.
 
-        Run the module share_takeover on the archive file ``vault_path``, with the further options ``more``, and return
+        Run the step share_takeover on the archive file ``vault_path``, with the further options ``more``, and return
         its result.
         """
         return self._run("share_takeover", vault_path, group=group, **more)
@@ -360,7 +363,7 @@ class Agent:
     def prove(self, vault_path: Path, **more: object) -> dict:
         """As this recovery agent, prove the ability to still decrypt their secret shares of the archived keys.
 
-        Run the module agent_proof on the archive file ``vault_path``, with the further options ``more``, and return its
+        Run the step agent_proof on the archive file ``vault_path``, with the further options ``more``, and return its
         result.
         """
         return self._run("agent_proof", vault_path, **more)

@@ -16,40 +16,32 @@ CHECKOUT = Path(__file__).resolve().parents[3]
 NOT_SET = """
     accept_new_vault accept_rollback audit_expiring_within compromised_certificate compromised_host compromised_keys
     decision_passphrase departed_owner deposit_file deposit_passphrase deposit_receipt deposits
-    destruction_certificate dismiss_bans duty expires_in former_host group import_report known_log_problems
-    known_lost_heads people_add_device people_confirm people_page_text people_profile
-    people_departures people_dir people_domains people_lost_device people_new_device people_passwords_to
-    people_resend predecessor proof_sample rebuilt recipient_file recover_into recover_keys request_destination
-    renew_before request_file returned revoke_first revoked_by_hand rotate_before vault_copy wheels write_off
+    destruction_certificate dismiss_bans duty expires_in former_host import_report known_log_problems
+    known_lost_heads people_add_device people_confirm people_page_text people_profile people_departures people_dir
+    people_domains people_lost_device people_new_device people_passwords_to people_resend proof_sample rebuilt
+    recover_into recover_keys request_destination renew_before returned revoke_first revoked_by_hand rotate_before
+    vault_copy wheels write_off
 """
 #: A blank is a valid value.
 ACCEPTED = """
-    agent_files agent_passphrase agent_pin agent_post_quantum_key agent_wrapping_key approve_without_asking
-    audit_crypttab compromise_report drill_folder find hand_over_without_asking host_is_gone issuer letters_dir
-    lift_without_asking policy receipts report_metrics_file report_title request_all request_email state_dir
-    status_file unfreeze
+    agent_files audit_crypttab compromise_report drill_folder find host_is_gone issuer letters_dir policy receipts
+    report_metrics_file report_title request_all request_email state_dir status_file unfreeze
 """
 #: A blank is passed on, and a failure names the variable.
 NAMED = """
-    adopt_dir agent agent_accept_findings agent_allow_file agent_certified agent_days agent_dir
-    agent_encryption_algorithm agent_encryption_key agent_post_quantum_algorithm agent_signing_algorithm
-    agent_signing_key agent_wrapping_algorithm apply_recover
-    audit audit_accepted audit_dir audit_exclude audit_fail_at audit_fix
-    audit_paths audit_respond audit_search audit_tokens audit_trust_anchors audit_verdict audit_weak_keys
-    certify_keys crls data_folder data_on_missing_key data_owner data_sources data_wait decision_certificate
-    decision_id decision_key decision_keys deposit_group deposit_key deposit_receipt_certificate
-    depositor_certificate destroyer_vault disks efs efs_packages expected_heads expected_owner exports freeze_id
-    has_tokens host hosts import_dir import_list key_id key_owner keys log_signing_certificates lost_agent
-    migrate_destination migrate_source minimum_threshold new_agents new_threshold officer_vault on_refusal
-    package_index packages people people_columns
-    people_keep_valid people_keys people_plaintext_pages post_quantum prover purpose
-    reason recipient recovery_groups remove_delivered report_dir request_disk request_id request_key_ids request_keys
-    request_places requester_certificate requester_key requester_passphrase requester_pin reuse_process
-    rotate_ahead rotate_keep step_timeout
-    rotate_key_ids rotate_only rotation_certify rotation_notify schedule_ansible_playbook schedule_config_dir
-    schedule_cron_dir schedule_jobs schedule_library_dir schedule_log_dir schedule_metrics_dir schedule_packages
-    schedule_python schedule_start schedule_state_dir schedule_units_dir schedule_user schedule_with serial
-    settling_time spared_keys strict successor_file system_python testing_ca testing_dir token_libraries
+    adopt_dir apply_recover audit audit_accepted audit_dir audit_exclude audit_fail_at audit_fix audit_paths
+    audit_respond audit_search audit_tokens audit_trust_anchors audit_verdict audit_weak_keys certify_keys crls
+    data_folder data_on_missing_key data_owner data_sources data_wait decision_certificate decision_id decision_key
+    decision_keys deposit_group deposit_key deposit_receipt_certificate depositor_certificate destroyer_vault disks
+    efs efs_packages expected_heads exports has_tokens host hosts import_dir import_list key_owner keys
+    log_signing_certificates migrate_destination migrate_source minimum_threshold officer_vault on_refusal
+    package_index packages people people_columns people_keep_valid people_keys people_plaintext_pages post_quantum
+    purpose reason recovery_groups remove_delivered report_dir request_disk request_id request_key_ids request_keys
+    request_places requester_certificate requester_key requester_passphrase requester_pin reuse_process rotate_ahead
+    rotate_keep step_timeout rotate_key_ids rotate_only rotation_certify rotation_notify schedule_ansible_playbook
+    schedule_config_dir schedule_cron_dir schedule_jobs schedule_library_dir schedule_log_dir schedule_metrics_dir
+    schedule_packages schedule_python schedule_start schedule_state_dir schedule_units_dir schedule_user
+    schedule_with serial settling_time spared_keys strict system_python testing_ca testing_dir token_libraries
     token_packages token_python tokens trusted_roots vault vault_admin vault_agents vault_audit vault_audit_file
     vault_auth_mount vault_bound_cidrs vault_duties vault_of vault_pki_roles vault_prefix vault_removed_agents
     vault_renewing vault_secret_id_ttl vault_token_max_ttl vault_token_ttl vouched_certificates

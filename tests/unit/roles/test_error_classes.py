@@ -14,12 +14,10 @@ CHECKOUT = Path(__file__).parents[3]
 #: The number of ``fail`` tasks in each file. They state a verdict, or explain the failure of one of Ansible's modules.
 WITHOUT_CLASS = {
     "playbooks/agents.yml": 1,
-    "playbooks/approve.yml": 1,
     "playbooks/compromise.yml": 1,
     "playbooks/decide.yml": 1,
     "playbooks/deposit.yml": 1,
     "playbooks/merge.yml": 1,
-    "playbooks/prove.yml": 1,
     "playbooks/retire_host.yml": 1,
     "playbooks/status.yml": 1,
 }

@@ -18,7 +18,7 @@ CHECKOUT = Path(__file__).parents[3]
 
 
 def test_no_registered_result_hides_a_variable() -> None:
-    tasks = _tasks("*")
+    tasks = _tasks()
     registered = {task["register"] for task in tasks if "register" in task}
     variables = {name for task in tasks for name in task.get("vars", {})}
     for path in CHECKOUT.glob("roles/*/[vd]*/*.yml"):
@@ -27,17 +27,9 @@ def test_no_registered_result_hides_a_variable() -> None:
     assert registered & variables == set()
 
 
-def test_agents_can_be_enrolled_in_a_loop_over_item() -> None:
-    """The play's variables may say with ``item`` whose folder it is: no loop inside may have that name."""
-    tasks = _tasks("agent")
-    assert tasks
-    loops = [task for task in tasks if "loop" in task or any(word.startswith("with_") for word in task)]
-    assert all(task.get("loop_control", {}).get("loop_var", "item") != "item" for task in loops)
-
-
-def _tasks(role: str) -> list[dict]:
-    """The tasks and handlers of a role, or of all."""
-    files = CHECKOUT.glob(f"roles/{role}/[th]*/*.yml")
+def _tasks() -> list[dict]:
+    """The tasks and handlers of all roles."""
+    files = CHECKOUT.glob("roles/*/[th]*/*.yml")
     return [task for path in files for task in _with_inner(yaml.safe_load(path.read_text()))]
 
 

@@ -27,7 +27,6 @@ def find_files(pattern: str) -> set[str]:
 def test_templates_use_the_lookup() -> None:
     direct_use = r"\bkeyops_vault(?: \}\}| \|| is (?:not )?defined|\[|\.(?!logins)\w)|default\(keyops_vault\)"
     assert find_files(direct_use) == {
-        "playbooks/vars/agent_keys.yml",  # only after a task has refused logins
         "roles/testing/tasks/main.yml",  # refuses any vault but its own
     }
 

@@ -13,7 +13,7 @@ from simulation.player.runs import Run
 pytestmark = pytest.mark.system
 
 OPTIONAL = {
-    "request": "former_host request_destination expires_in letters_dir agent_files request_all",
+    "request": "former_host request_destination expires_in letters_dir request_all",
     "recover": "former_host recover_keys recover_into letters_dir agent_files",
     "rotate": "rotate_before renew_before",
     "status": "find status_file",

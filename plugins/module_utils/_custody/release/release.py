@@ -181,9 +181,8 @@ def decrypt_share(
     message = messages.get(agent.share)
     if message is None:
         raise AgentUnknown(
-            f"the share of agent {agent.name!r}, which the record lists, is missing. A request file contains the "
-            "shares of one agent: use the file with your name. If the share is missing from the vault, tell the "
-            "vault's administrator"
+            f"the share of agent {agent.name!r}, which the record lists, is missing. If it is missing from the "
+            "vault, tell the vault's administrator"
         )
     if canonical.hash_bytes(message) != agent.share:
         message = remove_post_quantum_layer(message, agent.share, keys)

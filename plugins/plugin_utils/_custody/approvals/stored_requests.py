@@ -38,7 +38,7 @@ def read(vault: Vault, request_id: str) -> bytes:
     path = paths.recovery_request(request_id)
     objects = vault.read([path])
     if not objects:
-        cause = _explain_missing(vault) + suggest_stored(vault, paths.REQUESTS, request_id)
+        cause = "the vault has no such request" + suggest_stored(vault, paths.REQUESTS, request_id)
         remedy = offer(f"compare the ID {request_id} with what the owner's host shows", "correct")
         raise ObjectNotFound(f"{cause}: {remedy}")
     return objects[path]
@@ -116,17 +116,6 @@ def require_unbanned_requester(vault: Vault, signer_id: str, path: str | None = 
     raise BannedRefused(
         f"the requester's key (key {signer_id[:16]}...): reported as compromised, and permanently banned. {remedy}"
     )
-
-
-def _explain_missing(vault: Vault) -> str:
-    """Return a message that explains why a key recovery request was not found in the vault.
-
-    A recovery agent may use a file with a single request in place of the vault. The message then names that request.
-    """
-    if not vault.holds_one_request:
-        return "the vault has no such request"
-    names = [path.split("/")[1] for path in vault.list(paths.REQUESTS)]
-    return f"the file is for another request, {', '.join(names)}"
 
 
 @contextlib.contextmanager

@@ -187,9 +187,9 @@ def forget(vault: Vault, heads: Iterable[Head]) -> None:
 def _find_heads_directory(vault: Vault) -> Path | None:
     """Return the controller's directory that records this vault's latest audit log events, to detect a rollback.
 
-    Return None if the vault has no events, or is only a file with the data for one recovery request.
+    Return None if the vault has no events, or is only the excerpt in a letter, which has no address.
     """
-    if not vault.address or vault.holds_one_request:
+    if not vault.address:
         return None
 
     first_event = vault.read([paths.event(1)]).get(paths.event(1))

@@ -23,8 +23,6 @@ class Backend(ABC):
     name: str
     #: Whether the whole vault is one file. It has no logins, so whoever opens it may read and destroy every object.
     is_local_database = False
-    #: Whether it has only the objects of one recovery request, and so no event log to check.
-    holds_one_request = False
     #: Whether the client in servers/ can connect to it, to configure the server or to use its PKI engine.
     has_server_api = False
 
@@ -37,8 +35,11 @@ class Backend(ABC):
         """Return the location of the vault that these options describe. They need not be valid."""
 
 
-class _FileBackend(Backend):
-    """A backend whose location is the option ``path``."""
+class _Sqlite(Backend):
+    """A file on the controller, whose location is the option ``path``."""
+
+    name = "sqlite"
+    is_local_database = True
 
     def describe_location(self, options: Mapping[str, object]) -> str:
         return os.path.realpath(str(options.get("path")))
@@ -46,16 +47,6 @@ class _FileBackend(Backend):
     def locate(self, options: Mapping[str, object]) -> Location:
         path = os.path.expanduser(os.path.expandvars(str(options.get("path"))))
         return (os.path.realpath(path),)
-
-
-class _Sqlite(_FileBackend):
-    name = "sqlite"
-    is_local_database = True
-
-
-class _RequestFile(_FileBackend):
-    name = "request_file"
-    holds_one_request = True
 
 
 class _OpenBao(Backend):
@@ -81,8 +72,7 @@ class _OpenBao(Backend):
 
 SQLITE: Backend = _Sqlite()
 OPENBAO: Backend = _OpenBao()
-REQUEST_FILE: Backend = _RequestFile()
-BACKENDS = {backend.name: backend for backend in (SQLITE, OPENBAO, REQUEST_FILE)}
+BACKENDS = {backend.name: backend for backend in (SQLITE, OPENBAO)}
 
 
 def select(options: Mapping[str, object]) -> Backend:

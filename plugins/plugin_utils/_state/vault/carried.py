@@ -2,108 +2,30 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Carry a recovery request in a file to an agent who cannot reach the vault, and the approvals back in another file.
+"""The excerpt of a vault that a letter carries to an agent, and the cache with which the officer collects it.
 
-The request file holds what the agent's machine would read from the vault (docs/formats.md, "Carried requests"): public
-facts, and shares that only this agent can decrypt. It may therefore travel by mail, USB stick or chat, and may be lost.
-Altering it gains an attacker no more than forging objects in the vault, because the agent's machine verifies
-everything. Only approvals are written, to a second file in the same directory.
+The excerpt holds what the agent's machine would read from the vault: public facts, and shares that only this agent can
+decrypt. It may therefore travel by mail, USB stick or chat, and may be lost. Altering it gains an attacker no more than
+forging objects in the vault, because the agent's machine verifies everything.
 """
 
 from __future__ import annotations
 
-import os
 from collections.abc import Callable, Mapping
 
-from ....module_utils._base.errors import FormatError, OptionError, VaultReadOnly
-from ....module_utils._base.formats import canonical
+from ....module_utils._base.errors import VaultReadOnly
 from ....module_utils._base.formats.paths import APPROVALS, EVENTS, UNFREEZE_APPROVALS
-from ....module_utils._base.fs import safe_files
-from ....module_utils._pki.keys import pem
 from .contract import Paths, Vault
 
-_FORMAT = "keyops-carried/1"
-#: The maximum file size in bytes, which is enough for a few hundred keys.
-_MAX_FILE_SIZE = 64 * 1024 * 1024
-REQUEST_SUFFIX = ".request"
-APPROVAL_SUFFIX = ".approval"
 #: The vault prefixes under which agents store their signed statements.
 AGENTS_PREFIXES = (APPROVALS, UNFREEZE_APPROVALS)
 
 
-def dump(objects: Mapping[str, bytes]) -> bytes:
-    """Serialize vault objects, given by path, as JSON for a file that is sent to or from an offline recovery agent."""
-    encoded = {path: canonical.encode_base64(content) for path, content in objects.items()}
-    return canonical.dumps({"format": _FORMAT, "objects": encoded})
-
-
-def load(path: str) -> dict[str, bytes]:
-    """Read a file that carries a recovery request or its approvals offline, and return its vault objects by path.
-
-    Raises:
-        FileError: The file cannot be read.
-        FormatError: The file is of another kind, or was damaged in transit.
-    """
-    content = safe_files.read_file(path, _MAX_FILE_SIZE)
-    try:
-        document = canonical.load_object(_undo_transport_changes(content), _FORMAT, {"objects": dict})
-        return {name: canonical.decode_base64(encoded) for name, encoded in document["objects"].items()}
-    except FormatError as error:
-        raise FormatError(
-            f"{path}: not a complete recovery request or approval ({error}); have it sent again"
-        ) from error
-
-
-def _undo_transport_changes(content: bytes) -> bytes:
-    """Undo the re-encoding, line wrapping and quoting that a mail or chat program may have applied."""
-    text = pem.normalize_text(content)
-    for byte_order_mark in (b"\xef\xbb\xbf", b"\xff\xfe", b"\xfe\xff"):
-        text = text.removeprefix(byte_order_mark)
-    return text.translate(None, b" \t\r\n>`")
-
-
-def open_request(path: object, writable: bool) -> CarriedVault:
-    """Open NAME.request, a file that asks an offline recovery agent to approve a key recovery, as an in-memory vault.
-
-    Approvals that the agent adds to that vault are saved to NAME.approval. Unless ``writable``, adding one fails.
-
-    Raises:
-        OptionError: ``path`` is not the absolute path of a request file.
-    """
-    if not isinstance(path, str) or not os.path.isabs(path) or not path.endswith(REQUEST_SUFFIX):
-        raise OptionError(
-            "vault.path (keyops_request_file of the playbook): give the absolute path of the file that was sent to "
-            f"you, NAME{REQUEST_SUFFIX}"
-        )
-    objects = load(path)
-
-    approval_path = path.removesuffix(REQUEST_SUFFIX) + APPROVAL_SUFFIX
-    approvals = {}
-    if os.path.lexists(approval_path):
-        approvals = load(approval_path)
-
-    def save(statements: dict[str, bytes]) -> None:
-        """Save a recovery agent's new approvals of a key recovery to the file that the agent sends back.
-
-        ``statements`` has the agent's signed messages by vault path. Those that are not approvals are ignored.
-        """
-        if not writable:
-            raise VaultReadOnly("nothing is written in check mode")
-        new_approvals = {name: content for name, content in statements.items() if name.startswith(APPROVALS)}
-        if new_approvals:
-            approvals.update(new_approvals)
-            safe_files.replace(safe_files.NewFile(approval_path, dump(approvals)))
-
-    return CarriedVault({**objects, **approvals}, save)
-
-
 class CarriedVault(Vault):
-    """An in-memory vault with the objects of a request file or a letter.
+    """An in-memory vault with the objects of a letter.
 
     The callback ``on_create`` receives the agent's new statements, by path.
     """
-
-    address = "request_file in memory"
 
     def __init__(self, objects: dict[str, bytes], on_create: Callable[[dict[str, bytes]], None]) -> None:
         """Create an in-memory vault with these objects, by path, for a recovery agent who works offline.
@@ -152,8 +74,8 @@ class CarriedVault(Vault):
         return sorted(matching)[:limit]
 
     def _destroy(self, paths: Paths) -> None:
-        """Raise VaultReadOnly, because nothing can be destroyed in a recovery request file."""
-        raise VaultReadOnly("nothing can be destroyed in a request file")
+        """Raise VaultReadOnly, because nothing can be destroyed in a letter."""
+        raise VaultReadOnly("nothing can be destroyed in a letter")
 
 
 class CachingVault(Vault):

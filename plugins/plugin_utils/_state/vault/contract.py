@@ -73,12 +73,6 @@ class Vault(ABC):
         backend = backends.find_by_address(self.address)
         return backend is not None and backend.is_local_database
 
-    @property
-    def holds_one_request(self) -> bool:
-        """See ``Backend``. It also follows from the address."""
-        backend = backends.find_by_address(self.address)
-        return backend is not None and backend.holds_one_request
-
     @cached_property
     def evidence(self) -> RollbackEvidence:
         """The task's evidence of a rollback. It belongs to the open vault, so that no check can omit it."""

@@ -44,11 +44,8 @@ def open_vault(
     """
     if not options:
         raise OptionError("vault: this needs a vault; set for example vault: {backend: sqlite, path: /absolute/path}")
-    backend = backends.select(options)
-    if backend is backends.OPENBAO:
+    if backends.select(options) is backends.OPENBAO:
         vault = _open_openbao(options, check_mode)
-    elif backend is backends.REQUEST_FILE:
-        vault = _open_request_file(options, check_mode)
     elif options.get("url"):
         raise OptionError("vault.url: it is for a vault server; set vault.backend to openbao, or remove it")
     elif not portability.IS_POSIX:
@@ -57,13 +54,6 @@ def open_vault(
         vault = _open_sqlite(options, check_mode, may_create, allow_missing)
     vault.address = describe_address(options)
     return vault
-
-
-def _open_request_file(options: Mapping[str, object], check_mode: bool) -> Vault:
-    """Open a file that carries a recovery request to an offline recovery agent, as an in-memory vault."""
-    from .carried import open_request  # not at the top: only agents need it
-
-    return open_request(options.get("path"), writable=not check_mode)
 
 
 def _open_openbao(options: Mapping[str, object], check_mode: bool) -> Vault:

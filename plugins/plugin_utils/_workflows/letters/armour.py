@@ -209,7 +209,7 @@ class _Blocks:
 
         if self.kind == LETTER:
             return "it is not a letter. Save the attachment of the officer's message, and use that file"
-        hint = "; files ending in .request and .approval are for the playbooks approve and recover"
+        hint = "; a file ending in .approval belongs in the directory keyops_agent_files of the playbook recover"
         return f"it is not a {self.kind.lower()}{hint}"
 
 

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import pytest
 
-from ansible_collections.keyops.lifecycle.plugins.filter.agent_keys import agent_keys
 from ansible_collections.keyops.lifecycle.plugins.filter.delivered_keys import delivered_keys
 from ansible_collections.keyops.lifecycle.plugins.filter.exported_keys import exported_keys
 from ansible_collections.keyops.lifecycle.plugins.filter.keys_to_request import keys_to_request
@@ -16,7 +15,6 @@ from ansible_collections.keyops.lifecycle.plugins.filter.recovery_places import 
 from ansible_collections.keyops.lifecycle.plugins.filter.retired_keys import retired_keys
 from ansible_collections.keyops.lifecycle.plugins.filter.sources_below import sources_below
 from ansible_collections.keyops.lifecycle.plugins.filter.successor_keys import successor_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.plugin_errors import FilterFailed
 
 
 def test_a_successor_has_the_options_of_its_key_and_places_of_its_own() -> None:
@@ -100,34 +98,6 @@ def test_a_key_goes_where_the_request_says_or_back_to_its_last_place(
 def test_what_is_decrypted_lies_below_the_folder() -> None:
     source = {"src": "/var/mail/zoe", "format": "mbox"}
     assert sources_below([{**source, "dest": "mail"}], "/case") == [{**source, "dest": "/case/mail"}]
-
-
-def test_an_agent_s_keys_are_opened_by_what_protects_them() -> None:
-    secrets = {"passphrase": "of this test", "pin": "1234", "accept_findings": ["KT001"]}
-    purposes = [
-        {"name": "signing", "key": "/a/signing.key", "usage": "signature", "algorithm": "ec-p256"},
-        {"name": "signing", "key": "pkcs11:object=signing", "usage": "signature", "algorithm": "ec-p256"},
-        {"name": "encryption", "key": "PKCS11:object=encryption", "usage": "key_agreement", "algorithm": "ec-p256"},
-    ]
-    keys = agent_keys(purposes, "Zoe", "/a", secrets)
-    assert keys[0] == {
-        "key": "/a/signing.key",
-        "usage": "signature",
-        "algorithm": "ec-p256",
-        "passphrase": "of this test",
-        "request": {"path": "/a/signing.csr", "subject": "CN=Zoe (signing)", "require_receipt": False},
-    }
-    own = ("passphrase", "pin", "accept_findings", "archive")
-    assert [{name: key[name] for name in own if name in key} for key in keys[1:]] == [
-        {"pin": "1234", "accept_findings": ["KT001"]},
-        {"pin": "1234", "archive": "never"},
-    ]
-    noted = {**purposes[2], "key": "pkcs11:object=encryption?pin-source=file:/pin"}
-    assert "pin" not in agent_keys([noted], "Zoe", "/a", secrets)[0]
-    with pytest.raises(FilterFailed):
-        agent_keys(purposes, "Zoe", "/a", {**secrets, "passphrase": None})
-    with pytest.raises(FilterFailed):
-        agent_keys(purposes, "Zoe", "/a", {**secrets, "pin": None})
 
 
 @pytest.mark.parametrize(

@@ -43,7 +43,7 @@ REFUSED = [
     ("auditor", {"logins": {"auditor": SECRET}}, "logins.auditor: it must be a dictionary"),
     ("auditor", {"logins": [SECRET]}, "logins: it must be a dictionary"),
     ("destroyer", VAULT, "that login in keyops_destroyer_vault"),
-    ("agent", VAULT, "the agent's own keyops_vault"),
+    ("agent", VAULT, "is not a valid duty"),
     ("officer", VAULT, "is not a valid duty"),
     ("auditor", None, "keyops_vault is undefined"),
 ]

@@ -23,8 +23,6 @@ OPTIONS = {
 }
 #: Released plays may read these, although no page names them.
 RELEASED = {
-    "keyops_agent_certified",  # in tests/released/0a87812.json
-    "keyops_agent_on_card",  # in a default of the role agent, which an inventory may have copied
     "keyops_request",  # an input of the role testing
 }
 

@@ -287,7 +287,6 @@ def test_a_vault_that_shows_other_freezes_to_the_agent_gets_no_signature(case: C
 @pytest.mark.parametrize(
     ("options", "expected"),
     [
-        ({"transport": "ssh"}, NotOnOwnMachine),
         ({"key_id": "f" * 64}, ObjectNotFound),
         ({"key_id": "mail"}, OptionError),
         ({"freeze_id": "f" * 63}, OptionError),

@@ -22,6 +22,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger imp
     records,
     signing_register,
 )
+from keyops_agent import answering
 
 
 @pytest.fixture(scope="module")
@@ -250,12 +251,11 @@ def test_the_alarm_is_in_the_letter(firm, officer, alarmed):
     assert alarmed[:16] in shown.partition("ALARM")[2].partition("Code from")[0]
 
 
-def test_the_alarm_is_in_the_request_file(firm, alarmed, tmp_path):
-    made = request_recovery(firm, alarmed, agent_files=str(tmp_path / "files"))
-    (file,) = (path for path in made["agent_files"] if path.endswith("-anna.request"))
-    vault = {"backend": "request_file", "path": file}
-    preview = firm.people["anna"].approve(firm.path, made["request_id"], "alice", vault=vault, check_mode=True)
-    assert "ALARM" in join_lines(preview["warnings"])
+def test_the_alarm_is_in_the_letter_of_the_request(firm, alarmed):
+    request_recovery(firm, alarmed, letters=True)
+    (file,) = (firm.path.parent / "letters/outbox").glob("anna-approve-*")
+    letter = answering.read_letter([str(file)])
+    assert alarmed in alarms.read(letter.vault, [alarmed])
 
 
 def test_destroying_the_archive_ends_the_alarm_as_the_status_advises(firm, alarmed):

@@ -11,7 +11,7 @@ import datetime
 import pytest
 from plays import story
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import AgentUnknown, NotOnOwnMachine
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import AgentUnknown
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import paths, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.statements.proof_statement import Proof
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._oversight.audit import agent_findings, vault_facts
@@ -62,8 +62,6 @@ def test_another_key_proves_nothing(scene, tmp_path):
     stranger = story.make_agent(tmp_path, "agent-1", "EC:P-256")
     with pytest.raises(AgentUnknown):
         stranger.prove(scene.vault_path)
-    with pytest.raises(NotOnOwnMachine):
-        scene.agents[0].prove(scene.vault_path, transport="ssh")
 
 
 def test_the_audit_counts_present_proofs(scene):

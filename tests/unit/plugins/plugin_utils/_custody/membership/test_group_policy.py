@@ -64,12 +64,11 @@ def test_a_handover_to_an_agent_without_the_required_key_is_not_completed(bench)
     firm.replace("office", "anna", "dora")
     firm.people["anna"].hand_over(firm.path, firm.people["dora"])
     firm.people["dora"].take_over(firm.path, firm.people["anna"])
-    options = {"agent": "anna", "recovery_groups": firm.groups()}
     policy = {"all_usages": {"post_quantum_layer": "required"}}
 
-    result = bench.run("handover_completion", options, {"keyops_policy": policy})
+    result = run_agents(bench, {"keyops_policy": policy})
 
-    assert result["error_class"] == "PolicyRefused"
+    assert "The policy refuses the change" in result["problems"][0] and not result["converged"]
     assert len(firm.read_revisions()) == 1
 
 

@@ -15,7 +15,6 @@ from plays import story
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
     AgentUnknown,
     FrozenRefused,
-    NotOnOwnMachine,
     ObjectNotFound,
     OptionError,
     QuorumNotReached,
@@ -172,8 +171,6 @@ def test_who_is_who(office):
     handed = first.hand_over(office.scene.vault_path, second)
     assert not handed["changed"] and handed["failed"], "nobody gets two shares"
     successor = story.make_agent(office.scene.folder / "agents", "agent-4", "EC:P-256")
-    with pytest.raises(NotOnOwnMachine):
-        first.hand_over(office.scene.vault_path, successor, transport="ssh")
     with pytest.raises(AgentUnknown):
         successor.hand_over(office.scene.vault_path, first)
 

@@ -10,6 +10,7 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
+from agents.approval_files import write_approval_file
 from luks import archived_disks
 from luks.archived_disks import UUID
 from plays import story
@@ -231,10 +232,10 @@ def test_a_later_request_does_not_postpone_the_replacement(rescue):
 
 def test_approvals_in_files_count_once_they_are_imported(rescue, tmp_path):
     directory = str(tmp_path / "files")
-    files = rescue.request(agent_files=directory)["agent_files"]
-    for agent, path in zip(rescue.scene.agents, files):
-        result = agent.approve(Path(), rescue.request_id, "db1", vault={"backend": "request_file", "path": path})
-        assert UUID in result["volumes"][0]
+    rescue.request()
+    for agent in rescue.scene.agents:
+        write_approval_file(agent, rescue.scene.vault_path, rescue.request_id, "db1", Path(directory))
+    assert rescue.find_release() is None
     rescue.file.touch()
     with pytest.raises(errors.KeyExists):
         rescue.recover(agent_files=directory)

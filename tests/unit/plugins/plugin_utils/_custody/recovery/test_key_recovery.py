@@ -8,11 +8,8 @@ from __future__ import annotations
 
 import hashlib
 import json
-from pathlib import Path
 
-import jinja2
 import pytest
-import yaml
 from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
@@ -390,11 +387,6 @@ def test_what_an_agent_is_told_before_it_approves(scene: story.Scene) -> None:
     (row,) = preview["results"]
     assert row["usages"] == ["key_agreement"]
     assert row["places"] == [{"host": "mail1", "place": str(host.folder / "mail.key")}]
-    _first_play, play = yaml.safe_load((Path(__file__).parents[6] / "playbooks" / "approve.yml").read_text())
-    (prompt,) = [task["ansible.builtin.pause"]["prompt"] for task in play["tasks"] if "ansible.builtin.pause" in task]
-    shown = jinja2.Environment(undefined=jinja2.StrictUndefined, trim_blocks=True).from_string(prompt)
-    text = shown.render(__keyops_preview=preview)
-    assert all(part in text for part in (key_id, "mail1:", "a block of YAML", "CN=requester"))
 
 
 def test_the_vault_does_not_say_where_a_key_goes(scene: story.Scene) -> None:

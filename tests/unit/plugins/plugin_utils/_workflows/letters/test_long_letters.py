@@ -6,13 +6,9 @@
 
 from __future__ import annotations
 
-import contextlib
 import datetime
-import json
 import os
-import pty
 import re
-import select
 import shutil
 import subprocess
 import sys
@@ -153,38 +149,3 @@ def test_a_long_line_counts_as_cut() -> None:
     summary = listings.summarize(lines)
     assert summary.is_cut and summary.lines[0].endswith("...")
     assert list(listings.expand(lines)) == ["Keys:", f"  {'a' * 1500}"]
-
-
-def confirm_in_terminal(command: list[str], answer: str) -> str:
-    """Run a playbook in a terminal, answer its question, and return its output."""
-    terminal, inner = pty.openpty()
-    output = b""
-    with subprocess.Popen(["setsid", "--ctty", *command], stdin=inner, stdout=inner, stderr=inner) as process:
-        os.close(inner)
-        with contextlib.suppress(OSError):  # Linux reports the end of the output as an error
-            while True:
-                if select.select([terminal], [], [], 0.5)[0]:
-                    output += os.read(terminal, 65536)
-                elif b"anything else to refuse" in output:  # repeated, because pause discards early input
-                    os.write(terminal, f"{answer}\r".encode())
-    os.close(terminal)
-    assert process.returncode == 0, output.decode()
-    return output.decode().replace("\r\n", "\n")
-
-
-def test_the_playbook_lists_a_whole_decision(firm: company.Company) -> None:
-    key_ids = archive_keys(firm, 51)
-    decision_id = request_release(firm, key_ids)
-    variables = {
-        "keyops_vault": {"path": str(firm.path)},
-        "keyops_decision_id": decision_id,
-        "keyops_agent": "anna",
-        "keyops_agent_dir": str(firm.people["anna"].folder),
-        "keyops_agent_passphrase": "",
-    }
-    command = [f"{CHECKOUT}/tests/tools/with-env", "ansible-playbook", "keyops.lifecycle.approve_decision"]
-    output = confirm_in_terminal([*command, "-e", json.dumps(variables)], decision_id[:8])
-    for number, key_id in enumerate(key_ids):
-        assert f"{key_id} host{number}:" in output, output
-        assert f"1 of owner{number}\n" in output
-        assert f"1 key(s), lawsuit {number}\n" in output

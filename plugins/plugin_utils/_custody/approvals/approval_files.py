@@ -2,95 +2,33 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Exchange recovery requests and approvals as files, with agents who cannot reach the vault.
+"""Read the ``*.approval`` files that agents returned up to release 1.7.0 (docs/formats.md, "Approval files").
 
-The files are in a directory on the controller.
-
-- A request file has every object that its agent's machine will read from the vault. The objects are collected by
-  performing the same reads here.
-- Returned approvals are stored in the vault, where every recovery looks for approvals and verifies them.
+Nothing writes this format. The files are in a directory on the controller. Their approvals are stored in the vault,
+where every recovery looks for approvals and verifies them.
 """
 
 from __future__ import annotations
 
 import os
-import re
-from collections.abc import Iterable, Mapping
-from dataclasses import replace
+from collections.abc import Mapping
 
 from ....module_utils._base.errors import FormatError, KeyopsError, OptionError
 from ....module_utils._base.formats import canonical, paths
 from ....module_utils._base.formats.canonical import check_digest
-from ....module_utils._base.formats.record import Record
 from ....module_utils._base.fs import safe_files
-from ....module_utils._protocol.recovery_request import AgentFiles
-from ..._state.ledger import alarms, current_revisions, records
-from ..._state.log import event_log
-from ..._state.vault import carried
-from ..._state.vault.carried import CachingVault
+from ....module_utils._pki.keys import pem
+from ..._state.ledger import records
 from ..._state.vault.contract import Vault
 from . import vault_contents
 
+_FORMAT = "keyops-carried/1"
+_SUFFIX = ".approval"
+#: The maximum file size in bytes, which is enough for a few hundred keys.
+_MAX_FILE_SIZE = 64 * 1024 * 1024
+
 #: Signed approvals, by key ID and agent ID.
 _Approvals = dict[tuple[str, str], list[bytes]]
-
-
-def write_requests(
-    source: Vault, request_id: str, key_ids: list[str], directory: str, alarm_reasons: Mapping[str, str]
-) -> AgentFiles:
-    """Write a file with the recovery request and the agent's encrypted shares for each agent of these keys.
-
-    Former agents get a file too: their old shares can still recover the keys if their successors fail.
-
-    Returns:
-        The paths of all files, and of those that are for former agents.
-
-    Raises:
-        OptionError: The directory is not an absolute path.
-        FileError: A file cannot be written.
-    """
-    _require_absolute(directory)
-    vault = CachingVault(source)
-    valid = records.read_valid(vault, key_ids)
-    superseded = current_revisions.find_superseded(source, valid)
-
-    all_agents: set[str] = set()
-    current_agents: set[str] = set()
-    for key_id, revisions in valid.items():
-        current = [revision for revision in revisions if revision.number not in superseded[key_id]]
-        all_agents |= _collect_agent_names(revisions)
-        current_agents |= _collect_agent_names(current)
-    names = sorted(all_agents)
-
-    alarm_objects = alarms.build_objects(alarm_reasons)
-    files = []
-    for number, name in enumerate(names, start=1):
-        # Perform the reads of recovery_approval, so that vault.objects collects what this agent needs.
-        vault.objects = {}
-        vault.read([paths.recovery_request(request_id)])
-        event_log.read_head(vault)
-        vault_contents.read(vault, request_id, key_ids, for_agent=name)
-        vault.objects.update(alarm_objects)
-
-        safe_name = re.sub(r"[^A-Za-z0-9_-]+", "-", name).strip("-")[:40] or str(number)
-        path = os.path.join(directory, f"{request_id[:8]}-{safe_name}{carried.REQUEST_SUFFIX}")
-        files.append(safe_files.NewFile(path, carried.dump(vault.objects)))
-
-    distinct_paths = {file.path for file in files}
-    if len(distinct_paths) < len(files):
-        files = [
-            replace(file, path=_add_number_to_path(file.path, number)) for number, file in enumerate(files, start=1)
-        ]
-    safe_files.create_private_directory(directory)
-    safe_files.replace_all(files)
-
-    former_paths = [file.path for file, name in zip(files, names) if name not in current_agents]
-    return {"agent_files": [file.path for file in files], "former_agent_files": former_paths}
-
-
-def _collect_agent_names(revisions: Iterable[Record]) -> set[str]:
-    """Return the names of all recovery agents in these records of archived keys."""
-    return {agent.name for agent in records.list_agents(revisions)}
 
 
 def read_approval_files(vault: Vault, request_id: str, directory: str) -> tuple[dict[str, _Approvals], list[str]]:
@@ -99,9 +37,10 @@ def read_approval_files(vault: Vault, request_id: str, directory: str) -> tuple[
     Raises:
         OptionError: The directory is not an absolute path, or does not exist.
     """
-    _require_absolute(directory)
+    if not os.path.isabs(directory):
+        raise OptionError(f"agent_files: {directory!r} is not an absolute path; begin it with /")
     try:
-        names = sorted(name for name in os.listdir(directory) if name.endswith(carried.APPROVAL_SUFFIX))
+        names = sorted(name for name in os.listdir(directory) if name.endswith(_SUFFIX))
     except OSError as error:
         raise OptionError(
             f"agent_files: {directory}: {error.strerror}; specify the directory that contains the approval files"
@@ -117,16 +56,27 @@ def read_approval_files(vault: Vault, request_id: str, directory: str) -> tuple[
     return files, problems
 
 
-def _require_absolute(directory: str) -> None:
-    """Raise OptionError unless the directory for files exchanged with recovery agents is an absolute path."""
-    if not os.path.isabs(directory):
-        raise OptionError(f"agent_files: {directory!r} is not an absolute path; begin it with /")
+def _read_objects(path: str) -> dict[str, bytes]:
+    """Return the vault objects in an approval file, by path.
+
+    Raises:
+        FileError: The file cannot be read.
+        FormatError: The file is of another kind, or was damaged in transit.
+    """
+    content = safe_files.read_file(path, _MAX_FILE_SIZE)
+    try:
+        document = canonical.load_object(_undo_transport_changes(content), _FORMAT, {"objects": dict})
+        return {name: canonical.decode_base64(encoded) for name, encoded in document["objects"].items()}
+    except FormatError as error:
+        raise FormatError(f"{path}: not a complete approval ({error}); have it sent again") from error
 
 
-def _add_number_to_path(path: str, number: int) -> str:
-    """Return a request file's path with a number before its extension."""
-    stem = path[: -len(carried.REQUEST_SUFFIX)]
-    return f"{stem}-{number}{carried.REQUEST_SUFFIX}"
+def _undo_transport_changes(content: bytes) -> bytes:
+    """Undo the re-encoding, line wrapping and quoting that a mail or chat program may have applied."""
+    text = pem.normalize_text(content)
+    for byte_order_mark in (b"\xef\xbb\xbf", b"\xff\xfe", b"\xfe\xff"):
+        text = text.removeprefix(byte_order_mark)
+    return text.translate(None, b" \t\r\n>`")
 
 
 def _load_approvals(vault: Vault, path: str, request_id: str) -> _Approvals:
@@ -137,7 +87,7 @@ def _load_approvals(vault: Vault, path: str, request_id: str) -> _Approvals:
     Raises:
         FormatError: The file is damaged. That includes a damaged ID, under which an approval would never be found.
     """
-    objects = carried.load(path)
+    objects = _read_objects(path)
     try:
         approvals = _select_approvals(objects, request_id)
         if not approvals and os.path.basename(path).startswith(f"{request_id[:8]}-"):
