@@ -116,12 +116,10 @@ def discard(state_dir: str, path: str, key_id: str) -> None:
 
 def _write(state_dir: str, path: str, replacements: Mapping[str, Replacement]) -> None:
     """Store, by key ID, when each earlier key at this path was replaced."""
-    entries = []
-    for old_id, replacement in sorted(replacements.items()):
-        entry = {"key_id": old_id, "since": replacement.on_host}
-        if replacement.on_controller != replacement.on_host:  # otherwise earlier releases can still read the file
-            entry["controller_since"] = replacement.on_controller
-        entries.append(entry)
+    entries = [
+        {"key_id": old_id, "since": replacement.on_host, "controller_since": replacement.on_controller}
+        for old_id, replacement in sorted(replacements.items())
+    ]
 
     state_path = get_state_file_path(state_dir, path)
     safe_files.create_private_directory(os.path.dirname(state_path))

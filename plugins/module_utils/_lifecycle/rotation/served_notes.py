@@ -16,9 +16,8 @@ from ..._base.fs import safe_files
 from ..._protocol.key_services import ActionRecord
 from . import state_files
 
-_FORMAT = "keyops-served/2"
-#: Only a note with actions has this format, so that earlier releases can read all others.
-_ACTIONS_FORMAT = "keyops-served/3"
+_FORMAT = "keyops-served/3"
+_FORMAT_WITHOUT_ACTIONS = "keyops-served/2"
 _FIRST_FORMAT = "keyops-served/1"
 _FIRST_FIELDS = {"key": str, "key_id": str, "version": str}
 _FIELDS = {**_FIRST_FIELDS, "pending": bool, "running": list}
@@ -34,7 +33,7 @@ class ServedNote:
         version: The version that they last loaded; empty if it is unknown.
         pending: They must be notified, whatever the files contain.
         running: The services that were running when they were notified, and have not been observed since. It is None
-            for a notification that release 1.0.0 left pending, which recorded none.
+            for a pending note of the format ``keyops-served/1``, which lacks them.
         actions: By unit, the reloads and restarts whose outcome no run has seen.
     """
 
@@ -86,10 +85,10 @@ def _parse(content: bytes) -> ServedNote:
             return ServedNote(first["key_id"], first["version"])
         return ServedNote(first["key_id"], "", pending=True, running=None)
 
-    if isinstance(value, dict) and value.get("format") == _ACTIONS_FORMAT:
-        stored = canonical.load_object(content, _ACTIONS_FORMAT, {**_FIELDS, "actions": dict})
+    if isinstance(value, dict) and value.get("format") == _FORMAT_WITHOUT_ACTIONS:
+        stored = canonical.load_object(content, _FORMAT_WITHOUT_ACTIONS, _FIELDS)
     else:
-        stored = canonical.load_object(content, _FORMAT, _FIELDS)
+        stored = canonical.load_object(content, _FORMAT, {**_FIELDS, "actions": dict})
     if not all(isinstance(name, str) for name in stored["running"]):
         raise FormatError("running is not a list of names")
     actions = stored.get("actions", {})
@@ -120,9 +119,8 @@ def _write_file(state_dir: str, location: str, note: ServedNote) -> None:
         "version": note.version,
         "pending": note.pending,
         "running": list(note.running or ()),
+        "actions": dict(note.actions),
     }
-    if note.actions:
-        stored.update(format=_ACTIONS_FORMAT, actions=dict(note.actions))
     path = _build_path(state_dir, location)
     safe_files.create_private_directory(os.path.dirname(path))
     safe_files.replace(safe_files.NewFile(path, canonical.dumps(stored)))

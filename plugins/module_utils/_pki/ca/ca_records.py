@@ -27,7 +27,7 @@ except ImportError as error:
 
 KEY_COMPROMISE = "keyCompromise"
 _HOLD = "certificateHold"
-#: The reasons of the first format, which is written whenever it suffices, because release 1.0.0 reads no other.
+#: The only reasons that a record of the format ``keyops-revoked/1`` can have.
 _FIRST_REASONS = (KEY_COMPROMISE, "cessationOfOperation")
 #: The reasons of RFC 5280 section 5.3.1 that revoke, and "" for an entry without one.
 REASONS = (
@@ -199,8 +199,7 @@ class Records:
         files = []
         for revocation in revocations:
             path = os.path.join(self.path, "revoked", f"{revocation.serial}.json")
-            version = _FIRST_FORMAT if revocation.reason in _FIRST_REASONS else _FORMAT
-            content = canonical.dumps({"format": version, **asdict(revocation)})
+            content = canonical.dumps({"format": _FORMAT, **asdict(revocation)})
             files.append(safe_files.NewFile(path, content, 0o644))
         safe_files.replace_all(files)
 

@@ -62,8 +62,7 @@ class JointFiles:
 
         greeting = (
             f"For {joint.to.name}. Save this text in a file, and run: keyops-agent answer FILE\n"
-            "On Windows, you can drop the file on keyops-agent.exe instead.\n"
-            "It needs keyops-agent 1.5.0 or later. With an older one, ask the officer for the single letters."
+            "On Windows, you can drop the file on keyops-agent.exe instead."
         )
         safe_files.create_private_directory(str(self.directory))
         return armour.write(armour.LETTER, enclose(joint, list(map(_read_single, single_files))), stem, greeting)

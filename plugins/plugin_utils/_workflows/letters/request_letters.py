@@ -199,8 +199,6 @@ def write_joint(
     target = outbox.Outbox(PredictedVault.of(vault) if check_mode else vault, directory, check_mode)
     joints, changed = target.join(request_ids)
     lines = _describe_sending([(joint.agent, joint.files) for joint in joints], directory, check_mode)
-    location = f" in {directory}/outbox" if directory else ""
-    lines.append(f"A keyops-agent before 1.5.0 needs the single letters{location}, with each request ID as its code.")
     return Dispatch(changed, lines), {request_id for joint in joints for request_id in joint.request_ids}
 
 

@@ -95,8 +95,8 @@ def test_dates_reasons_and_the_number_are_kept(ca: CaFiles) -> None:
     run("revoked_certificates", ca)
     assert show_entries(find_crl(ca).read_bytes()) == show_entries(earlier) and len(show_entries(earlier)) == 6
     assert b"7F" * 9 + b"80" in openssl("crl", "-in", find_crl(ca), "-noout", "-crlnumber")
-    formats = [json.loads(path.read_text())["format"] for path in sorted(ca.folder.glob("ca-records/*/revoked/*"))]
-    assert formats == [f"keyops-revoked/{version}" for version in (2, 1, 1, 2, 2, 2)]
+    formats = [json.loads(path.read_text())["format"] for path in ca.folder.glob("ca-records/*/revoked/*")]
+    assert formats == ["keyops-revoked/2"] * 6
 
     (ca.folder / "crl.pem").unlink()
     assert not run("revoked_certificates", ca).changed
