@@ -105,7 +105,7 @@ def _choose_codes(question: Question) -> Sequence[tuple[str, str]]:
     if dialogue.is_input_typed():
         return [(OFFICER, question.succession_digest), *question.codes]
 
-    # A script for 1.5.0 pipes a fixed sequence of answers, which another prompt would shift.
+    # Piped input has no line for this code (docs/reference/keyops-agent.md).
     print_lines(
         "Warning: the input is not a terminal, so the officer's code is not checked, and nothing proves that the "
         "officer asks for this. Leave that code out of piped answers. To check it, answer this letter in a terminal."

@@ -73,7 +73,7 @@ class ActionModule(LifecycleAction):
         cas = DeclaredCas(self._templar, self._variables, task.transport == "local", task.lockstep)
         result = run(task, self._declared, cas if self._declared else None)
         if any(item["format"] == "age" for item in task.params["generate"]):
-            # A released result that only age keys have. It is a fact, so that other hosts and later plays can read it
+            # Only age keys have this result. It is a fact, so that other hosts and later plays can read it
             # without a further task on every host.
             result["ansible_facts"] = {"keyops_age_recipients": self._add_earlier_recipients(task, result)}
         return result

@@ -70,7 +70,7 @@ def card_certificates(
     """
     items = []
     try:
-        # The released option ``format`` names the destination's kind of store.
+        # The option ``format`` names the destination's kind of store.
         card_exports = [export for export in exports if export.get("format") == "token"]
         cards = {_identify_card(export["dest"]) for export in card_exports}
         for export in card_exports:

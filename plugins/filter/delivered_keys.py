@@ -76,7 +76,7 @@ def delivered_keys(
                 exported, declared.get(exported["key"], declarations.UNDECLARED)
             )
     for row in rows:
-        if row["format"] != "token":  # a released result of key_export; only this format can hold a signing key
+        if row["format"] != "token":  # in a result of key_export, only this format can hold a signing key
             continue
         for exported in row["keys"]:
             if exported["usage"] in SIGNING_USAGES and exported["key"] in items:

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Outside the stores, code asks for a key's kind only where a stored format or a released result differs (ADR 0036).
+"""Outside the stores, code asks for a key's kind only where a stored format or a documented result differs (ADR 0036).
 
 Elsewhere, use a capability or a method of ``KeyLocation``, or move the code into the kind's directory in ``_stores/``.
 """
@@ -41,7 +41,7 @@ WORDS = re.compile(
 
 EXPORT_FORMAT = "the option format of key_export names a token or a file format"
 
-#: The files that may test a kind, each with the stored format or released result that differs.
+#: The files that may test a kind, each with the stored format or documented result that differs.
 ALLOWED = {
     # Parsers of file contents, and of the locations that select a key in a file.
     "module_utils/_lifecycle/certification/certificate_files.py": "PKCS#12 encrypts certificates",
@@ -66,7 +66,7 @@ ALLOWED = {
     "plugin_utils/_state/ledger/location_notes.py": "in a record, the name of a PKCS#12 file marks a copy",
     "plugin_utils/_workflows/incidents/ending_keys.py": "in a record, the name of a PKCS#12 file marks a copy",
     "plugin_utils/_state/ledger/unfinished_incidents.py": "in a record, the name of a PKCS#12 file marks a copy",
-    # Released options and variables.
+    # Documented options and variables.
     "filter/card_certificates.py": EXPORT_FORMAT,
     "filter/delivered_keys.py": EXPORT_FORMAT,
     "lookup/_has_token_keys.py": "only a key on a token needs the library that the role prepare installs",
@@ -84,7 +84,7 @@ ALLOWED = {
     "plugin_utils/_custody/approvals/recovery_destinations.py": "the option format: age",
     "roles/deliver/tasks/finish.yml": EXPORT_FORMAT,
     "roles/recovery/tasks/requester.yml": "keyops_requester_key is generated only if it is a path",
-    # Released results, errors and findings.
+    # Documented results, errors and findings.
     "action/provisioned_keys.py": "the fact keyops_age_recipients",
     "module_utils/_lifecycle/archiving/keys_to_archive.py": "the container pkcs12 marks a copy",
     "module_utils/_pki/usage/eligibility.py": "the error class SigningAttributeRefused",

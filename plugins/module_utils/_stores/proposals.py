@@ -7,7 +7,7 @@ An item without obstacles describes the key as it is, so that provisioning chang
 would have to be guessed, or the key belongs to another tool, the proposal gets an obstacle: a message with the reason
 and the remedy.
 
-The released result ``proposals`` depends on the file format that the search found. An age identity file gets one item
+The result ``proposals`` depends on the file format that the search found. An age identity file gets one item
 for all its keys, and a keystore has a password and holds its own certificate.
 """
 

@@ -15,7 +15,7 @@ Only this module deliberately copies a private key out of its file (delivery.md)
 The step ``facts`` writes nothing, and returns key IDs and usages for the controller to check against the vault. The
 step ``close`` records in the history that the vault has the exports' events and password messages.
 
-The released option ``format`` chooses between a token and two file formats, each with its own rules and results.
+The option ``format`` chooses between a token and two file formats, each with its own rules and results.
 """
 
 from __future__ import annotations

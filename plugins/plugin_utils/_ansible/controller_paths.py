@@ -42,7 +42,7 @@ def resolve(path: str) -> str:
 
 
 def resolve_near_playbook(path: str, playbook_dir: str) -> str:
-    """Prefer an existing file in the playbook's directory, for the options where released plays rely on that."""
+    """Prefer an existing file in the playbook's directory ("Paths" in docs/reference/playbooks.md)."""
     near_playbook = os.path.join(playbook_dir, os.path.expanduser(path))
     if os.path.lexists(near_playbook):
         return resolve(near_playbook)

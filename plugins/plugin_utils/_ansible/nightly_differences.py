@@ -4,8 +4,8 @@
 
 """Find out how a line that suits the role's own call would differ in the collection's playbooks.
 
-Those playbooks have no facts, and their own directory. Released plays pass with such a difference, so it only causes a
-warning.
+Those playbooks have no facts, and their own directory. The role's own call works despite such a difference, so it
+only causes a warning.
 
 - Public options are evaluated again. A certificate's names may use facts, which the playbooks gather for them.
 - Secrets are compared as they were written. One is evaluated only on trial, and only if no lookup can then store a

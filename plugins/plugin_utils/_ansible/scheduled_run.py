@@ -11,7 +11,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
-#: An extra variable. Other runs, and the runners of releases before 1.6, do not set it.
+#: An extra variable. Only the runner sets it.
 VARIABLE = "__keyops_scheduled"
 
 

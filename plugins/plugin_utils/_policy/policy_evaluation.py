@@ -68,7 +68,7 @@ def evaluate_protection(policy: Policy, usage: str | None, storage: str | None) 
     if rule is None or storage is None or storage in allowed:
         return ()
 
-    # These are released values of the policy's rule.
+    # These are the values of the policy's rule.
     if storage == "file":
         remedy = f"generate a new key on a {allowed[0]}"
     else:

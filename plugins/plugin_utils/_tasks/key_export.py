@@ -306,7 +306,7 @@ def _apply_export_rule(rule: Rule | None, row: protocol.FactsRow) -> list[str]:
     """Return a warning if a key's export violates the policy's rule; raise PolicyRefused if the rule is enforced."""
     if rule is None or rule.value == "allowed":
         return []
-    # The released option ``format`` names this kind of store.
+    # The option ``format`` names this kind of store.
     if rule.value in _TOKEN_VALUES and row["format"] == "token":
         return []
 

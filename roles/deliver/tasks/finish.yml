@@ -8,7 +8,7 @@
     keys: "{{ __keyops_sent_exports | keyops.lifecycle.card_certificates(__keyops_keys, keyops_issuer) }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
   register: __keyops_cards
-  # The released option format names the destination's kind of store.
+  # The option format names the destination's kind of store.
   when: __keyops_sent_exports | selectattr('format', 'defined') | selectattr('format', 'eq', 'token') | length > 0
 
 - name: Write a receipt for each card

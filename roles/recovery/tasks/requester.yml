@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-# The released variables may name a key in any store by its URI, and give a certificate as PEM text. The user manages those.
+# The variables may name a key in any store by its URI, and give a certificate as PEM text. The user manages those.
 - name: Prepare the requester's key and certificate files
   when:
     - keyops_requester_key is not match('[A-Za-z0-9]+:')

@@ -212,7 +212,7 @@ def test_a_skip_after_the_limit_of_the_previous_run_fails(job: ForkingJob, is_ru
     runner.wait()
 
 
-def test_a_run_of_an_earlier_release_excludes_this_one(job: ForkingJob) -> None:
+def test_a_run_that_has_not_recorded_its_limit_yet_excludes_this_one(job: ForkingJob) -> None:
     with (job.folder / "state/job/lock").open("a") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         assert job.run()[0] == SKIPPED

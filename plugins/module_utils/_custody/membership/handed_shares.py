@@ -5,7 +5,7 @@
 
 The sealed key, the key-encryption key and the share's values do not change; only the agent ID in the share text does.
 The successor can therefore compare the values with the digest that the record has published since the key was archived,
-and a recovery, by this release or an earlier one, treats the share like any other.
+and a recovery treats the share like any other.
 """
 
 from __future__ import annotations

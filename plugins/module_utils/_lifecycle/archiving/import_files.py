@@ -6,7 +6,7 @@
 Only files below the directory are read. The columns may be mixed up, so a cell is reported only if it is a file name,
 or the owner of a file that the row's password has decrypted.
 
-The released module key_import reads only the PKCS#12 format, and refuses every other file.
+The module key_import reads only the PKCS#12 format, and refuses every other file.
 """
 
 from __future__ import annotations

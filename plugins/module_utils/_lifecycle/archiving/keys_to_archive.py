@@ -90,7 +90,7 @@ def is_only_a_copy(container: str | None) -> bool:
 
     It is expected to stay only if its item declares a format (``examined_keys.mark_homes``).
     """
-    return container == "pkcs12"  # a released value of the result ``container``
+    return container == "pkcs12"  # a value of the result ``container``
 
 
 def check_duplicates(existing: list[tuple[KeyItem, KeyFacts]]) -> None:

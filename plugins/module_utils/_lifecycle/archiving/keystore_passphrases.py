@@ -47,7 +47,7 @@ class KeystorePassphrases:
 def _list_base_paths(item: KeyItem | OtherKeyItem) -> set[str]:
     """Return the paths, with resolved directories, of an item's file, its link target and its ``rotation_dir`` name."""
     path = item["key"]
-    # Only a keystore has the released form PATH#ALIAS.
+    # Only a keystore has the form PATH#ALIAS.
     if reference.is_pkcs12(path) and not os.path.lexists(path):
         path = path.rpartition("#")[0] or path  # the rest selects a key in the file
 

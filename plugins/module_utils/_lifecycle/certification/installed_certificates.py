@@ -7,7 +7,7 @@ An installation note is named by its certificate's digest, so it stays valid whe
 written before the certificate is installed. A certificate without a note was installed by another tool.
 
 A note's modification time is set to the time of the installation on the controller's clock, because that clock also
-limits ``keyops_renew_before``. A member for it would make the note unreadable for earlier releases.
+limits ``keyops_renew_before``.
 """
 
 from __future__ import annotations

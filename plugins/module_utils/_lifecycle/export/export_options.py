@@ -5,7 +5,7 @@
 
 A key on a token cannot be exported; only a recovery moves it to another token.
 
-The released option ``format`` chooses between a token and two file formats, each with its own rules and results.
+The option ``format`` chooses between a token and two file formats, each with its own rules and results.
 """
 
 from __future__ import annotations
@@ -185,7 +185,7 @@ def _read_token_spec(item: ExportItem) -> ExportSpec:
     for option in ("password", "password_to", "encrypt_to", "owner", "group"):
         if item[option] is not None:
             raise OptionError(f"{option}: it does not apply to a key on a token; leave it out")
-    # The released value ``format: token`` names a kind of store.
+    # The value ``format: token`` names a kind of store.
     if KeyLocation.parse(item["dest"]).kind is not TOKEN or len(item["keys"]) != 1:
         raise OptionError("format: token takes one key, and its dest is a pkcs11: URI")
     # Imported lazily: an export to a file needs no token code.

@@ -6,7 +6,7 @@
 An existing file is either decrypted, or identified by this host's export history. Without ``force``, a file is not
 replaced if it holds a key that would be lost, cannot be decrypted, or is unknown.
 
-The released option ``format`` chooses between a token and two file formats, each with its own rules and results.
+The option ``format`` chooses between a token and two file formats, each with its own rules and results.
 """
 
 from __future__ import annotations
@@ -119,7 +119,7 @@ def build_plan(spec: ExportSpec, sources: Sequence[SourceKey], history: tuple[Ex
 
 
 def _lacks_only_certificates(before: ExportFacts, desired: ExportFacts) -> bool:
-    """Return whether a file is as desired but for further certificates, like one from an earlier release."""
+    """Return whether a file is as desired except that it lacks some certificates."""
     if {**before, "keys": desired["keys"], "chain": desired["chain"]} != desired:
         return False
     if len(before["keys"]) != len(desired["keys"]) or not set(before["chain"]) <= set(desired["chain"]):

@@ -8,7 +8,7 @@
 - A certificate of another key is refused. The certificates of the chain count as usage evidence for the key, so that a
   file that was exported here hides no evidence (_pki/usage/directory_certificates.py).
 
-The released option ``format`` chooses between a token and two file formats, each with its own rules and results.
+The option ``format`` chooses between a token and two file formats, each with its own rules and results.
 """
 
 from __future__ import annotations
@@ -383,7 +383,7 @@ def get_recorded_facts(export: export_history.ExportVersion) -> ExportFacts:
 def describe_provider(provider: str | None) -> ProviderFact:
     """Return ``{"windows_provider": provider}``, which names the Windows CSP or KSP in an exported PKCS#12 file.
 
-    Without a provider, return an empty dictionary, to match the export records of earlier releases.
+    Without a provider, return an empty dictionary, because the stored record of such an export lacks the member.
     """
     return {"windows_provider": provider} if provider else {}
 

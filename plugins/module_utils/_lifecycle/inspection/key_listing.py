@@ -27,7 +27,7 @@ def combine(
     for inspection in by_kind.values():
         host.certificates += inspection.certificates
         host.decrypted_digests |= inspection.decrypted_digests
-    for inspection in reversed(list(by_kind.values())):  # in the released result, keys in files come first
+    for inspection in reversed(list(by_kind.values())):  # in the result, keys in files come first
         host.others += inspection.others
         host.kept += inspection.kept
         host.problems += inspection.problems

@@ -38,7 +38,7 @@ def write(layout: Layout, work_directory: str, file: str) -> None:
 def list_delivered(layout: Layout) -> dict[str, str]:
     """Return the path of each delivered key's certificate, by key ID."""
     delivered = {}
-    # Release 1.4.0 kept no certificate, so only the address book shows whom an archive's receipt concerns.
+    # A station's directory from 1.4.0 has receipts without certificates. Only the address book shows whom they concern.
     for key_id, (path, _der) in _read_certificates(os.path.join(layout.directory, CERTIFICATES)).items():
         if receipt_files.has_receipt(layout.state_dir, key_id):
             delivered[key_id] = path

@@ -170,10 +170,7 @@ def _may_be_needed(former: FormerKey, warnings: list[str]) -> bool:
 
 
 def _read_key_crls(ca: CertificateAuthority, records: Records) -> Iterator[tuple[KeyCrl, datetime.datetime]]:
-    """Yield the CRL of each name of a key that has one, with its nextUpdate.
-
-    The current name is the last, because releases up to 1.3.0 use only the last CRL of each key in a stored copy.
-    """
+    """Yield the CRL of each name of a key that has one, with its nextUpdate."""
     latest = _read_crl(os.path.join(records.path, CRL_PEM))
     for named in (*ca.former_names, ca):
         crl = None

@@ -4,8 +4,8 @@
 """An index of a CA's revocations, with which an issuance need not read them (docs/formats.md).
 
 It is derived from the records, and written only after all of them were read and compared with the CRL. It is current
-only while the directory ``revoked`` and both CRL files are unchanged, so a revocation by a release without the index,
-a killed run, a lost file or a restored backup all cause the records to be read again.
+only while the directory ``revoked`` and both CRL files are unchanged, so a killed run, a lost file or a restored
+backup all cause the records to be read again.
 """
 
 from __future__ import annotations

@@ -16,7 +16,7 @@ from ..._base.formats import age_locations
 from ..._base.locations.location import FILE, KeyLocation
 from ..._base.model import KeyReference
 
-#: A PKCS#12 file, and optionally the name of one of its keys: a released form of the option ``key``.
+#: A PKCS#12 file, and optionally the name of one of its keys: a form of the option ``key``.
 _PKCS12_REFERENCE = re.compile(r"(.+\.(?:p12|pfx))(?:#(.+))?", re.IGNORECASE)
 
 

@@ -121,7 +121,7 @@ class Letter(Document):
     contents: DigestOrEmpty
 
     def choose_version(self) -> int:
-        """Return the oldest format version that can express the step, so that agents need not upgrade for others."""
+        """Return the oldest format version that can express the step. A letter of any other version is invalid."""
         if self.is_joint:
             return 3
         if self.step.name == "prove" and self.step.sample:

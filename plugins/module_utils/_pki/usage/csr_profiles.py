@@ -187,8 +187,8 @@ def _add_name_constraints(extensions: tuple[Extension, ...], item: LimitOptions)
 def omit_derived_emails(content: Content, item: NameOptions) -> Content:
     """Return the CSR content without the alternative names that were copied from email addresses in the subject.
 
-    Names that the key's options (``item``) list explicitly are kept. This serves to recognize CSRs of releases up to
-    commit 0a87812, which did not copy the addresses: a token may hold such a CSR and be unable to sign another.
+    Names that the key's options (``item``) list explicitly are kept. This serves to recognize a stored CSR from a
+    pre-release, which lacks the copied addresses: a token may hold such a CSR and be unable to sign another.
     """
     if item["subject_alt_name"] or _SERVER_AUTH in content.purposes:
         return content

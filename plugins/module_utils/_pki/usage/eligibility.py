@@ -260,7 +260,7 @@ def _determine_usage(evidence: Evidence) -> str:
     A usage is refused if it signs, is unknown or ambiguous, or does not suit the algorithm.
     """
     stated = _list_stated_usages(evidence)
-    # A token's usage is in its attributes, and has a released error class of its own.
+    # A token's usage is in its attributes, and has an error class of its own.
     if evidence.facts.container == "token" and evidence.facts.bound_usage in usages.SIGNING:
         raise SigningAttributeRefused(
             f"{_describe_key(evidence)}: the token lets this key sign (SIGN or SIGN_RECOVER is set), so it may have "

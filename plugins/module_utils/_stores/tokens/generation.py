@@ -184,7 +184,7 @@ class TokenStorage(GeneratingStore):
         unmarked = [key for key in keys if key not in marked]
         for old in marked:
             marker_path = self._get_marker_path(str(old.key_id))
-            new_key_id = safe_files.read_file(marker_path).decode(errors="replace")  # empty up to release 1.2.0
+            new_key_id = safe_files.read_file(marker_path).decode(errors="replace")  # an old marker is empty
             new_keys = [key for key in unmarked if new_key_id in ("", key.key_id)]
             # The marker records that the operator has asked, with regenerate, to exchange these two keys.
             evidence = [OperatorRequest(str(old.key_id), label)] if new_keys else []

@@ -23,7 +23,7 @@ def prepare(item: KeyItem, revisions: Sequence[Record], disk_key: disk_requests.
         disk_requests.require_plain_file(disk_key, item)
         return
     item["format"] = age_identities.choose_format(item, revisions)
-    if item["format"] != "age":  # a released option, with rules of its own
+    if item["format"] != "age":  # this format has rules of its own
         return
     age_options.check(item)
     if revisions and revisions[-1].algorithm != "x25519":

@@ -4,7 +4,7 @@
 
 """Report the recipients of archived age identities, and plan their recovery.
 
-Only age has the released result ``recipients``, the option ``format``, and the stored locations ``PATH#age...``.
+Only age has the result ``recipients``, the option ``format``, and the stored locations ``PATH#age...``.
 """
 
 from __future__ import annotations

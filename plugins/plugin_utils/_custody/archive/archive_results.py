@@ -28,7 +28,7 @@ class Archived(Outcome[Row]):
 
     Attributes:
         recipients: By the ``key`` of each age identity file, the recipients of its archived identities. It is None
-            without such a file, because the released result then lacks this member.
+            without such a file, because the module's result then lacks this member.
         has_only_new_certificates: For each key that has got a record, whether nothing but its certificates is new.
         matches: What each pattern has matched.
     """

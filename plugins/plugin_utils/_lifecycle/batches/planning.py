@@ -55,7 +55,7 @@ def read_history(path: str) -> History:
         stored = json.loads(Path(path).read_bytes())
     except FileNotFoundError:
         return History()
-    silent_hsms = stored.get("silent_hsms", ())  # the runner of 1.6.0 does not keep them
+    silent_hsms = stored.get("silent_hsms", ())  # a stored history may lack this member
     return History(stored["urgent"], stored["visited"], stored["silent"], stored["unvisited"], silent_hsms)
 
 

@@ -84,7 +84,7 @@ def find_keys_without_post_quantum_layer(vault: ObservedVault, policy: Policy | 
     """Yield a finding for each recovery group that can decrypt archived keys without a post-quantum key.
 
     A key counts only if the policy requires post-quantum encryption for it, or the vault already uses such encryption.
-    An ML-KEM key always counts: an agent who runs release 1.0.0 can still send its shares without the layer.
+    An ML-KEM key always counts: the vault may hold shares of it that were stored without the layer.
     """
     records_by_group: dict[str, list[Record]] = {}
     severity = ""

@@ -328,7 +328,7 @@ def _evaluate_certificates(key: ObservedKey, usage: Usage, context: KeyContext) 
 
 def _needs_certificate(key: ObservedKey, vault: ObservedVault | None) -> bool:
     """Return whether a key is meant to have a certificate on its host."""
-    # The released finding does not apply to these file formats.
+    # The finding does not apply to these file formats.
     if key.container in (AGE, AGE_EMBEDDED, WIREGUARD, TSS2):
         return False
     is_ssh_key = bool(key.ssh_uses) or key.container == "openssh"
@@ -401,7 +401,7 @@ def _advise_on_archiving(key: ObservedKey, context: KeyContext) -> str:
     if key.refusal or is_registered or has_signing_certificate:
         return _ARCHIVE_REFUSED
     if not key.declared and not key.kept_as:
-        # The finding's remedy for an identity file names the released option ``format``.
+        # The finding's remedy for an identity file names the option ``format``.
         return _DECLARE_AGE_FILE if key.container == AGE else _DECLARE_AND_ARCHIVE
     if key.kept_as and key.kept_as != EXPORT:
         return _ARCHIVE_ROTATED

@@ -380,7 +380,7 @@ def _read_missing_key(row: protocol.Row, declared_by_path: Mapping[str, Declarat
 
 
 def _read_omission(value: object) -> NotSearched:
-    """Parse an entry of ``not_looked_at``, whose released form is a sentence.
+    """Parse an entry of ``not_looked_at``, which is a sentence.
 
     One about a path has the form ``PATH: REASON``. Others give counts, such as that of links that were not followed.
     """

@@ -87,7 +87,7 @@ def read_events(vault: Vault) -> list[Event]:
 
 def read_events_and_index(vault: Vault) -> tuple[list[Event], event_index.EventIndex]:
     """Return the result of ``read_events``, and an index of the log that makes the next call faster if it is stored."""
-    # The name omits the notes of the policy and of lost bans. A release that wrote none has a complete index.
+    # The name omits the notes of the policy and of lost bans. An index from before those existed is still complete.
     selection = event_index.Selection(" ".join([*ACTIONS, "alarm", "export"]), _may_be_needed, _is_needed)
     return event_index.read_selected(vault, selection)
 

@@ -4,7 +4,7 @@
 
 """The errands of the collection's roles, with their replies.
 
-``perform`` runs a released module within the errand's task. It imports what only that task needs, because the main
+``perform`` runs a public module within the errand's task. It imports what only that task needs, because the main
 process loads this file in every run.
 """
 

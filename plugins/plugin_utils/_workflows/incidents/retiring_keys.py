@@ -75,7 +75,7 @@ class KeyToRemove:
         The filter retired_keys reads it.
         """
         location = self.key.path
-        if self.key.key_id and self.key.container == AGE:  # the released result names an identity, not its file
+        if self.key.key_id and self.key.container == AGE:  # the result names an identity, not its file
             location = age_locations.locate(location, self.key.key_id)
         elif self.key.belongs_to == self.declared.path or KeyLocation.parse(location).needs_pin:
             location = KeyLocation.parse(location).kind.with_access_of(location, self.declared.path)
@@ -168,7 +168,7 @@ def _find_origin(
     if not _can_remove_alone(key):
         return None
     for candidate in declared_keys:
-        # In the released result, a key on a searched token has another form of URI than its item.
+        # In the result, a key on a searched token has another form of URI than its item.
         is_recorded = not key.is_in_file and candidate.path == key.belongs_to
         if is_recorded or key.is_named_after(candidate.path):
             return candidate

@@ -189,7 +189,7 @@ def check_card_algorithms(host: Host) -> None:
         return
 
     for export in _list_dictionaries(host.evaluated("keyops_exports")):
-        if export.get("format") != "token":  # a released option of key_export
+        if export.get("format") != "token":  # an option of key_export
             continue
         for exported in _list_dictionaries(export.get("keys")):
             key = str(exported.get("key"))

@@ -101,7 +101,7 @@ def check_job(options: dict, user: str, config_dir: str) -> list[str]:
 
 def check_report(report_file: Path, job: Job, user: str) -> list[str]:
     """Raise Problem if the test run has found that the job cannot read what it needs, and return its warnings."""
-    if not report_file.exists():  # the job's --tags skip that task, or the job uses an older release of the collection
+    if not report_file.exists():  # the job's --tags skip that task
         return []
     report = json.loads(report_file.read_text(encoding="utf-8"))
     if report["obstacles"]:

@@ -29,7 +29,7 @@ def discard_damaged_history(job: Job, log: TextIO) -> None:
         history = read_json(job.history_file, "the file")
     except Problem:
         history = {}
-    history.setdefault("silent_hsms", [])  # the runner of 1.6.0 did not keep them
+    history.setdefault("silent_hsms", [])  # a stored history may lack this member
     if not all(is_name_list(history.get(member)) for member in _MEMBERS):
         write_log_line(log, f"the file {job.history_file} is damaged; taking the hosts in the inventory's order")
         job.history_file.unlink()

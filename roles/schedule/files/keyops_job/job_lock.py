@@ -62,7 +62,7 @@ def explain_skip(job: Job, runner_lock: BinaryIO) -> Problem:
     runner_lock.seek(0)
     try:
         overdue_seconds = time.monotonic() - float(runner_lock.read())
-    except ValueError:  # the active run has only just started, or its runner is from a release that records no limit
+    except ValueError:  # the active run has only just started, and has not recorded its limit yet
         overdue_seconds = 0
 
     if overdue_seconds <= 0:

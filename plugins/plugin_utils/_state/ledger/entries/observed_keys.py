@@ -256,7 +256,7 @@ def _dump(observed: ObservedKey) -> dict[str, Any]:
     if chain:
         members["certificate"]["chain"] = list(chain)
     if observed.certificate or not observed.seen:
-        del members["seen"]  # earlier releases would not read the certificate of such an entry
+        del members["seen"]
     if observed.certificate or observed.seen or not observed.missing_after:
         del members["missing_after"]
     if not observed.is_rolled_back:
