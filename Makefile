@@ -367,7 +367,7 @@ molecule-default: setup ## Generate, archive, lose and recover a key on this mac
 	@$(run) tests/tools/stage $@ $(warm) molecule test
 
 .PHONY: molecule-local
-molecule-local: newest-environment ## Run the roles with every kind of key file, without root, on the newest ansible-core
+molecule-local: setup newest-environment ## Run the roles with every kind of key file, without root, on the newest ansible-core
 	$(step) "molecule: local (this machine, newest ansible-core)"
 	@$(newest) $(needs) $@ gnutls-bin openssh-client -- \
 		tests/tools/stage $@ $(warm) molecule test --scenario-name local

@@ -27,7 +27,6 @@
       ansible.builtin.set_fact:
         keyops_request:
           request_id: "{{ read_out[0] }}"
-        keyops_key_owner: "{{ keyops_data_owner }}"
       vars:
         read_out: "{{ case_run.stdout | regex_findall('Request ID: ([0-9a-f]{64})') }}"
       when: read_out | length > 0

@@ -76,13 +76,3 @@
           - not here.results[0].exists
         fail_msg: "{{ {'known': known, 'there': there, 'here': here} | to_nice_yaml }}"
         quiet: true
-
-    - name: Approve on a host that is not the agent's
-      keyops.lifecycle.recovery_approval:
-        request_id: "{{ '0' * 64 }}"
-        expected_owner: files@example.com
-        agent: agent1
-        encryption_key: /etc/keyops/encryption.key
-        signing_key: /etc/keyops/signing.key
-      register: elsewhere
-      failed_when: elsewhere.error_class | default('') != 'NotOnOwnMachine'

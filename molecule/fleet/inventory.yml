@@ -51,7 +51,6 @@ all:
           hosts:
             agent1:
             agent2:
-              keyops_agent_encryption_algorithm: ec-p256
+              agent_options: [--algorithm, encryption, ec-p256]
             agent3:
-              keyops_agent_encryption_algorithm: ec-p521
-              keyops_agent_signing_algorithm: ed25519
+              agent_options: [--algorithm, encryption, ec-p521, --algorithm, signing, ed25519]

@@ -22,17 +22,9 @@
         tokens:
           - uri: "{{ card }}{{ card_library }}"
             so_pin: "{{ lookup('ansible.builtin.password', agent_folder ~ '/so-pin', length=8) }}"
-            pin: "{{ keyops_agent_pin }}"
+            pin: "{{ card_pin }}"
         state_dir: "{{ agent_folder }}/state"
       environment: "{{ card_environment }}"
 
-- name: Enrol each recovery agent on its own machine
-  hosts: agents
-  gather_facts: false
-  environment: "{{ card_environment | default({}) }}"
-  tasks:
-    - name: Enrol
-      ansible.builtin.include_role:
-        name: keyops.lifecycle.agent
-      vars:
-        keyops_state_dir: "{{ agent_folder }}/state"
+- name: Enrol the agents
+  ansible.builtin.import_playbook: ../shared/enrol_agents.yml

@@ -40,22 +40,23 @@ all:
         agents:
           vars:
             agent_folder: "{{ scenario_folder }}/agents/{{ inventory_hostname }}"
-            keyops_agent: "{{ inventory_hostname }}"
-            keyops_agent_dir: "{{ agent_folder }}"
-            keyops_agent_encryption_algorithm: rsa-2048
-            keyops_agent_wrapping_algorithm: rsa-2048
-            keyops_agent_passphrase: "{{ lookup('ansible.builtin.password', agent_folder ~ '/passphrase', length=24) }}"
+            agent_options: [--algorithm, encryption, rsa-2048, --algorithm, wrapping, rsa-2048]
           hosts:
             agent1:
             agent2:
-              keyops_agent_encryption_algorithm: ec-p256
+              agent_options: [--algorithm, encryption, ec-p256, --algorithm, wrapping, rsa-2048]
             # This one has its keys on a card: SoftHSM on this machine, with a folder of its own.
             agent3:
               card: pkcs11:token=card
               card_library: "?module-path=/usr/lib/softhsm/libsofthsm2.so"
               card_environment:
                 SOFTHSM2_CONF: "{{ agent_folder }}/softhsm2.conf"
-              keyops_agent_pin: "{{ lookup('ansible.builtin.password', agent_folder ~ '/pin', length=8) }}"
-              keyops_agent_encryption_key: "{{ card }};object=encryption{{ card_library }}"
-              keyops_agent_signing_key: "{{ card }};object=signing{{ card_library }}"
-              keyops_agent_wrapping_key: "{{ card }};object=wrapping{{ card_library }}"
+              card_pin: "{{ lookup('ansible.builtin.password', agent_folder ~ '/pin', length=8) }}"
+              agent_options: [
+                --algorithm, encryption, rsa-2048,
+                --algorithm, wrapping, rsa-2048,
+                --key, encryption, "{{ card }};object=encryption{{ card_library }}",
+                --key, signing, "{{ card }};object=signing{{ card_library }}",
+                --key, wrapping, "{{ card }};object=wrapping{{ card_library }}",
+                --key, post_quantum, "",
+              ]

@@ -68,15 +68,16 @@
         signing_key: "{{ keyops_requester_key }}"
         signing_certificate: "{{ keyops_requester_certificate }}"
         keys: "{{ lost }}"
+        letters: true
       register: keyops_request
 
 - name: Let the first agent approve, with keys in files
-  ansible.builtin.import_playbook: approve.yml
+  ansible.builtin.import_playbook: ../shared/approve.yml
   vars:
     approving: agent1
 
 - name: Let another agent approve, with a card
-  ansible.builtin.import_playbook: approve.yml
+  ansible.builtin.import_playbook: ../shared/approve.yml
   vars:
     approving: agent3
 
@@ -91,6 +92,7 @@
       keyops.lifecycle.key_recovery: &recovery
         request_id: "{{ keyops_request.request_id }}"
         keys: "{{ lost }}"
+        letters: true
       register: recovered
 
     - name: Put them there once more

@@ -19,12 +19,28 @@
     group/keyops.lifecycle.vault:
       vault: "{{ restorers_vault }}"
   tasks:
+    - name: Let the second agent decline
+      ansible.builtin.command:
+        argv:
+          - "{{ playbook_dir }}/../../tests/tools/keyops-agent"
+          - answer
+          - "{{ lookup('ansible.builtin.fileglob', letters ~ '/outbox/agent2-approve-*') }}"
+          - --decline=I cannot reach the requester
+          - --dir={{ hostvars.agent2.agent_folder }}
+          - --output={{ letters }}/inbox
+        stdin: "{{ lookup('ansible.builtin.file', hostvars.agent2.agent_folder ~ '/passphrase') }}"
+      vars:
+        letters: "{{ restorers_vault.path | dirname }}/letters"
+      changed_when: true
+      delegate_to: agent2
+
     - name: Try to recover a key
       keyops.lifecycle.key_recovery:
         request_id: "{{ keyops_request.request_id }}"
         keys:
           - key_id: "{{ keyops_request.results[0].key_id }}"
             key: "{{ (__keyops_selected.results | selectattr('key_id', 'eq', keyops_request.results[0].key_id) | first).key }}"
+        letters: true
         state_dir: "{{ keyops_state_dir | default(omit) }}"
       register: too_early
       failed_when: too_early.error_class | default('') != 'QuorumNotReached'

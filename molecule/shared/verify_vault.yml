@@ -33,7 +33,7 @@
           - log.events | map(attribute='number') == range(1, log.head.number + 1) | list
           - (told | reject('search', 'refused|register'))[-4:] == ['request success', 'approve success', 'approve success', 'recover success']
           - "'archive success' in told"
-          - "'approve refused' in told"
+          - "'approve refused' in told or auditors_vault.backend != 'sqlite'"  # an agent declines only in recover.yml
           - "'recover refused' in told"
         fail_msg: "{{ log | to_nice_yaml }}"
         quiet: true

@@ -46,8 +46,7 @@ all:
       vars:
         ansible_connection: local
         agent_folder: "{{ scenario_folder }}/people/{{ inventory_hostname }}"
-        keyops_agent_encryption_algorithm: ec-p256
-        keyops_agent_wrapping_algorithm: rsa-2048
+        agent_options: [--algorithm, encryption, ec-p256, --algorithm, wrapping, rsa-2048]
       children:
         first_generation:
           hosts:
