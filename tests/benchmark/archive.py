@@ -8,20 +8,24 @@ from __future__ import annotations
 
 import re
 import secrets
+import sys
 import time
 
-from measure import CHECKOUT, FOLDER, HOSTS, OURS, on_host, play
+from measure import BUILD, CHECKOUT, FOLDER, HOSTS, OURS, on_host, play
+
+sys.path[:0] = [str(BUILD / "collections"), str(CHECKOUT / "tests" / "lib")]
+
+from agents import command
 
 AGENTS = ("agent-1", "agent-2", "agent-3")
 VAULT = {"backend": "sqlite", "path": str(FOLDER / "vault.db")}
+_PASSPHRASE = secrets.token_hex(16)
 
 
 def enrol() -> list[dict]:
     """Enrol three agents; returns the option ``recovery_groups``, two of three."""
     for agent in AGENTS:
-        (FOLDER / "agents" / agent).mkdir(mode=0o700, parents=True)
-        (FOLDER / "agents" / agent / "passphrase").write_text(secrets.token_hex(16))
-    play(OURS, str(CHECKOUT / "tests/benchmark/enrol.yml"), {"demo_folder": str(FOLDER)})
+        command.enrol(FOLDER / "agents" / agent, _PASSPHRASE)
     return [{"name": "security-office", "threshold": 2, "agents": [_agent(agent) for agent in AGENTS]}]
 
 
@@ -62,23 +66,9 @@ def recover(host: str, folder: str, places: list[str]) -> dict[str, float]:
     request = re.findall(r"Request ID: +([0-9a-f]{64})", asked.output)[0]
     start = time.perf_counter()
     for agent in AGENTS[:2]:
-        play(OURS, "keyops.lifecycle.approve", _approval(agent, host, request))
+        command.approve(FOLDER / "agents" / agent, FOLDER / "vault.db", request, _PASSPHRASE)
     seconds["approve"] = time.perf_counter() - start
     back = {"keyops_host": host, "keyops_vault": VAULT, "keyops_request_id": request}
     seconds["recover"] = play(OURS, "keyops.lifecycle.recover", back).seconds
     on_host(host, f"ls {' '.join(places)}")
     return seconds
-
-
-def _approval(agent: str, host: str, request: str) -> dict:
-    folder = FOLDER / "agents" / agent
-    return {
-        "keyops_vault": VAULT,
-        "keyops_request_id": request,
-        "keyops_expected_owner": host,
-        "keyops_agent": agent,
-        "keyops_agent_passphrase": (folder / "passphrase").read_text(),
-        "keyops_agent_encryption_key": str(folder / "encryption.key"),
-        "keyops_agent_signing_key": str(folder / "signing.key"),
-        "keyops_approve_without_asking": True,
-    }

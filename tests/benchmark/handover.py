@@ -7,8 +7,8 @@ step, beside 1,000 keys.
 
     tests/tools/with-env python tests/benchmark/handover.py [--keys 10000]
 
-Each step runs in a process of its own: the modules' work without Ansible. The agents have RSA keys, as ``enrol`` makes
-them. SQLite keeps up to 64 MB of a vault in memory, which a small one does not fill.
+Each step runs in a process of its own: the modules' work without Ansible. The agents have RSA keys, the default of
+keyops-agent. SQLite keeps up to 64 MB of a vault in memory, which a small one does not fill.
 """
 
 from __future__ import annotations

@@ -23,7 +23,7 @@ sys.path[:0] = [str(ROOT / ".build" / "collections"), str(ROOT / "tests" / "lib"
 
 import filled_vault
 import goals
-from agents.correspondence import CODE, Office, type_into
+from agents.correspondence import CODE, Office
 from faults.killing import run_in_child
 from plays import story
 
@@ -89,28 +89,12 @@ def procedures(firm: Firm) -> None:
 
 
 def approval(firm: Firm) -> None:
-    office, files = firm.office, firm.scene.folder / "files"
-    request_id = firm.scene.ask(firm.scene.machine("mail1"), firm.archive(20), agent_files=str(files))
-    office.codes["the requester"] = request_id
-    (letter,) = re.findall(r"send: (\S*anna-approve\S*txt)", office.play("agents").stdout)
-    (request,) = files.glob("*anna.request")
-    variables = f"keyops_agent=anna keyops_agent_dir={office.people}/anna keyops_request_file={request}"
-    variables += f" keyops_request_id={request_id} keyops_expected_owner=mail1"
-    prompt = re.compile(rb"(PIN of your card|anything else to refuse)\s*:")
-
-    def reply(question: str) -> str:
-        time.sleep(2)  # Ansible discards what is typed before it listens
-        return PASSPHRASE if "PIN" in question else f"{request_id[:8]}\r"
-
-    pairs = []
-    for _run in range(5):
-        playbook = type_into(["ansible-playbook", "keyops.lifecycle.approve", "-e", variables], reply, prompt)
-        request.with_suffix(".approval").unlink()
-        pairs.append((office.act("anna", "answer", letter).cpu, playbook.cpu))
-    ours, theirs = map(statistics.median, zip(*pairs))
-    goals.tell_most(
-        f"20 keys, CPU: keyops-agent {ours:.2f} s, the playbook {theirs:.2f} s; ratio", ours / theirs, 0.333, ""
-    )
+    office = firm.office
+    office.codes["the requester"] = firm.scene.ask(firm.scene.machine("mail1"), firm.archive(20), letters=True)
+    outbox = firm.scene.vault_path.parent / "letters/outbox"
+    letters = {name: next(outbox.glob(f"{name}-approve-*")) for name in ("anna", "ben")}
+    rounds = [sum(office.act(name, "answer", letter).cpu for name, letter in letters.items()) for _round in range(5)]
+    goals.tell_most("approving 20 keys, two agents one after the other, CPU", statistics.median(rounds), 4.0, " s")
 
 
 def handover(firm: Firm) -> None:

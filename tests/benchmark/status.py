@@ -6,7 +6,7 @@
 
     tests/tools/with-env python tests/benchmark/status.py [--keys 10000] [--runs 5]
 
-Both are whole runs of ansible-playbook, in turns. Three agents have RSA keys, as ``enrol`` generates them.
+Both are whole runs of ansible-playbook, in turns. Three agents have RSA keys, the default of keyops-agent.
 """
 
 from __future__ import annotations
