@@ -88,28 +88,23 @@ def test_the_commands_that_the_status_prints_lead_to_success(firm):
     assert "keyops.lifecycle.agents" not in text
 
 
-def test_the_playbook_approve_decision_verifies_the_new_shares(firm):
+def test_the_approval_of_a_retirement_verifies_the_new_shares(firm):
     firm.lose(anna="dora", ben="emil")
     firm.archive("mail1")
-    write_inventory(firm)
     officer = Officer(firm)
     officer.reply(officer.find_letter("carl"))
-    officer.run()
-    variables = {
-        "keyops_decision_id": firm.read_status()["status"]["retirements"][0]["id"],
-        "keyops_agent": "dora",
-        "keyops_agent_dir": str(firm.people["dora"].folder),
-        "keyops_agent_passphrase": "",
-    }
-    arguments = f"-e {shlex.quote(json.dumps(variables))} -e keyops_approve_without_asking=true"
+    letter = officer.keep_letter("dora")
 
-    wrong_key = firm.people["emil"].folder / "encryption.key"
-    code, text = play(firm, "approve_decision", f"{arguments} -e keyops_agent_encryption_key={wrong_key}")
-    assert code == 2, text
+    key = firm.people["dora"].folder / "encryption.key"
+    own_key = key.read_bytes()
+    key.write_bytes((firm.people["emil"].folder / "encryption.key").read_bytes())
+    answered = officer.answer(letter["files"])
+    assert answered.exit_code == 1, answered.output
+    officer.deliver(answered.replies)
     officer.run()
     assert firm.count_first_shares() == 3
 
-    code, text = play(firm, "approve_decision", arguments)
-    assert code == 0, text
+    key.write_bytes(own_key)
+    officer.reply(letter)
     officer.run()
     assert firm.count_first_shares() == 0

@@ -11,6 +11,8 @@ import re
 import subprocess
 from pathlib import Path
 
+from agents import command
+from agents.correspondence import CODE
 from plays import story
 from plays.local_play import CHECKOUT, Controller
 
@@ -32,13 +34,18 @@ def test_ask_approve_and_destroy(tmp_path: Path) -> None:
         "keyops_decision_key": str(tmp_path / "office.key"),
         "keyops_decision_certificate": str(tmp_path / "office.pem"),
     }
-    decision_id = re.search("Decision ID: ([0-9a-f]{64})", controller.playbook(host, "decide", asking))[1]
-    first, second, _third = scene.agents
-    own = {"keyops_agent": first.name, "keyops_agent_dir": str(first.folder), "keyops_agent_passphrase": ""}
+    asked = controller.playbook(host, "decide", asking)
+    decision_id = re.search("Decision ID: ([0-9a-f]{64})", asked)[1]
     decided = {"keyops_decision_id": decision_id}
-    play = controller.start_playbook(host, "approve_decision", {**own, **decided})
-    assert play.process.wait(timeout=600) != 0 and "Nothing was approved" in play.text()
-    controller.playbook(host, "approve_decision", {**own, **decided, "keyops_approve_without_asking": True})
+    play = controller.start_playbook(host, "agents", {"keyops_recovery_groups": scene.groups()})
+    assert play.process.wait(timeout=600) == 2 and "Waiting for agent-1" in play.text(), play.text()
+
+    first, second, _third = scene.agents
+    answer = command.list_answer_arguments(first.folder, scene.vault_path, "decide")
+    assert "no input" in command.run(*answer, status=1)
+    assert not list((scene.vault_path.parent / "letters/inbox").iterdir())
+    command.run(*answer, typed=re.findall(CODE, asked)[:1])
+    host.run("recovery_agents", recovery_groups=scene.groups())  # stores the reply
     second.decide(scene.vault_path, decision_id)
     certificate = {
         "keyops_destruction_certificate": str(tmp_path / "destroyed.json"),

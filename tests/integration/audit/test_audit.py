@@ -7,15 +7,19 @@
 from __future__ import annotations
 
 import json
+import re
 from collections import Counter
 from collections.abc import Iterator
 from datetime import date, timedelta
 from pathlib import Path
 
 import pytest
+from agents import command
+from agents.correspondence import CODE
 from auditing import planted_fleet
 from auditing.cbom_reader import Cbom, list_locations
 from auditing.planted_fleet import CHECKOUT, PlantedFleet, run_command, run_on_host
+from plays import story
 from prometheus_client.parser import text_string_to_metric_families
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._oversight.audit import finding_kinds
@@ -129,23 +133,23 @@ def test_the_cbom_has_every_key(world: PlantedFleet, first: str) -> None:
     assert cbom.find("/srv/signs.key")["id"] == world.ids["signs"]
 
 
-def test_an_agent_lifts_a_freeze_by_the_playbook(world: PlantedFleet, first: str) -> None:
+def test_an_agent_unfreezes_a_key_by_letter(world: PlantedFleet, first: str) -> None:
     """The group's threshold is 1. What the second audit says of the key is below."""
+    key_id = world.ids["real"]
+    ann = story.Agent("ann", world.folder / "agents" / "ann")
+    # The planted group founders is not valid.
+    groups = {"keyops_recovery_groups": [{"name": "office", "threshold": 1, "agents": [ann.option()]}]}
+    asked = world.play("keyops.lifecycle.agents", **groups, keyops_unfreeze=key_id, keyops_reason="it was a mistake")
+    text = asked.stdout.decode()
+    assert asked.returncode == 2 and "ann is asked to" in text, text[-3000:]
+
+    answer = command.list_answer_arguments(ann.folder, world.vault_path, "unfreeze")
+    assert "no input" in command.run(*answer, status=1)
+    assert not list((world.vault_path.parent / "letters/inbox").iterdir())
+    command.run(*answer, typed=re.findall(CODE, text)[-1:])
+    world.play("keyops.lifecycle.agents", **groups)  # it stores the reply, and fails for what else was planted
     with open_vault({"path": str(world.vault_path)}, check_mode=True) as vault:
-        freeze_id = freeze_standing.find_frozen(vault, [world.ids["real"]])[world.ids["real"]].freeze_id
-    signing_key = str(world.folder / "agents" / "ann" / "signing.key")
-    common = {"keyops_key_id": world.ids["real"], "keyops_freeze_id": freeze_id, "keyops_reason": "it was a mistake"}
-    common.update(keyops_agent="ann", keyops_agent_signing_key=signing_key, keyops_agent_passphrase="")
-    refused = world.play("keyops.lifecycle.lift", **common)
-    assert refused.returncode == 2 and "Nothing was signed" in refused.stdout.decode()
-    with open_vault({"path": str(world.vault_path)}, check_mode=True) as vault:
-        assert (
-            world.ids["real"] in freeze_standing.find_frozen(vault, [world.ids["real"]]) and vault.list("lifts/") == []
-        )
-    done = world.play("keyops.lifecycle.lift", **common, keyops_lift_without_asking=True)
-    assert done.returncode == 0 and "The key is unfrozen" in done.stdout.decode(), done.stdout.decode()[-3000:]
-    with open_vault({"path": str(world.vault_path)}, check_mode=True) as vault:
-        assert not freeze_standing.find_frozen(vault, [world.ids["real"]])
+        assert not freeze_standing.find_frozen(vault, [key_id])
 
 
 def test_second_audit_mends_accepts_and_alarms_no_more(world: PlantedFleet, first: str) -> None:

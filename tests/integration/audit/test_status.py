@@ -11,15 +11,15 @@ import subprocess
 import sys
 
 import pytest
-from agents import company
+from agents import command, company
 from plays import local_play
 
 
 def play(directory, name, inventory, *arguments, **environment):
     (directory / "inventory.json").write_text(json.dumps({"all": inventory}))
-    command = [local_play.CHECKOUT / "tests/tools/with-env", "ansible-playbook", "-i", "inventory.json"]
+    argv = [local_play.CHECKOUT / "tests/tools/with-env", "ansible-playbook", "-i", "inventory.json"]
     done = subprocess.run(
-        [*command, f"keyops.lifecycle.{name}", *arguments],
+        [*argv, f"keyops.lifecycle.{name}", *arguments],
         cwd=directory,
         env={**os.environ, **environment},
         stdin=subprocess.DEVNULL,
@@ -86,17 +86,22 @@ def test_decide_merge_and_deposit_fail_while_work_is_left(tmp_path):
     assert code == 2 and "1 statement(s) in the copy were not merged" in text, text
     firm.replace("notary", "nina", "pia")
     code, text = run("merge", f"keyops_vault_copy={copy} keyops_accept_rollback=test")
-    assert code == 0, text
+    assert code == 0 and "signed by: " in text, text
 
     files = f"keyops_deposit_file={firm.deposit_path} keyops_deposit_key={tmp_path}/people/officer.key"
     code, text = run("deposit", f"keyops_deposit_group=notary {files}")
     assert code == 2 and "cannot decrypt 1 key(s)" in text, text
 
 
-def test_a_failed_proof_says_so_in_the_headline(tmp_path):
+def test_a_failed_proof_fails_the_answer_and_the_playbook_agents(tmp_path):
     firm = company.Company(tmp_path, company.enrol(tmp_path / "people"))
     firm.archive("mail1")
-    (firm.people["anna"].folder / "encryption.key").unlink()
-    own = {"keyops_vault": {"path": str(firm.path)}, "keyops_agent": "anna", "keyops_agent_passphrase": ""}
-    code, text = play(tmp_path, "prove", {}, "-e", json.dumps({**own, "keyops_agent_dir": f"{tmp_path}/people/anna"}))
-    assert code == 2 and "A failed proof was recorded" in text.split("[ERROR]")[1].splitlines()[0], text
+    firm.controller.run("recovery_agents", recovery_groups=firm.groups())
+    anna = firm.people["anna"].folder
+    shutil.copy(firm.people["ben"].folder / "encryption.key", anna)
+
+    answered = command.run(*command.list_answer_arguments(anna, firm.path, "prove"), status=1)
+    assert "the step is incomplete, and your reply says so" in answered, answered
+    own = {"keyops_vault": {"path": str(firm.path)}, "keyops_recovery_groups": firm.groups()}
+    code, text = play(tmp_path, "agents", {"hosts": {"mail1": {}}, "vars": own})
+    assert code == 2 and "FAILED" in text.split("TASK [Show the progress]")[1].split("TASK [")[0], text

@@ -77,7 +77,7 @@ def _hunted() -> Iterator[Hunted]:
             people_story.play(world)
             story.be_killed(world)
             bad = bad_input.play(world)
-            short = short_secrets.play(world, story.passphrase_of(world, "host2 signature"))
+            short = short_secrets.play(world, world.get_passphrase("host2 signature"))
             planted.during_the_story(sampler)
         story.add_shares(world)
         disk_keys.add_secrets(world)
@@ -141,6 +141,12 @@ def test_every_secret_is_found_where_it_belongs(hunted: Hunted) -> None:
         if not protected:
             place = f"host1 /etc/keyops/{name}.key"
             assert any(secret.startswith(f"host1 {name}.key ") for secret in secrets[place]), (usage, algorithm)
+
+
+def test_what_the_agents_command_leaves_was_searched(hunted: Hunted) -> None:
+    searched = [place for place, size in hunted.searched if size]
+    for pattern in (r"out/\d+-agent-1-enrol", r"out/\d+-agent-1-answer", r"agents/agent-1/mail/.*\.reply\.txt"):
+        assert any(re.fullmatch(f"controller/{pattern}", place) for place in searched), pattern
 
 
 def test_recovered_data_is_in_the_sealed_folder_only(hunted: Hunted) -> None:
@@ -225,9 +231,9 @@ def test_short_passphrases_destroy_nothing_and_show_nowhere(hunted: Hunted) -> N
         assert "VALUE_SPECIFIED" not in json.dumps(result), task
         assert {item["passphrase"] for item in invocation["keys"]} == {"VALUE_SPECIFIED_IN_NO_LOG_PARAMETER"}
     _check_short_files(hunted)
-    run = next(name for name in world.runs if name.endswith("short"))
+    output = "".join((world.base / "out" / name).read_text() for name in world.runs if "short" in name)
     # Key IDs, digests and base64 are public, and may contain anything.
-    text = re.sub(r"[A-Za-z0-9+/=]{16,}", "", (world.base / "out" / run).read_text())
+    text = re.sub(r"[A-Za-z0-9+/=]{16,}", "", output)
     for secret in (*short.passphrases.values(), short.requester):
         if len(secret) >= 6:
             assert secret not in text, f"...{text[max(0, text.index(secret) - 80) : text.index(secret)]}"

@@ -11,6 +11,7 @@ import time
 from pathlib import Path
 
 import pytest
+from agents import command
 from cryptography import x509
 from cryptography.hazmat.primitives.asymmetric import padding
 from cryptography.hazmat.primitives.serialization import load_der_private_key
@@ -59,18 +60,6 @@ class WatchedSite:
             time.sleep(0.1)
         return play.finish()
 
-    def approve(self, agent: story.Agent, request_id: str) -> None:
-        self.play(
-            "approve",
-            keyops_agent=agent.name,
-            keyops_request_id=request_id,
-            keyops_expected_owner=self.host.name,
-            keyops_agent_encryption_key=str(agent.folder / "encryption.key"),
-            keyops_agent_signing_key=str(agent.folder / "signing.key"),
-            keyops_agent_passphrase="",
-            keyops_approve_without_asking=True,
-        )
-
 
 def test_new_device_decrypts_an_old_message_and_no_key_leaks(tmp_path):
     with devices.yubihsm(tmp_path) as device:
@@ -85,7 +74,7 @@ def test_new_device_decrypts_an_old_message_and_no_key_leaks(tmp_path):
         site.play("request")
         (pending,) = site.host.folder.glob("state/requests/*.json")
         for agent in site.scene.agents[:2]:
-            site.approve(agent, pending.stem)
+            command.approve(agent.folder, site.scene.vault_path, pending.stem)
         site.play("recover")
 
         decrypted = device.tool("--decrypt", "-m", "RSA-PKCS", "--id", old_ids["mail"][:40], "-i", str(message))

@@ -157,18 +157,11 @@ def _lose_and_recover(hunt: Hunt) -> None:
     keys = [{"key_id": key_numbers.key_id(key), **hunt.key("", "new")} for key in hunt.taken.values()]
     requester = {"signing_key": hunt.key("asks", "card")["key"], "signing_key_pin": hunt.pins["card"]}
     asked = {"key_owner": "mail1", "reason": "the token was lost", "signing_certificate": str(certificate)}
-    request = local_play.task("recovery_request", keys=keys, **requester, **asked, **hunt.state())
-    approvals = [
-        local_play.task(
-            "recovery_approval",
-            request_id="{{ asked.request_id }}",
-            expected_owner="mail1",
-            agent=agent.name,
-            **{f"{kind}_key": str(agent.folder / f"{kind}.key") for kind in ("encryption", "signing", "wrapping")},
-        )
-        for agent in hunt.scene.agents[:2]
-    ]
-    recovery = local_play.task("key_recovery", request_id="{{ asked.request_id }}", keys=keys, **hunt.state())
+    request = local_play.task("recovery_request", keys=keys, letters=True, **requester, **asked, **hunt.state())
+    approvals = [local_play.build_approval_task(hunt.scene, agent) for agent in hunt.scene.agents[:2]]
+    recovery = local_play.task(
+        "key_recovery", request_id="{{ asked.request_id }}", keys=keys, letters=True, **hunt.state()
+    )
     looked = local_play.task("private_key_info", tokens=[{"uri": hunt.host.store.uri("new"), "pin": hunt.pins["new"]}])
     hunt.play({**request, "register": "asked"}, *approvals, recovery, looked)
 

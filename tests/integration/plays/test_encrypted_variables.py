@@ -21,6 +21,7 @@ from pathlib import Path
 
 import pytest
 import yaml
+from agents import command as agent_command
 from manual import tutorial
 from plays import story
 from rotation.job_place import ScheduledJob
@@ -77,7 +78,7 @@ def site(tmp_path_factory: pytest.TempPathFactory) -> Path:
     story.openssl("req", "-x509", *ca, "-keyout", site / "ca.key", "-out", site / "ca.pem")
     write_inventory(site)
     for agent in ("anna", "ben"):
-        play(site, "enrol", agent=agent, agent_passphrase=PASSPHRASE)
+        agent_command.enrol(site / "keyops" / agent, PASSPHRASE)
         (site / f"agents/{agent}.yml").write_text((site / f"keyops/{agent}/agent.yml").read_text())
     play(site, "provision")
     return site
@@ -85,18 +86,16 @@ def site(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.mark.needs("ansible-core-2.22")
 def test_a_key_is_recovered_with_the_id_from_the_file(site: Path) -> None:
-    key, letters = site / "keys/mail.key", site / "letters"
+    key = site / "keys/mail.key"
     public_key = story.openssl("pkey", "-in", key, "-pubout")
     key.unlink()
-    output = play(site, "request", host="mail1", reason="disk failed", agent_files=letters)
+    output = play(site, "request", host="mail1", reason="disk failed")
     request_id = json.loads((site / "state/keyops-controller/ids.jsonl").read_text())["request_id"]
     assert request_id not in output, "this test requires ansible-core 2.22 or later (make unit-system)"
     assert re.search(r"masks part of request_id .*/state/keyops-controller/ids.jsonl", output)
     for agent in ("anna", "ben"):
-        (file,) = letters.glob(f"*-{agent}.request")
-        answers = {"agent_passphrase": PASSPHRASE, "approve_without_asking": True}
-        play(site, "approve", agent=agent, request_file=file, request_id=request_id, expected_owner="mail1", **answers)
-    play(site, "recover", host="mail1", request_id=request_id, agent_files=letters)
+        agent_command.approve(site / "keyops" / agent, site / "keys/vault.db", request_id, PASSPHRASE)
+    play(site, "recover", host="mail1", request_id=request_id)
     assert story.openssl("pkey", "-in", key, "-pubout") == public_key
 
 

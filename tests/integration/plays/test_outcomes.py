@@ -11,6 +11,7 @@ import shutil
 from pathlib import Path
 
 import pytest
+from agents import command
 from faults.outside import key_id
 from plays import story
 from plays.local_play import Controller, parse_changed_counts
@@ -101,7 +102,7 @@ def test_each_owners_keys_are_restored_as_soon_as_they_are_approved(site: Site) 
     assert not (site.host.folder / "alice.key").exists()
 
 
-def test_approve_fails_for_a_share_that_it_cannot_release(site: Site) -> None:
+def test_an_answer_fails_for_a_share_that_it_cannot_release(site: Site) -> None:
     scene, agent = site.scene, site.scene.agents[0]
     broken = scene.generate(site.host)
     scene.archive(site.host)
@@ -110,8 +111,12 @@ def test_approve_fails_for_a_share_that_it_cannot_release(site: Site) -> None:
     vault.close()
     whole = scene.generate(site.host, "files.key")
     scene.archive(site.host, "files.key")
-    own = {f"keyops_agent_{kind}_key": str(agent.folder / f"{kind}.key") for kind in ("encryption", "signing")}
-    own.update(keyops_agent=agent.name, keyops_agent_passphrase="", keyops_approve_without_asking="true")
-    request_id = scene.ask(site.host, [broken, whole])
-    printed = site.play("approve", 2, keyops_request_id=request_id, keyops_expected_owner="mail1", **own)
-    assert f"{broken[:16]}: NOT approved" in printed and f"{whole[:16]}: approved" in printed
+    request_id = scene.ask(site.host, [broken, whole], letters=True)
+    printed = command.approve(agent.folder, scene.vault_path, request_id, status=1)
+    failure = printed.split("the step is incomplete")[1]
+    assert broken[:16] in failure and whole[:16] not in failure, printed
+
+    command.approve(scene.agents[1].folder, scene.vault_path, request_id, status=1)
+    back = {"key_id": whole, "key": str(site.host.folder / "back.key")}
+    site.host.run("key_recovery", request_id=request_id, keys=[back], letters=True)
+    assert key_id(site.host.folder / "back.key") == whole

@@ -244,7 +244,8 @@ def _change_agents(fleet: Fleet) -> None:
     anna.hand_over(fleet.vault, berta)
     berta.take_over(fleet.vault, anna)
 
-    fleet.run("complete_handover", "-e", "keyops_agent=anna")
+    # It then waits for the agents' decision to destroy Anna's shares.
+    assert "Completed the replacement of anna" in fleet.project.run("agents").require_failure()
 
     fleet.run("archive")
     assert "3 recoverable" in fleet.run("status")

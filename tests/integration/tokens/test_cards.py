@@ -9,15 +9,12 @@ The cards are looked at and used with pkcs11-tool; requests and signatures are j
 
 from __future__ import annotations
 
-import json
-import os
-import subprocess
-import sys
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from urllib.parse import quote
 
 import pytest
+from agents import command
 from hsm import cards, tokens
 from hsm.token_host import TokenHost
 from plays import story
@@ -25,7 +22,6 @@ from plays import story
 pytestmark = pytest.mark.full
 
 
-CHECKOUT = Path(__file__).resolve().parents[3]
 OPENPGP = {kind: quote(f"OpenPGP card (User PIN{more})") for kind, more in (("encryption", ""), ("signing", " (sig)"))}
 
 
@@ -221,28 +217,15 @@ def list_changes(host: TokenHost, work: Callable[[], dict]) -> list[int]:
 # --- recovery agents -------------------------------------------------------------------------------------------------
 
 
-def enrol(folder: Path, agents: dict[str, tuple[tokens.Store, dict]]) -> subprocess.CompletedProcess[str]:
-    """One play for all agents, each on a machine with its own card."""
-    hosts = {
-        agent: {
-            "ansible_connection": "local",
-            "ansible_python_interpreter": sys.executable,
-            "keyops_agent": agent,
-            "keyops_agent_dir": str(folder / agent),
-            "keyops_state_dir": str(folder / "state"),
-            "keyops_agent_passphrase": store.pins["pin"],
-            "card": store.environment,  # as typed at the prompt
-            **{f"keyops_agent_{name}": value for name, value in variables.items()},
-        }
-        for agent, (store, variables) in agents.items()
-    }
-    play = {"hosts": "all", "gather_facts": False, "environment": "{{ card }}", "roles": ["keyops.lifecycle.agent"]}
-    (folder / "inventory.json").write_text(json.dumps({"all": {"hosts": hosts}}))
-    (folder / "play.json").write_text(json.dumps([play]))
-    command = [CHECKOUT / "tests/tools/with-env", "ansible-playbook", "-i", folder / "inventory.json"]
-    return subprocess.run(
-        [*command, folder / "play.json"], env={**os.environ}, capture_output=True, text=True, check=False, timeout=600
-    )
+def enrol(directory: Path, store: tokens.Store, keys: dict, algorithms: dict, status: int = 0) -> str:
+    """Enrol an agent who has only these keys on a card, such as ``signing_key``, and return the output."""
+    options = []
+    for kind in ("encryption", "signing", "wrapping", "post_quantum"):
+        options += ["--key", kind, keys.get(f"{kind}_key", "")]
+    for kind, algorithm in algorithms.items():
+        options += ["--algorithm", kind, algorithm]
+    arguments = ["enrol", directory.name, "--dir", directory, *options]
+    return command.run(*arguments, typed=[store.pins["pin"]], status=status, environment=store.environment)
 
 
 def make_openpgp_keys(store: tokens.Store) -> None:
@@ -269,15 +252,10 @@ def test_a_recovery_by_agents_with_three_kinds_of_cards(anna: TokenHost, tmp_pat
             ),
             "cleo": (piv, {"encryption_key": piv.uri("9a", id="%03"), "signing_key": piv.uri("9a", id="%02")}),
         }
-        sizes = {"encryption_algorithm": "rsa-2048", "wrapping_algorithm": "rsa-2048"}
-        others = {
-            "anna": sizes,
-            "ben": {"encryption_algorithm": "ec-p256"},
-            "cleo": {**sizes, "signing_algorithm": "rsa-2048"},
-        }
-        options = {name: {"wrapping_key": "", **keys, **others[name]} for name, (dummy, keys) in agents.items()}
-        done = enrol(tmp_path, {name: (store, options[name]) for name, (store, dummy) in agents.items()})
-        assert done.returncode == 0, done.stdout
+        sizes = {"encryption": "rsa-2048", "wrapping": "rsa-2048"}
+        algorithms = {"anna": sizes, "ben": {"encryption": "ec-p256"}, "cleo": {**sizes, "signing": "rsa-2048"}}
+        for name, (store, keys) in agents.items():
+            enrol(tmp_path / name, store, keys, algorithms[name])
         scene.agents += [story.Agent(name, tmp_path / name, store) for name, (store, dummy) in agents.items()]
 
         host = scene.machine("mail1")
@@ -294,24 +272,12 @@ def test_a_recovery_by_agents_with_three_kinds_of_cards(anna: TokenHost, tmp_pat
 def test_a_card_that_opens_no_share_is_not_certified(tmp_path: Path) -> None:
     """An RSA key of an OpenPGP card takes off no padding but that of PKCS#1 v1.5."""
     with cards.openpgp(tmp_path / "card") as store:
-        keys, asked = {}, []
-        for number, (kind, usage) in enumerate((("signing", "signature"), ("encryption", "key_transport")), 1):
+        keys = {}
+        for number, kind in enumerate(("signing", "encryption"), 1):
             made = ["openpgp-tool", "--verify", "CHV3", "--pin", store.pins["so_pin"], "--gen-key", str(number)]
             assert store.run(made).returncode == 0
             keys[f"{kind}_key"] = store.uri(OPENPGP[kind], id=f"%0{number}")
-            asked.append(
-                {"key": keys[f"{kind}_key"], "pin": store.pins["pin"], "usage": usage, "require_receipt": False}
-            )
-            asked[-1].update(path=str(tmp_path / f"{kind}.csr"), subject=f"CN={kind}")
-            keys[f"{kind}_key_pin"], keys[f"{kind}_key_passphrase"] = store.pins["pin"], None
-            keys |= {
-                f"{kind}_{what}": str(tmp_path / f"{kind}.{end}")
-                for what, end in (("request", "csr"), ("certificate", "pem"))
-            }
-        answer = TokenHost(store, "", tmp_path / "state").csr(*asked)
-        assert answer.get("changed"), answer
-        refused = store.call("agent_certificates", days=10, **keys)
-        assert refused.get("error_class") == "OpenError", refused
-        assert not list(tmp_path.glob("*.pem"))
-        certified = store.call("agent_certificates", days=10, **{**keys, "encryption_key": None})
-        assert certified.get("changed"), certified  # nothing else was wrong
+        refused = enrol(tmp_path / "ben", store, keys, {"signing": "rsa-2048", "encryption": "rsa-2048"}, status=1)
+    assert "decrypt" in refused, refused
+    assert len(list(tmp_path.glob("ben/*.csr"))) == 2  # the keys were accepted up to the trial
+    assert not list(tmp_path.glob("ben/*.pem"))

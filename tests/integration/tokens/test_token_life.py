@@ -13,13 +13,17 @@ from __future__ import annotations
 import hashlib
 import json
 import os
+import re
+import secrets
 import subprocess
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
 import pytest
+from agents import command as agent_command
+from agents.correspondence import CODE
 from hsm import cards, token_host
 from hsm.token_host import TokenHost
 from plays import story
@@ -31,6 +35,7 @@ pytestmark = pytest.mark.full
 
 
 PLAYS = Path(__file__).parent / "token_life"
+PASSPHRASE = secrets.token_hex(16)
 
 
 @dataclass
@@ -46,9 +51,8 @@ class Life:
     def play(self, token: TokenHost, *playbooks: str, **more: object) -> str:
         """Run playbooks with this token on the station; returns what they print."""
         own = {"library": token.store.library, "pin": token.pin, "gives_out": self.gives_out}
-        agent = {"pin_of_anna": self.anna.pin, "environment_of_anna": self.anna.store.environment}
         variables = self.folder / "variables.json"
-        variables.write_text(json.dumps({"folder": str(self.folder), **own, **agent, **more}))
+        variables.write_text(json.dumps({"folder": str(self.folder), **own, **more}))
         command = [CHECKOUT / "tests/tools/with-env", "ansible-playbook", "-i", PLAYS / "inventory.yml", *playbooks]
         done = subprocess.run(
             [*command, "-e", f"@{variables}"],
@@ -60,6 +64,34 @@ class Life:
         )
         assert done.returncode == 0, done.stderr[-3000:] + done.stdout[-3000:]
         return done.stdout
+
+    def enrol_agents(self) -> None:
+        """Enrol anna with her token, and ben with key files."""
+        sizes = ["--algorithm", "encryption", "rsa-2048", "--algorithm", "wrapping", "rsa-2048"]
+        keys = ["--key", "post_quantum", ""]
+        for kind in ("encryption", "signing", "wrapping"):
+            keys += ["--key", kind, self.anna.uri(kind)]
+        self._act_as_anna("enrol", "anna", "--dir", self.folder / "anna", *sizes, *keys)
+        agent_command.enrol(self.folder / "ben", PASSPHRASE, *sizes)
+
+    def recover(self) -> None:
+        """Recover the archived keys, with the second token in place of the first."""
+        places = [str(self.folder / "station/mail.key")]
+        if self.gives_out:
+            places.append(f"pkcs11:token=ops;object=agree?module-path={self.second.store.library}")
+        wanted = {"keyops_host": "station", "keyops_reason": "its token was lost", "keyops_request_places": places}
+        asked = self.play(self.second, "keyops.lifecycle.request", **wanted)
+        code = re.findall(CODE, asked)[0]
+
+        # Enrolling again changes no key, and needs no URI.
+        self._act_as_anna("enrol", "anna", "--dir", self.folder / "anna")
+        vault = self.folder / "vault.db"
+        self._act_as_anna(*agent_command.list_answer_arguments(self.folder / "anna", vault), codes=[code])
+        agent_command.run(*agent_command.list_answer_arguments(self.folder / "ben", vault), typed=[code, PASSPHRASE])
+        self.play(self.second, "keyops.lifecycle.recover", keyops_host="station")
+
+    def _act_as_anna(self, *arguments: object, codes: Sequence[str] = ()) -> None:
+        agent_command.run(*arguments, typed=[*codes, self.anna.pin], environment=self.anna.store.environment)
 
 
 def list_keys(token: TokenHost) -> dict:
@@ -91,7 +123,8 @@ def test_the_same_playbooks_on_each_kind_of_token(kind: Callable, tmp_path: Path
     made = ["req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-noenc", "-subj", "/CN=ca"]
     story.openssl(*made, "-addext", "keyUsage=critical,keyCertSign", "-keyout", authority[0], "-out", authority[1])
     with kind(tmp_path) as life:
-        life.play(life.first, str(PLAYS / "issue.yml"))
+        life.enrol_agents()
+        life.play(life.first, "keyops.lifecycle.issue_cards")
         before = list_keys(life.first)
         assert set(before) == {"mail", "sign", "agree"}
         check_uses(life.first, tmp_path)
@@ -99,7 +132,8 @@ def test_the_same_playbooks_on_each_kind_of_token(kind: Callable, tmp_path: Path
         assert "can be recovered" in receipt.read_text() and "nowhere else" in receipt.read_text()
         assert ("not archived" in receipt.read_text()) == (not life.gives_out)
 
-        life.play(life.second, str(PLAYS / "replace.yml"))
+        life.recover()
+        life.play(life.second, "keyops.lifecycle.issue_cards")
         recovered = list_keys(life.second)
         assert set(recovered) == set(before)
         kept = [label for label in before if recovered[label] == before[label]]

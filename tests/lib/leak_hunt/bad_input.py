@@ -28,7 +28,6 @@ def _cases(secret: dict[str, Any], key_id: str) -> dict[str, tuple[str, dict]]:
     request = {"keys": [{"key_id": key_id}], "key_owner": "host2", "reason": "none", **requester}
     opened = {"signing_key_passphrase": "{{ leak_passphrases.login }}"}
     wrong = {"key": "/etc/keyops/x448.key", "usage": "key_agreement", "algorithm": "x448"}
-    agent = {"request_id": "0" * 64, "expected_owner": "x", "agent": "x", "encryption_key": "/x", "signing_key": "/x"}
     return {
         "a dictionary": ("private_key", {"keys": [_key(passphrase={"a": secret["a dictionary"]})]}),
         "a list": ("private_key", {"keys": [_key(passphrase=[secret["a list"]])]}),
@@ -49,7 +48,6 @@ def _cases(secret: dict[str, Any], key_id: str) -> dict[str, tuple[str, dict]]:
         "wrong one": ("private_key", {"keys": [{**wrong, "passphrase": secret["wrong one"]}]}),
         "wrong requester": ("recovery_request", {**request, "signing_key_passphrase": secret["wrong requester"]}),
         "no folder": ("private_key", {"keys": [_key(key="/none/none/a.key", passphrase=secret["no folder"])]}),
-        "not my machine": ("recovery_approval", {**agent, "signing_key_passphrase": secret["not my machine"]}),
         "vault as text": ("key_archive_info", {"vault": f"backend=none path={secret['vault as text']}"}),
     }
 
@@ -68,7 +66,7 @@ def play(world: World) -> list[str]:
     for number, (name, (module, options)) in enumerate(_cases(chosen, key_id).items()):
         variables[f"bad_{number}"] = options
         values = {option: f"{{{{ bad_{number}['{option}'] }}}}" for option in options}
-        if module in ("private_key", "recovery_request", "recovery_approval"):
+        if module in ("private_key", "recovery_request"):
             values.setdefault("vault", "{{ keyops_vault }}")
         tasks.append({"name": f"Bad: {name}", f"keyops.lifecycle.{module}": values, "ignore_errors": True})
     tasks += _roles(world, variables)

@@ -42,8 +42,7 @@ def play(world: World) -> None:
     match = re.search(r"Request ID: +([0-9a-f]{64})", output)
     assert match
     for agent in AGENTS[:2]:
-        options = story.approve_options(world, agent, match[1], "host1")
-        world.play("keyops.lifecycle.approve", "-e", f"@{options}")
+        world.approve(agent, match[1])
     world.play(*command, "--check", "--diff", debug=True)
     _be_killed(world, *command)
     world.play(*command, "--diff", pipelining=True, debug=True)

@@ -110,7 +110,7 @@ def _key_ids(world: World) -> dict[str, str]:
     folder, key_ids = world.fleet.root("host1") / "etc/keyops", {}
     for name in KEYS:
         data = (folder / f"{name}.key").read_bytes()
-        text = story.passphrase_of(world, f"host1 {name}") if b"ENCRYPTED" in data else None
+        text = world.get_passphrase(f"host1 {name}") if b"ENCRYPTED" in data else None
         key_ids[name] = key_numbers.key_id(key_numbers.load(data, text))
     return key_ids
 

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from leak_hunt import key_numbers
-from leak_hunt.world import World
+from leak_hunt.world import AGENTS, World
 
 #: The keys of host2 that get such a passphrase, and its length.
 LENGTHS = {"short4": 4, "short6": 6, "short8": 8}
@@ -46,7 +46,14 @@ def play(world: World, requester_passphrase: str) -> ShortKeys:
         "leak_short_wanted": [{"key_id": key_id} for key_id in keys.key_ids.values()],
         "leak_short_requester": keys.requester,
     }
-    world.play("short", "-e", f"@{world.write('short.yml', variables)}", debug=True)
+    requests = world.fleet.root("host2") / "var/lib/keyops/requests"
+    earlier_requests = set(requests.glob("*.json"))
+    options = ("-e", f"@{world.write('short.yml', variables)}")
+    world.play("short", *options, debug=True)
+    (request_file,) = set(requests.glob("*.json")) - earlier_requests
+    for agent in AGENTS[1:]:
+        world.approve(agent, request_file.stem)
+    world.play("short_recovery", *options, "-e", f"leak_short_request_id={request_file.stem}", debug=True)
     return keys
 
 

@@ -58,14 +58,12 @@ _KEY_FILE = re.compile(r"(.+\.key)(\.next|\.[0-9a-f]{16})?")
 
 
 def prepare(world: World) -> None:
-    """Inventory and agents' passphrases."""
-    agents_file = world.base / "inventory/group_vars/all.yml"
-    agents = {}
-    for number, agent in enumerate(AGENTS):
-        approve_file = world.base / "agents" / agent / "approve.yml"
-        chosen = world.new_passphrase(agent, agents_file, approve_file, nasty=number == 1)
-        agents[agent] = {"algorithm": ("rsa-3072", "ec-p256", "ec-p384")[number], "passphrase": chosen}
-    world.write("inventory/group_vars/all.yml", {"leak_base": str(world.base), "leak_agents": agents})
+    """Enrol the agents, and write the inventory."""
+    for number, (agent, algorithm) in enumerate(zip(AGENTS, ("rsa-3072", "ec-p256", "ec-p384"), strict=True)):
+        chosen = world.new_passphrase(agent, nasty=number == 1)  # it is only typed, so it belongs in no file
+        options = ("--dir", world.base / "agents" / agent, "--algorithm", "encryption", algorithm)
+        world.act(agent, "enrol", agent, *options, typed=[chosen, chosen])
+    world.write("inventory/group_vars/all.yml", {"leak_base": str(world.base)})
     folder = world.base / "agents"
     entries = [
         f"{{{{ lookup('ansible.builtin.file', '{folder}/{agent}/agent.yml') | from_yaml }}}}" for agent in AGENTS
@@ -149,7 +147,7 @@ def look_at_keys(world: World) -> None:
 def play(world: World) -> None:
     """The story up to its good end; raises where it goes wrong."""
     prepare(world)
-    world.play("enrol", debug=True)
+    world.play("prepare", debug=True)
     world.prepared = time.time()
     age_identities.generate(world, "host2")
     look_at_keys(world)
@@ -163,8 +161,8 @@ def play(world: World) -> None:
         certify(world, host)
     request_id = _lose_and_ask(world)
     look_at_keys(world)
-    for number, agent in enumerate(AGENTS[:2]):
-        _approve(world, agent, request_id, pipelining=bool(number))
+    for agent in AGENTS[:2]:
+        world.approve(agent, request_id)
     wanted = ("-e", "keyops_host=host1", "-e", f"keyops_request_id={request_id}")
     world.play("keyops.lifecycle.recover", *wanted, "--check", "--diff")
     world.play("keyops.lifecycle.recover", *wanted, "--diff", pipelining=True, debug=True)
@@ -176,7 +174,7 @@ def play(world: World) -> None:
 def certify(world: World, host: str) -> None:
     """A certificate for the host's requester, made by openssl behind Ansible's back."""
     folder = world.fleet.root(host) / "etc/keyops"
-    text = passphrase_of(world, f"{host} signature").encode()
+    text = world.get_passphrase(f"{host} signature").encode()
     command = ["openssl", "req", "-x509", "-key", folder / "signature.key", "-passin", "stdin", "-subj", f"/CN={host}"]
     done = subprocess.run(command, input=text + b"\n", capture_output=True, check=True)
     (folder / "signature.pem").write_bytes(done.stdout)
@@ -198,27 +196,6 @@ def _lose_and_ask(world: World) -> str:
     return match[1]
 
 
-def _approve(world: World, agent: str, request_id: str, pipelining: bool) -> None:
-    options = approve_options(world, agent, request_id, "host1")
-    world.play("keyops.lifecycle.approve", "-e", f"@{options}", pipelining=pipelining, debug=True)
-
-
-def approve_options(world: World, agent: str, request_id: str, owner: str) -> str:
-    """The agent's own variables file."""
-    folder = world.base / "agents" / agent
-    content = {
-        "keyops_request_id": request_id,
-        "keyops_expected_owner": owner,
-        "keyops_agent": agent,
-        "keyops_agent_passphrase": passphrase_of(world, agent),
-        "keyops_agent_encryption_key": str(folder / "encryption.key"),
-        "keyops_agent_signing_key": str(folder / "signing.key"),
-        "keyops_approve_without_asking": True,
-        "keyops_vault": {"path": str(world.vault)},
-    }
-    return str(world.write(f"agents/{agent}/approve.yml", content))
-
-
 def add_shares(world: World) -> None:
     """The secret lines of all shares, opened by openssl with the agents' keys, and the keys that they combine to."""
     opened = defaultdict(list)
@@ -231,7 +208,7 @@ def add_shares(world: World) -> None:
         agent = names[path.split("/")[1]]
         if path.startswith("layered/"):
             key = key_numbers.load(
-                (world.base / f"agents/{agent}/post-quantum.key").read_bytes(), passphrase_of(world, agent)
+                (world.base / f"agents/{agent}/post-quantum.key").read_bytes(), world.get_passphrase(agent)
             )
             content = post_quantum_layer_open.remove_layer(content, key, path.split("/")[2])
         lines = _open_share(world, agent, content).decode().split("\n")
@@ -247,15 +224,11 @@ def add_shares(world: World) -> None:
 
 def _agent_id(world: World, agent: str) -> str:
     key = (world.base / "agents" / agent / "encryption.key").read_bytes()
-    return key_numbers.key_id(key_numbers.load(key, passphrase_of(world, agent)))
-
-
-def passphrase_of(world: World, name: str) -> str:
-    return next(item.value.decode() for item in world.secrets if item.name == f"{name}: passphrase")
+    return key_numbers.key_id(key_numbers.load(key, world.get_passphrase(agent)))
 
 
 def _open_share(world: World, agent: str, content: bytes) -> bytes:
-    text = passphrase_of(world, agent)
+    text = world.get_passphrase(agent)
     key = world.base / "agents" / agent / "encryption.key"
     share = world.base / "search" / "share.der"
     share.write_bytes(content)

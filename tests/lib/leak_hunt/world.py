@@ -12,16 +12,19 @@ import secrets
 import shutil
 import subprocess
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
 import yaml
+from agents import command as agent_command
 from faults.killing import kill_all_with
 from leak_hunt import key_numbers
 from leak_hunt.fleet import CHECKOUT, Fleet
 from leak_hunt.hunter import Haystack, files_below
 from leak_hunt.needles import Secret
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import spoken_code
 
 HERE = Path(__file__).resolve().parent
 AGENTS = ("agent-1", "agent-2", "agent-3")
@@ -69,6 +72,10 @@ class World:
         """A passphrase that may stand in these files of the controller only."""
         self.secrets.append(Secret(f"{name}: passphrase", text.encode(), "text"))
         self.belongs[f"{name}: passphrase"] = {f"controller/{place.relative_to(self.base)}" for place in places}
+
+    def get_passphrase(self, name: str) -> str:
+        """Return the passphrase that was added under this name."""
+        return next(item.value.decode() for item in self.secrets if item.name == f"{name}: passphrase")
 
     def add_key(self, name: str, data: bytes, opened_by: str | None, *places: str) -> str:
         """A private key that may stand in these places only; returns its key ID."""
@@ -134,6 +141,24 @@ class World:
         if succeeds:
             assert code == 0, f"{self.base}/out/{self.runs[-1]}: {output[-3000:]}"
         return output
+
+    def act(self, agent: str, *arguments: object, typed: Sequence[str]) -> None:
+        """Run keyops-agent. Its output, its home directory and its temporary files are all searched."""
+        environment = {"HOME": str(self.base / "agents"), "TMPDIR": str(self.base / "tmp"), "LANG": "C.UTF-8"}
+        output = agent_command.run(*arguments, typed=typed, environment=environment)
+        self.runs.append(f"{len(self.runs) + 1:02}-{agent}-{arguments[0]}")
+        (self.base / "out" / self.runs[-1]).write_text(output)
+
+    def approve(self, agent: str, request_id: str) -> None:
+        """Let an agent answer the letter of a recovery request. The agent keeps the letter and the reply."""
+        directory, letters = self.base / "agents" / agent, self.vault.parent / "letters"
+        mail = directory / "mail" / request_id
+        mail.mkdir(parents=True)
+        (letter,) = letters.glob(f"outbox/{agent}-approve-*")
+        typed = [spoken_code.format_code(request_id), self.get_passphrase(agent)]
+        self.act(agent, "answer", shutil.copy(letter, mail), "--dir", directory, typed=typed)
+        (reply,) = mail.glob("*.reply.txt")
+        shutil.copy(reply, letters / "inbox")
 
     def end(self) -> None:
         """End what killed runs have left: a worker of a dead controller waits for ever when it has much to say."""

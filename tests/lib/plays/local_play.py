@@ -17,6 +17,8 @@ import time
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from agents import command
+
 from plays import story
 
 CHECKOUT = Path(__file__).resolve().parents[3]
@@ -100,20 +102,6 @@ class Controller:
         playbooks = [f"keyops.lifecycle.{name}" for name in names.split()]
         return self.start_file(host, *playbooks, "-e", f"@{file}")
 
-    def playbooks(self, host: story.Machine, *imports: tuple[str, dict]) -> list[str]:
-        """Run the collection's playbooks, given as (name, variables), in one run, and return each play's output."""
-        file = self.folder / f"{self.started + 1}-{host.name}.playbooks"
-        vault = {"keyops_vault": {"path": str(host.vault_path)}}
-        plays = []
-        for name, variables in imports:
-            plays.append({"import_playbook": f"keyops.lifecycle.{name}", "vars": {**vault, **variables}})
-        file.write_text(json.dumps(plays))
-
-        # Variables that a playbook would prompt for must come from the command line.
-        output = self.start_file(host, file, "-e", f"keyops_host={host.name} keyops_agent_passphrase=").finish()
-        play_outputs = output.split("\nPLAY [")[1:]
-        return [" ".join(text.split()) for text in play_outputs]
-
     def start_file(self, host: story.Machine, playbook: Path | str, *arguments: str) -> Play:
         """Start a playbook, given by path or name, with one host in the inventory."""
         self.started += 1
@@ -125,11 +113,11 @@ class Controller:
 
         mark = f"KEYOPS_TEST_RUN={secrets.token_hex(16)}"
         mark_name, mark_value = mark.split("=")
-        command = [CHECKOUT / "tests/tools/with-env", "ansible-playbook", "-i", inventory, playbook, *arguments]
+        argv = [CHECKOUT / "tests/tools/with-env", "ansible-playbook", "-i", inventory, playbook, *arguments]
         variables = {mark_name: mark_value, "ANSIBLE_NOCOLOR": "1", **self.environment}
         with output.open("wb") as stream:
             process = subprocess.Popen(
-                list(map(str, command)),
+                list(map(str, argv)),
                 cwd=self.folder,
                 env={**os.environ, **variables},
                 stdin=subprocess.DEVNULL,
@@ -178,22 +166,20 @@ def build_recovery_tasks_for_items(
         back: The option ``keys`` of key_recovery.
     """
     state = {"state_dir": str(host.folder / "state")}
-    request = task(
-        "recovery_request", keys=asked, key_owner=host.name, reason="a test", **scene.requester(host), **state
-    )
-    request["register"] = "asked"
-    approvals = [_build_approval_task(host, agent) for agent in scene.agents[:2]]
-    recovery = task("key_recovery", request_id="{{ asked.request_id }}", keys=back, **state)
+    options = {"key_owner": host.name, "reason": "a test", "letters": True, **scene.requester(host), **state}
+    request = {**task("recovery_request", keys=asked, **options), "register": "asked"}
+    approvals = [build_approval_task(scene, agent) for agent in scene.agents[:2]]
+    recovery = task("key_recovery", request_id="{{ asked.request_id }}", keys=back, letters=True, **state)
     return [request, *approvals, recovery]
 
 
-def _build_approval_task(host: story.Machine, agent: story.Agent) -> dict:
-    """Return the Ansible task in which a recovery agent approves the key recovery request registered as ``asked``."""
-    kinds = ["encryption", "signing"]
-    if agent.wraps:
-        kinds.append("wrapping")
-    keys = {f"{kind}_key": str(agent.folder / f"{kind}.key") for kind in kinds}
-    approval = task(
-        "recovery_approval", request_id="{{ asked.request_id }}", expected_owner=host.name, agent=agent.name, **keys
-    )
-    return {**approval, "vars": {"ansible_connection": "local"}}
+def build_approval_task(scene: story.Scene, agent: story.Agent) -> dict:
+    """Return the task in which an agent answers the letter of the recovery request registered as ``asked``."""
+    letters = scene.vault_path.parent / "letters"
+    letter = f"{{{{ lookup('ansible.builtin.fileglob', '{letters}/outbox/{agent.name}-approve-*') }}}}"
+    argv = [*command.COMMAND, "answer", letter, "--dir", str(agent.folder), "--output", str(letters / "inbox")]
+    return {
+        "name": f"{agent.name} approves",
+        "ansible.builtin.command": {"argv": argv, "stdin": "{{ asked.request_id | keyops.lifecycle.code }}"},
+        "vars": {"ansible_connection": "local"},
+    }

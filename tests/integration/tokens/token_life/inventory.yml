@@ -43,20 +43,3 @@ all:
           format: token
           pin: "{{ pin }}"
           keys: [{key: "{{ folder }}/station/mail.key", certificate: "{{ folder }}/station/mail.pem"}]
-  children:
-    agents:
-      vars:
-        keyops_agent: "{{ inventory_hostname }}"
-        keyops_agent_dir: "{{ folder }}/{{ inventory_hostname }}"
-        keyops_agent_encryption_algorithm: rsa-2048
-        keyops_agent_wrapping_algorithm: rsa-2048
-      hosts:
-        # Her keys are on a token of the same kind.
-        anna:
-          keyops_agent_passphrase: "{{ pin_of_anna }}"
-          keyops_agent_encryption_key: "pkcs11:token=anna;object=encryption?module-path={{ library }}"
-          keyops_agent_signing_key: "pkcs11:token=anna;object=signing?module-path={{ library }}"
-          keyops_agent_wrapping_key: "pkcs11:token=anna;object=wrapping?module-path={{ library }}"
-          own_environment: "{{ environment_of_anna }}"
-        ben:
-          keyops_agent_passphrase: a passphrase for files

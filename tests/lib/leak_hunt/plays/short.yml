@@ -38,36 +38,4 @@
         signing_key: /etc/keyops/signature.key
         signing_key_passphrase: "{{ leak_short_requester }}"
         signing_certificate: /etc/keyops/signature.pem
-      register: leak_request
-
-- name: Approve
-  hosts: localhost
-  connection: local
-  gather_facts: false
-  vars:
-    ansible_python_interpreter: "{{ ansible_playbook_python }}"
-  tasks:
-    - name: Short approval
-      keyops.lifecycle.recovery_approval:
-        vault:
-          path: "{{ hostvars.host2.keyops_vault.path }}"
-        request_id: "{{ hostvars.host2.leak_request.request_id }}"
-        expected_owner: host2
-        agent: "{{ agent }}"
-        encryption_key: "{{ leak_base }}/agents/{{ agent }}/encryption.key"
-        encryption_key_passphrase: "{{ leak_agents[agent].passphrase }}"
-        signing_key: "{{ leak_base }}/agents/{{ agent }}/signing.key"
-        signing_key_passphrase: "{{ leak_agents[agent].passphrase }}"
-      loop: [agent-2, agent-3]
-      loop_control:
-        loop_var: agent
-
-- name: Recover
-  hosts: host2
-  gather_facts: false
-  tasks:
-    - name: Short recovery
-      keyops.lifecycle.key_recovery:
-        vault: "{{ keyops_vault }}"
-        request_id: "{{ leak_request.request_id }}"
-        keys: "{{ leak_short_back }}"
+        letters: true
