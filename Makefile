@@ -207,7 +207,7 @@ run-wine:
 
 # A demo looks for the code of keyops-agent in its own checkout, so links lead to this one.
 .PHONY: released-demos
-released-demos: setup ## Run each release's own demo against this checkout
+released-demos: setup ## Run the last release's own demo against this checkout
 	@for archive in tests/released/demos/*.tar.xz; do \
 		folder=$(build)/released/$$(basename $$archive .tar.xz); printf '\n== %s ==\n' $$archive; \
 		rm -rf $$folder; mkdir -p $$folder/$(build); tar -xf $$archive -C $$folder --no-same-permissions; \
@@ -216,8 +216,8 @@ released-demos: setup ## Run each release's own demo against this checkout
 	done
 
 .PHONY: released-plays
-released-plays: setup agent fleet-tree ## Run the last release's own scenarios and plays against this checkout (root; RELEASE=commit, ONLY="hsm test_limit")
-	@$(run) $(needs) $@ $(fleet) -- tests/tools/stage $@ python -m harness.released_plays $(addprefix --release=,$(RELEASE)) $(ONLY)
+released-plays: setup agent fleet-tree ## Run the last release's own scenarios and plays against this checkout (root; ONLY="hsm test_limit")
+	@$(run) $(needs) $@ $(fleet) -- tests/tools/stage $@ python -m harness.released_plays $(ONLY)
 
 .PHONY: tutorial
 tutorial: dist ## Follow the tutorial and the how-to for people outside the checkout, from the built files and from a Git URL, with packages from PyPI

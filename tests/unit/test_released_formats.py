@@ -25,7 +25,7 @@ pytestmark = pytest.mark.system
 RELEASED = Path(__file__).parents[1] / "released"
 #: These releases precede tests/released/state.
 WITHOUT_STATE = {"a03f6f0", "0a87812"}
-RELEASES = sorted({path.stem for path in RELEASED.glob("*.json")} - WITHOUT_STATE)
+RELEASES = sorted({path.name.removesuffix(".tar.xz") for path in RELEASED.glob("*.tar.xz")} - WITHOUT_STATE)
 #: Only the input of a digest. The fixtures have the resulting codes, which the tests of letters use.
 NEVER_STORED = {"keyops-agent-code/1", "keyops-requests-code/1", "keyops-succession-code/1"}
 #: Files whose formats have no identifier in plain text.

@@ -2,40 +2,30 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""A play or script that was written for a release works with this checkout: all that it could use is unchanged.
+"""Whatever a play or script could use of the last release is unchanged, or the porting guide names it.
 
-``tests/released/<commit>.json`` holds it. New things may come: options that are not required, choices, return values.
+``tests/released/<commit>.json`` has that interface. Optional options, choices and return values may be added.
 """
 
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Iterator
 from pathlib import Path
 
 import click
 import pytest
+import yaml
 from harness.interface import describe, describe_command
+from packaging.version import Version
 
 pytestmark = pytest.mark.system
 
 
 CHECKOUT = Path(__file__).parents[2]
-#: What differs from a03f6f0 by intent: a play gets what it got, or what it should have got.
-_MODE = "a new file gets the released default; a file that exists keeps the access that somebody gave it"
-MEANT = {
-    **{f"/modules/{name}/options/keys/options/mode/default": _MODE for name in ("csr", "csr_on_token")},
-    **{f"/modules/{name}/options/keys/options/mode/default": _MODE for name in ("private_key", "private_key_on_token")},
-    "/modules/key_export/options/exports/options/mode/default": _MODE,
-    "/roles/agent/main/keyops_agent_days/type": "a number is still taken as it is; a period as well",
-    "/roles/data_recovery/main/keyops_requester_key/type": "a path is still taken as it is; a URI as well",
-    **{f"/roles/prepare/main/{name}/default": "without effect" for name in ("keyops_efs", "keyops_efs_packages")},
-    "/roles/prepare/main/keyops_packages/default": "the same names on Debian; other systems have their own",
-}
-#: A role's spec only validates a variable. This one still takes a dictionary, and the string self_signed as well.
-WIDENED = "/main/keyops_issuer/type was 'dict' and is 'raw'"
-#: A name that begins with an underscore is not promised (CONTRIBUTING.md, Versioning and deprecation).
-PRIVATE_MODULE = "/modules/_"
+(RELEASED,) = CHECKOUT.glob("tests/released/*.json")
+OPTION_PROPERTIES = ("default", "type", "elements", "choices", "aliases")
 
 
 def broken(released: object, present: object, place: str = "") -> Iterator[str]:
@@ -60,17 +50,47 @@ def newly_required(released: dict, present: dict, place: str) -> Iterator[str]:
             yield f"{place}/{name} is required now"
 
 
-@pytest.fixture(name="present", scope="module")
-def _present() -> dict:
-    return describe(CHECKOUT)
+def read_porting_guide() -> str:
+    """Return the entries of the porting guide that are newer than the recorded release."""
+    readme = (RELEASED.parent / "README.md").read_text()
+    recorded = Version(re.search(f"{RELEASED.stem} is release ([0-9.]+[0-9])", readme)[1])
+    releases = yaml.safe_load((CHECKOUT / "changelogs/changelog.yaml").read_text())["releases"]
+    changes = [release["changes"] for version, release in releases.items() if Version(version) > recorded]
+    changes += [yaml.safe_load(path.read_text()) for path in CHECKOUT.glob("changelogs/fragments/*.yml")]
+    return "\n".join(entry for sections in changes for entry in sections.get("breaking_changes", []))
 
 
-@pytest.mark.parametrize("release", sorted(CHECKOUT.glob("tests/released/*.json")), ids=lambda path: path.stem)
-def test_a_play_finds_all_that_it_used(release: Path, present: dict) -> None:
-    meant = MEANT if release.stem == "a03f6f0" else {}
-    missing = [line for line in broken(json.loads(release.read_text()), present) if line.split(" ")[0] not in meant]
-    missing = [line for line in missing if not (line.endswith(WIDENED) or line.startswith(PRIVATE_MODULE))]
-    assert not missing, "\n".join(missing)
+def is_listed(difference: str, guide: str) -> bool:
+    """Return whether the porting guide names, as a literal, the thing that a line of ``broken`` is about."""
+    place, _, lacked = difference.partition(" lacks ")
+    if lacked:
+        name = lacked.strip("'")
+    else:
+        name = [part for part in place.split(" ")[0].split("/") if part not in OPTION_PROPERTIES][-1]
+    literals = " ".join(re.findall("``(.+?)``", guide))
+    return name in re.findall(r"[\w-]+", literals)
+
+
+def test_the_porting_guide_names_each_break() -> None:
+    guide = read_porting_guide()
+    differences = broken(json.loads(RELEASED.read_text()), describe(CHECKOUT))
+    unlisted = [difference for difference in differences if not is_listed(difference, guide)]
+    assert not unlisted, "\n".join(unlisted)
+
+
+@pytest.mark.parametrize(
+    ("difference", "expected"),
+    [
+        ("/playbooks lacks 'enrol'", True),
+        ("/playbooks lacks 'approve'", False),
+        ("/modules/csr/options/vault/options/create/default was True and is False", True),
+        ("/modules/csr/options/vault/options/path is gone", False),
+        ("/roles/agent is gone", False),
+    ],
+)
+def test_only_a_literal_name_lists_a_break(difference: str, expected: bool) -> None:
+    guide = "An agent does not run ``enrol`` or ``approve_decision``. Set ``create: true``."
+    assert is_listed(difference, guide) is expected
 
 
 def test_the_comparison_sees_each_kind_of_break() -> None:

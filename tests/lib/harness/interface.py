@@ -13,6 +13,7 @@ from __future__ import annotations
 import ast
 import json
 import os
+import re
 import runpy
 import subprocess
 import sys
@@ -28,8 +29,7 @@ _PLUGIN_TYPES = ("filter", "lookup", "test", "callback")
 _INTERNAL_OPTIONS = {"step", "relay", "standalone", "logins", "_is_apply"}
 #: The file that lists the variables which users can set in a checkout.
 _VARIABLE_NAMES = "plugins/plugin_utils/**/variable_names.py"
-#: The file that defines the error classes, and its path up to release 1.5.0.
-_ERROR_FILES = ("plugins/module_utils/_base/errors.py", "plugins/module_utils/_errors.py")
+_ERRORS = "plugins/module_utils/_base/errors.py"
 #: Prints click's description of keyops-agent. It runs in its own process, which imports the checkout's code.
 _DUMP_COMMAND = """
 import json, click, keyops_agent.cli
@@ -44,10 +44,7 @@ def describe(checkout: Path) -> dict:
     """Describe a checkout's public interface: modules, plugins, roles, playbooks, variables, errors and CLI."""
     documented = _read_documentation(checkout)
     runtime = yaml.safe_load((checkout / "meta" / "runtime.yml").read_text())
-    routing = runtime.get("plugin_routing", {}).get("modules", {})
-    renamed = {name: entry["redirect"].removeprefix("keyops.lifecycle.") for name, entry in routing.items()}
     modules = {name: _describe_plugin(entry) for name, entry in documented["module"].items()}
-    redirects = {name: modules[target] for name, target in renamed.items()}
 
     plugins = {}
     for kind in _PLUGIN_TYPES:
@@ -55,34 +52,44 @@ def describe(checkout: Path) -> dict:
 
     action_groups = {}
     for name, members in runtime["action_groups"].items():
-        old_names = [old for old, target in renamed.items() if target in members]
-        action_groups[name] = sorted([*members, *old_names])
+        action_groups[name] = sorted(member for member in members if member in modules)
 
-    errors_file = next(checkout / name for name in _ERROR_FILES if (checkout / name).exists())
     variables_file = next(checkout.glob(_VARIABLE_NAMES))
     list_variables = runpy.run_path(str(variables_file))["list_settable"]
     return {
-        "modules": {**modules, **redirects},
+        "modules": modules,
         "plugins": plugins,
         "roles": {name: _describe_role(entry) for name, entry in documented["role"].items()},
         "playbooks": sorted(path.stem for path in (checkout / "playbooks").glob("[!_]*.yml")),
         "variables": sorted(list_variables()),
         "action_groups": action_groups,
-        "error_classes": _read_error_classes(errors_file),
+        "error_classes": _read_error_classes(checkout / _ERRORS),
         "keyops-agent": _describe_agent_command(checkout),
     }
 
 
 def _read_documentation(checkout: Path) -> dict:
-    """Return the entries of ansible-doc for a checkout, by plugin type and short name."""
+    """Return the entries of ansible-doc for a checkout's roles and public plugins, by type and short name."""
     environment = {**os.environ, "ANSIBLE_COLLECTIONS_PATH": str(checkout / ".build" / "collections")}
     command = ["ansible-doc", "--metadata-dump", "keyops.lifecycle"]
     dumped = subprocess.run(command, env=environment, check=True, capture_output=True, text=True).stdout
 
-    documented = {}
+    internal = _list_internal_plugins(checkout)
+    documented: dict[str, dict] = {}
     for kind, entries in json.loads(dumped)["all"].items():
-        documented[kind] = {name.removeprefix("keyops.lifecycle."): entry for name, entry in sorted(entries.items())}
+        documented[kind] = {}
+        for full_name, entry in sorted(entries.items()):
+            name = full_name.removeprefix("keyops.lifecycle.")
+            if kind == "role" or not (name.startswith("_") or name in internal):
+                documented[kind][name] = entry
     return documented
+
+
+def _list_internal_plugins(checkout: Path) -> set[str]:
+    """Return the names of the plugins that the manual calls internal."""
+    page = (checkout / "docs/reference/modules.md").read_text()
+    section = page.partition("## Internal plugins")[2]
+    return set(re.findall("`([a-z_]+)`", section))
 
 
 def _describe_agent_command(checkout: Path) -> dict:

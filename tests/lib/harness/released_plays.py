@@ -2,9 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Run a release's own Molecule scenarios and tests of plays against the working tree (tests/released/README.md).
+"""Run the last release's own Molecule scenarios and tests of plays against the working tree (tests/released/README.md).
 
-The run fails unless the failures are exactly the differences that tests/released/plays.yml lists for the release.
+The run fails unless the failures are exactly the differences that tests/released/plays.yml lists.
 """
 
 from __future__ import annotations
@@ -37,6 +37,7 @@ class Difference:
         corrects: The wrong result that the test expects.
         adds: Or else the new file, task or playbook for which the test leaves no room.
         reads: Or else the private task file, the names or number of tasks, or the wording that the test expects.
+        breaks: Or else what the test uses, and the porting guide replaces.
     """
 
     test: str
@@ -44,6 +45,11 @@ class Difference:
     corrects: str = ""
     adds: str = ""
     reads: str = ""
+    breaks: str = ""
+
+    @property
+    def reason(self) -> str:
+        return self.corrects or self.adds or self.reads or self.breaks
 
 
 @dataclass(frozen=True)
@@ -150,24 +156,23 @@ def _resolve_commit(release: str) -> str:
 
 def _print_summary(results: list[Result], differences: list[Difference], problems: list[str]) -> None:
     for difference in differences:
-        print(f"Listed difference: {difference.test}: {difference.corrects or difference.adds or difference.reads}")
+        print(f"Listed difference: {difference.test}: {difference.reason}")
     for problem in problems:
         print(f"\n{problem}")
     skipped = sum(result.is_skipped for result in results)
     print(f"\nTests and scenarios: {len(results)}. Skipped: {skipped}. Unexpected results: {len(problems)}.")
     if problems:
-        print(f"Restore the release's behaviour. If that was wrong, list it in {SETTINGS.relative_to(CHECKOUT)}.")
+        print(f"Restore the release's behaviour, or list the difference in {SETTINGS.relative_to(CHECKOUT)}.")
 
 
 def main() -> int:
     settings = yaml.safe_load(SETTINGS.read_text())
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--release", default=settings["last_release"], help="a commit or a tag")
     parser.add_argument("--jobs", type=int, default=2, help="how many scenarios or files run at a time")
     parser.add_argument("only", nargs="*", help="names of scenarios and files, such as hsm or test_limit")
     options = parser.parse_args()
 
-    commit = _resolve_commit(options.release)
+    commit = _resolve_commit(settings["last_release"])
     tree = CHECKOUT / ".build/plays" / commit
     release_tree.stop_hosts(tree)
     release_tree.write_files(commit, tree)
@@ -176,10 +181,10 @@ def main() -> int:
     names = options.only or settings["tests"]
     available = list_parts(tree, names)
     missing = ", ".join(name for name in names if name not in available)
-    if missing and (options.only or commit == settings["last_release"]):
+    if missing:
         sys.exit(f"{commit} has no scenario or file of tests with these names: {missing}")
     parts = [available[name] for name in options.only or available]
-    differences = [Difference(**entry) for entry in settings["differences"].get(commit, [])]
+    differences = [Difference(**entry) for entry in settings["differences"]]
     if options.only:
         differences = [entry for entry in differences if entry.test.partition("::")[0] in parts]
 

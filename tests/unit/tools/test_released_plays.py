@@ -59,11 +59,10 @@ def test_the_settings_name_the_last_recorded_release_and_explain_each_difference
     settings = yaml.safe_load(released_plays.SETTINGS.read_text())
     readme = released_plays.SETTINGS.with_name("README.md").read_text()
     assert settings["last_release"] == re.search(r"(\w{7}) is release", readme)[1]
-    for entries in settings["differences"].values():
-        for entry in entries:
-            difference = Difference(**entry)
-            reasons = [reason for reason in (difference.corrects, difference.adds, difference.reads) if reason]
-            assert difference.fails_with and len(reasons) == 1
+    for entry in settings["differences"]:
+        difference = Difference(**entry)
+        reasons = [difference.corrects, difference.adds, difference.reads, difference.breaks]
+        assert difference.fails_with and [reason for reason in reasons if reason] == [difference.reason]
 
 
 @pytest.mark.full

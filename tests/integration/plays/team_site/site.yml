@@ -2,7 +2,6 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-# A team's playbook, written for release 1.0.0. It must work unchanged with every later release.
 - name: Provision the hosts' keys
   ansible.builtin.import_playbook: keyops.lifecycle.provision
   when: manage_keys | default(true)

@@ -2,12 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""A team's site.yml for release 1.0.0 still works. KEYOPS_RELEASE may name a collections path with another release."""
+"""A team's site.yml imports the collection's playbooks, with tags, conditions and several vaults."""
 
 from __future__ import annotations
 
 import json
-import os
 import sqlite3
 import subprocess
 import sys
@@ -18,14 +17,12 @@ from faults import outside
 from issuers import authorities
 from plays import local_play, story
 
-SITE = local_play.CHECKOUT / "tests/released/site"
+SITE = Path(__file__).with_name("team_site")
 
 
 def run_site(directory: Path, *arguments: str) -> None:
     """Run site.yml with the variables in the directory, and assert that it succeeds."""
     environment = [f"XDG_STATE_HOME={directory}/controller"]
-    if release := os.environ.get("KEYOPS_RELEASE"):  # the test tools would load this checkout's code
-        environment += [f"ANSIBLE_COLLECTIONS_PATH={release}", "ANSIBLE_CALLBACK_PLUGINS=", "KEYOPS_PRELOAD="]
     command = [local_play.CHECKOUT / "tests/tools/with-env", "env", *environment, "ansible-playbook"]
     command += ["-i", SITE / "inventory.yml", SITE / "site.yml", "-e", "@variables.json", *arguments]
     done = subprocess.run(
