@@ -35,8 +35,13 @@ SINCE_1_4 = pytest.mark.parametrize("scenarios", _RELEASES_SINCE_1_4, indirect=T
 _RELEASES_SINCE_1_5 = sorted(set(_RELEASES_SINCE_1_4) - {"0221bc5"})
 #: Marks the tests of subjects that 1.4.0 did not have.
 SINCE_1_5 = pytest.mark.parametrize("scenarios", _RELEASES_SINCE_1_5, indirect=True)
+_RELEASES_SINCE_1_6 = sorted(set(_RELEASES_SINCE_1_5) - {"19c5962"})
 #: Marks the tests of subjects that 1.5.0 did not have.
-SINCE_1_6 = pytest.mark.parametrize("scenarios", sorted(set(_RELEASES_SINCE_1_5) - {"19c5962"}), indirect=True)
+SINCE_1_6 = pytest.mark.parametrize("scenarios", _RELEASES_SINCE_1_6, indirect=True)
+#: Marks the tests of subjects that 1.6.0 did not have.
+SINCE_1_7 = pytest.mark.parametrize("scenarios", sorted(set(_RELEASES_SINCE_1_6) - {"d16da9f"}), indirect=True)
+#: Marks the tests of subjects that no release after 1.7.0 has.
+ONLY_1_7 = pytest.mark.parametrize("scenarios", ["11b9bc5"], indirect=True)
 #: An object's ID on the token is a prefix of its key ID.
 ID_DIGITS = 40
 
@@ -63,8 +68,8 @@ class Recording:
     def advance_clock(self, days: int) -> None:
         self.now += datetime.timedelta(days=days)
 
-    def play(self, playbook: str, succeeds: bool = True, **variables: object) -> Outcome:
-        """Run a playbook in this process with the recorded inventory, and assert whether it succeeds."""
+    def try_play(self, playbook: str, **variables: object) -> Outcome:
+        """Run a playbook in this process with the recorded inventory."""
         inventory = self.directory / "inventory.json"
         site = Site(
             inventory,
@@ -73,7 +78,11 @@ class Recording:
             self.unreachable,
             token_environments=self.token_environments,
         )
-        outcome = playbooks.play(site, Run(playbook, variables))
+        return playbooks.play(site, Run(playbook, variables))
+
+    def play(self, playbook: str, succeeds: bool = True, **variables: object) -> Outcome:
+        """Run a playbook like ``try_play``, and assert whether it succeeds."""
+        outcome = self.try_play(playbook, **variables)
         assert outcome.succeeded == succeeds, outcome.message or outcome.screen
         return outcome
 

@@ -17,7 +17,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors impo
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme.order_delays import OrderDelays
 
-from .recordings import Load
+from .recordings import SINCE_1_7, Load
 
 
 def test_a_new_crl_keeps_an_imported_revocation_and_its_reason(load: Load) -> None:
@@ -65,6 +65,16 @@ def test_a_service_that_an_interrupted_restart_left_down_is_started_once(load: L
     assert nginx.state == "active"
     roles.serve(items)
     assert nginx.actions == ["restarted"]
+
+
+@SINCE_1_7
+@pytest.mark.parametrize(("invocation", "actions"), [("second", []), ("first", ["restarted"])])
+def test_a_stored_stamp_shows_whether_a_restart_has_happened(load: Load, invocation: str, actions: list[str]) -> None:
+    old = load("stamped-restart")
+    properties = {"InvocationID": invocation, "StateChangeTimestampMonotonic": "2"}
+    nginx = Service(load=lambda: "the certificate", properties=properties)
+    Roles(old.scene.machine("web1"), {"nginx": nginx}).serve(old.facts["hosts"]["web1"]["keyops_keys"])
+    assert nginx.actions == actions
 
 
 def test_an_acme_delay_applies_until_it_expires(load: Load) -> None:
