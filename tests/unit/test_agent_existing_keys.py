@@ -72,7 +72,7 @@ def test_an_agent_of_a_release_answers_a_letter(home, release):
 @pytest.fixture
 def anna(home):
     """An agent whose keys are from openssl. The program's directory has only her certificates."""
-    agent = story.make_agent(home / "pki", "anna", "EC:P-256", wrapping="RSA:2048")
+    agent = story.make_agent(home / "pki", "anna", "RSA:2048", wrapping="RSA:2048")
     directory = home / "keyops/anna"
     directory.mkdir(parents=True)
     for certificate in agent.folder.glob("*.pem"):

@@ -106,7 +106,7 @@ def case(scene: story.Scene) -> Case:
 def test_a_quorum_lifts_a_freeze_and_the_key_can_be_recovered(case: Case) -> None:
     request = "it was lost"
     (case.host.folder / "mail.key").unlink()
-    with pytest.raises(FrozenRefused, match="freeze_lift"):
+    with pytest.raises(FrozenRefused, match="keyops_unfreeze"):
         case.scene.ask(case.host, [case.key_id], reason=request)
     predicted = case.lift(0, check_mode=True)
     assert predicted["changed"] and predicted["results"][0]["signed_by"][0]["agents"] == []

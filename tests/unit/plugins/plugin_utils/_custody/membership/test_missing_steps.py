@@ -95,7 +95,7 @@ def test_a_successor_whose_statements_were_not_merged(office):
     case.leaving.hand_over(copy, case.berta)
     case.berta.take_over(copy, case.leaving)
     controller = office.scene.machine("controller")
-    assert "run merge" in read_remedy(case.complete())
+    assert "Run the playbook agents" in read_remedy(case.complete())
     controller.run("vault_merge", copy=str(copy))
     remedy = read_remedy(case.complete())
     assert "berta must take over" in remedy and "Run the playbook agents" in remedy
