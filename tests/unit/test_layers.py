@@ -342,7 +342,7 @@ NOTES_OF_STANDING = {
     r"paths\.(HOST_STATES|OWNER_STATES|DEPARTED_KEYS|REVOKED|REPORTED_REVOCATIONS|TAINTED_CAS|AFFECTED_CAS)": {
         "rare_objects",  # it only saves requests for these paths
     },
-    r"paths\.(ban|BANS)": {"rare_objects", "vault_facts", "vault_merge"},  # also for a finding, and a merge's plan
+    r"paths\.(ban|BANS)": {"rare_objects", "vault_merge"},  # also for a merge's plan
     r"departures\.read_states|decisions\.(read_holds|parse_hold)": set(),
     # Each of these answers has only some of the causes of a revocation.
     r"certificate_standing\.find_revoked_in_incidents": {"revocations", "tasks_issuer"},

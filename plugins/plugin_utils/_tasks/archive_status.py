@@ -10,7 +10,7 @@ import json
 import os
 from collections.abc import Mapping, Sequence
 
-from ...module_utils._base.errors import ObjectNotFound, OptionError, StateError, VaultForbidden
+from ...module_utils._base.errors import ObjectNotFound, OptionError, StateError
 from ...module_utils._base.fs import safe_files
 from ...module_utils._base.fs.draft_files import NewFile
 from ...module_utils._protocol import archive_status as protocol
@@ -46,6 +46,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         OptionError: There are archived keys but no recovery groups, or ``dest`` exists and is not a status file.
         ObjectNotFound: No key matches ``find``.
     """
+    task.vault.require_every_read()
     with task.vault.scanning(stores_contents=not task.check_mode):
         return _report(task)
 
@@ -55,35 +56,30 @@ def _report(task: ControllerTask[protocol.Options]) -> TaskResult:
     find = task.params["find"]
     dest = task.params["dest"]
     hosts = frozenset([*task.hosts, "localhost"])
-    try:
-        survey = read_survey(task.vault, task.params["recovery_groups"], hosts)
-        if survey.keys and not task.params["recovery_groups"]:
-            raise OptionError(
-                "recovery_groups: today's agents are unknown; set keyops_recovery_groups in the inventory"
-            )
-        matches, find_warnings = _find_keys(task, survey, find) if find else ([], [])
-        events, index = activity.read_events_and_index(task.vault)
-        histories = key_lookup.read_histories(task.vault, [match.key.key_id for match in matches])
-        delivered = deliveries.read(task.vault, survey.archives, events)
-        items = InventoryItems(task.list_key_locations, task.list_unchecked_keys)
-        certificates = certificate_states.read_report(task.vault, hosts, events, delivered.in_use, items)
-        volumes = volume_states.read_rows(task.vault, survey, hosts)
-        disks = volume_states.summarize(volumes)
-        open_steps = incident_steps.find(task.vault, survey, hosts, task.read_shared_keys)
-        status = status_data.read_status(
-            task.vault,
-            survey,
-            events,
-            hosts,
-            task.inventory,
-            certificates,
-            disks,
-            open_steps=open_steps,
-            delivered=delivered,
-            items=items,
-        )
-    except VaultForbidden as error:
-        raise type(error)(f"{error}. On a vault server, the status requires the duty auditor") from error
+    survey = read_survey(task.vault, task.params["recovery_groups"], hosts)
+    if survey.keys and not task.params["recovery_groups"]:
+        raise OptionError("recovery_groups: today's agents are unknown; set keyops_recovery_groups in the inventory")
+    matches, find_warnings = _find_keys(task, survey, find) if find else ([], [])
+    events, index = activity.read_events_and_index(task.vault)
+    histories = key_lookup.read_histories(task.vault, [match.key.key_id for match in matches])
+    delivered = deliveries.read(task.vault, survey.archives, events)
+    items = InventoryItems(task.list_key_locations, task.list_unchecked_keys)
+    certificates = certificate_states.read_report(task.vault, hosts, events, delivered.in_use, items)
+    volumes = volume_states.read_rows(task.vault, survey, hosts)
+    disks = volume_states.summarize(volumes)
+    open_steps = incident_steps.find(task.vault, survey, hosts, task.read_shared_keys)
+    status = status_data.read_status(
+        task.vault,
+        survey,
+        events,
+        hosts,
+        task.inventory,
+        certificates,
+        disks,
+        open_steps=open_steps,
+        delivered=delivered,
+        items=items,
+    )
     is_unchecked = not status["stale"] and not known_heads.has_evidence(task.vault)
     task.log.remember_head(event_log.read_head(task.vault))
     _store_index(task, index)

@@ -25,6 +25,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
     The result lists the keys that are absent, outdated or unusable in that copy.
     """
+    task.vault.require_every_read()
     certificate = parse_signer_certificate(task.params["certificate"], "certificate")
     content = safe_files.read_file(task.params["receipt"], 1024 * 1024)
     receipt = DepositReceipt.verify(content, certificate)

@@ -54,6 +54,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
     A destination that already has the same content is left unchanged.
     """
+    task.vault.require_every_read()
     group = task.params["group"]
     dest = task.params["dest"]
     if not os.path.isabs(dest):

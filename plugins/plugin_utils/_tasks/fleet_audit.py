@@ -15,7 +15,7 @@ from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass, replace
 from typing import Any
 
-from ...module_utils._base.errors import FormatError, OptionError, StateError, VaultForbidden
+from ...module_utils._base.errors import FormatError, OptionError, StateError
 from ...module_utils._base.formats import paths, periods, times
 from ...module_utils._base.formats.canonical import check_digest
 from ...module_utils._custody.sealing.agent_certificate import read_certificates
@@ -94,6 +94,8 @@ def run(task: _Task) -> TaskResult:
             be written.
         KeyopsError: An option or the policy is invalid, or the archive cannot be read.
     """
+    if task.vault:
+        task.vault.require_every_read()
     acknowledged = read_known_lost_heads(task.params["known_lost_heads"])
     directory = task.params["outcome_dir"]
     if directory is None:
@@ -385,23 +387,20 @@ def _read_status(
     if not groups:
         return None, ["whether today's agents can recover the archived keys: no host has keyops_recovery_groups"]
 
-    try:
-        survey = observed_vault.survey
-        if has_responded:  # This audit may have frozen keys since the vault was read.
-            survey = replace(read_survey(task.required_vault, groups, hosts), slot_notes=survey.slot_notes)
-        status = status_data.read_status(
-            task.required_vault,
-            survey,
-            observed_vault.events,
-            hosts,
-            task.inventory,
-            differences=observed_vault.differences,
-            open_steps=observed_vault.open_steps,
-            delivered=observed_vault.delivered,
-            items=InventoryItems(locations.get, task.list_unchecked_keys),
-        )
-    except VaultForbidden:
-        return None, ["agents' proofs, requests and deposits: this credential may not read them; use the auditor's"]
+    survey = observed_vault.survey
+    if has_responded:  # This audit may have frozen keys since the vault was read.
+        survey = replace(read_survey(task.required_vault, groups, hosts), slot_notes=survey.slot_notes)
+    status = status_data.read_status(
+        task.required_vault,
+        survey,
+        observed_vault.events,
+        hosts,
+        task.inventory,
+        differences=observed_vault.differences,
+        open_steps=observed_vault.open_steps,
+        delivered=observed_vault.delivered,
+        items=InventoryItems(locations.get, task.list_unchecked_keys),
+    )
     return status, []
 
 
@@ -411,10 +410,7 @@ def _note_unlisted_hosts(
     """Name the hosts that the inventory lacks. They are no finding, which could fail the audit."""
     if status:
         return unlisted_hosts.format_notes(status["unlisted_hosts"])
-    try:
-        return unlisted_hosts.format_notes(unlisted_hosts.read_rows(task.required_vault, observed_vault.survey, hosts))
-    except VaultForbidden:
-        return ["hosts that the inventory lacks: this credential may not list them; use the auditor's"]
+    return unlisted_hosts.format_notes(unlisted_hosts.read_rows(task.required_vault, observed_vault.survey, hosts))
 
 
 def _inspect_vault(task: _Task, hosts: tuple[HostSurvey, ...], settings: all_findings.AuditSettings) -> ObservedVault:

@@ -51,6 +51,7 @@ def run(task: ControllerTask[protocol.Options], find_policy: FindPolicy | None =
     Args:
         find_policy: Returns the policy of a host's keys; by default, the task's.
     """
+    task.vault.require_every_read()
     if (task.params["agent"] is None) == (task.params["group"] is None):
         raise OptionError("specify either agent (the departing agent) or group (the group that was reshared)")
     find_policy = find_policy or (lambda _host: task.policy)

@@ -184,6 +184,7 @@ def run(task: ControllerTask[protocol.Options], inventory: foreign_keys.Inventor
 
     Without ``inventory``, only the vault tells which keys hosts share.
     """
+    task.vault.require_every_read()
     inventory = inventory or foreign_keys.Inventory()
     params = task.params
     hosts = named_hosts.parse(params["host"], task.hosts)

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from itertools import islice
 
-from ...module_utils._base.errors import OptionError, VaultForbidden
+from ...module_utils._base.errors import OptionError
 from ...module_utils._base.formats import paths
 from ...module_utils._base.formats.record import Record, RecordedGroup, check_id
 from ...module_utils._custody.release import archived_certificates, revisions
@@ -129,7 +129,7 @@ def _find_registered(vault: Vault, key_ids: Iterable[str]) -> frozenset[str] | N
     """Return those of the key IDs that the key archive lists as signing keys, or None if reading that is denied."""
     try:
         return signing_register.find_registered(vault, key_ids)
-    except VaultForbidden:
+    except vault.tolerated_refusal:  # the restorer may not read the signing register
         return None
 
 

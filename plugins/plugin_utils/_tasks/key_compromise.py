@@ -104,6 +104,7 @@ def run(
         task = replace(task, vault=PredictedVault.of(task.vault))
     if params["departed_owner"]:
         return _run_departure(task, params["departed_owner"], owned, members)
+    task.vault.require_every_read()  # only a departure runs as the archiver
     build_roster(params["recovery_groups"])  # refuses invalid groups before anything changes
 
     step = params.get("_playbook_step")

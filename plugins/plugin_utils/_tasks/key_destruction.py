@@ -18,12 +18,11 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from ...module_utils._base.errors import OptionError, RequestExpired, VaultForbidden
+from ...module_utils._base.errors import OptionError, RequestExpired
 from ...module_utils._base.formats import paths
 from ...module_utils._base.formats.names import join_first
 from ...module_utils._base.formats.record import Record, check_id
 from ...module_utils._base.fs import safe_files
-from ...module_utils._base.remedy_rows import offer
 from ...module_utils._lifecycle.key_access.key_files import read_private_key
 from ...module_utils._pki.statements import decision_statement
 from ...module_utils._pki.statements.codec import Head
@@ -46,6 +45,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
     For archived keys, a signed certificate of destruction is written if the option ``certificate`` is set.
     """
+    task.vault.require_every_read()
     if task.check_mode:
         task = replace(task, vault=PredictedVault.of(task.vault))
     decision_id = check_id(task.params["decision_id"], "decision_id")
@@ -249,11 +249,7 @@ def _destroy(
 
 def _find_disk_keys_in_use(vault: Vault, revisions_by_key: Mapping[str, Sequence[Record]]) -> set[str]:
     """Return those of the keys that a volume depends on, unless their destruction has already begun."""
-    try:
-        key_ids = set(keys_in_use.find_among(vault, revisions_by_key))
-    except VaultForbidden as error:
-        remedy = offer("Have the server's administrator run the playbook vault again", "run", playbook="vault")
-        raise VaultForbidden(f"cannot check whether disk keys are in use: {error}. {remedy}") from error
+    key_ids = set(keys_in_use.find_among(vault, revisions_by_key))
     if key_ids:
         key_ids -= destroyed_archives.find_marked(vault, key_ids)
     return key_ids

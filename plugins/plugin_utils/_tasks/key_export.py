@@ -29,7 +29,6 @@ from ...module_utils._base.errors import (
     OptionError,
     PolicyRefused,
     UsageConflictRefused,
-    VaultForbidden,
 )
 from ...module_utils._base.formats import canonical, paths, times
 from ...module_utils._base.formats.canonical import check_digest
@@ -386,10 +385,7 @@ def _record_exports(
     if not unrecorded:
         return
     key_ids = {key_id for export in unrecorded for key_id in export["key_ids"]}
-    try:
-        certificates_in_use.record_export(task.required_vault, task.host, key_ids)
-    except VaultForbidden as error:
-        task.warn(f"the CAs of the exported certificates were not noted; use the archiver's credential: {error}")
+    certificates_in_use.record_export(task.required_vault, task.host, key_ids)
     owners = {row["dest"]: row["key_owner"] for row in result["results"]}
     exports_by_owner: dict[str, list[protocol.UnrecordedExport]] = {}
     for export in unrecorded:

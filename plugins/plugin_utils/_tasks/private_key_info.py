@@ -15,7 +15,6 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import islice
 
-from ...module_utils._base.errors import VaultForbidden
 from ...module_utils._pki.keys import key_patterns
 from ...module_utils._pki.keys.key_patterns import KeyPattern
 from ...module_utils._protocol import private_key_info as protocol
@@ -114,10 +113,7 @@ def _list_undeclared_files(task: _Task) -> list[str]:
     if task.vault is None:
         return []
     named = [KeyPattern.of_item(item) or item["key"] for item in task.params.get("keys") or ()]
-    try:
-        return [key.file for key in undeclared_keys.read(task.vault, task.host, named) if key.file]
-    except VaultForbidden:  # the audit reports that its credential lacks this right
-        return []
+    return [key.file for key in undeclared_keys.read(task.vault, task.host, named) if key.file]
 
 
 def _mark_incomplete(result: TaskResult, omissions: list[str]) -> None:

@@ -19,7 +19,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from ...module_utils._base.errors import OptionError, PolicyRefused, VaultForbidden
+from ...module_utils._base.errors import OptionError, PolicyRefused
 from ...module_utils._base.formats import times
 from ...module_utils._base.formats.names import escape_controls
 from ...module_utils._base.locations.location import KeyLocation
@@ -145,7 +145,7 @@ def _run_for_keys(
 
     certificates = {**connection.certificates, **outcome.certified.installed}
     warnings = _warn_of_due_certificates(task, connection.certificates, outcome, ahead)  # 3
-    warnings += _record_managed_keys(task)
+    _record_managed_keys(task)
     warnings += _record_observations(task, provisioned, certificates, owned)
     warnings += compare_addresses(task, [*task.params["generate"], *task.params["certify"]])
     warnings += _warn_of_clones(task, outcome, certificates)
@@ -300,22 +300,15 @@ def _warn_of_due_certificates(
     return warnings
 
 
-def _record_managed_keys(task: _Task) -> list[str]:
-    """Note in the vault which keys have certificates on this host; return a warning if that is forbidden."""
+def _record_managed_keys(task: _Task) -> None:
+    """Note in the vault which keys have certificates on this host."""
     if task.vault is None or task.check_mode:
-        return []
+        return
     certificate_paths = {}
     for key, path in first_pass.list_certificate_paths(task.params["generate"]).items():
         if not KeyLocation.parse(key).is_successor:  # a successor that the user's own tasks prepare
             certificate_paths[key] = path
-    try:
-        managed_keys.record(task.vault, task.host, certificate_paths)
-    except VaultForbidden:
-        return [
-            f"this credential may not note in the vault which keys are managed, so {ROTATE.name} cannot warn of those "
-            "that the inventory lacks: run the playbook keyops.lifecycle.vault again, which gives it the right"
-        ]
-    return []
+    managed_keys.record(task.vault, task.host, certificate_paths)
 
 
 def _record_observations(

@@ -80,6 +80,7 @@ def run(task: ControllerTask[protocol.Options], find_policy: FindPolicy | None =
     Args:
         find_policy: Returns the policy of a host's keys; by default, the task's.
     """
+    task.vault.require_every_read()
     group_options = task.params["recovery_groups"] or []
     parsed_groups = parse_groups(group_options, task.params["minimum_threshold"], None)
     groups = [DesiredGroup(group, option) for group, option in zip(parsed_groups, group_options)]

@@ -35,6 +35,7 @@ _PROGRESS_INTERVAL = 5000
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Add post-quantum encryption to the stored secret shares of all recovery agents who have an ML-KEM certificate."""
+    task.vault.require_every_read()
     options = task.params["recovery_groups"] or []
     groups = parse_groups(options, task.params["minimum_threshold"], None)
     recipients, warnings = stored_shares.read_recipients(options, groups, None)

@@ -58,6 +58,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     The options ``accept_rollback`` and ``accept_new_vault`` also log the operator's consent to use a vault that was
     reset to an earlier state, or that replaces another one. That is skipped if an object of the copy was rejected.
     """
+    task.vault.require_every_read()
     copy_path = task.params["copy"]
     reasons = _read_reasons(task.params)
     dismissals = task.params["dismiss_bans"]

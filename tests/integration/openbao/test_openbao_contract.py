@@ -24,6 +24,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.serv
 
 #: What somebody may do who may do everything but change or remove: the server then answers a second create with 403.
 _CREATE_ONLY = """
+path "{mount}/config" {{ capabilities = ["read"] }}
 path "{mount}/data/*" {{ capabilities = ["create", "read"] }}
 path "{mount}/metadata/*" {{ capabilities = ["read", "list"] }}
 path "{mount}/destroy/*" {{ capabilities = ["update"] }}

@@ -119,7 +119,7 @@ def test_each_playbook_needs_only_the_login_of_its_duty(team: Team) -> None:
 
 
 def check_writers_of_incidents(team: Team) -> None:
-    """Check who can ban a key and record a host's state, also under the policy of 1.5.0."""
+    """Check who can ban a key and record a host's state."""
     server = {**team.root, "mount": "keyops", "auth_method": "token", "validate_certs": True}
     server |= {"connections": 4, "timeout": 300}
     key_id = "5" * 64
@@ -136,15 +136,9 @@ def check_writers_of_incidents(team: Team) -> None:
             with pytest.raises(VaultForbidden, match="keyops_officer_vault"):
                 host_states.add(vault, "web1", host_states.REBUILT, "done")
 
-        path = "sys/policies/acl/keyops-archiver"
-        policy = team.cluster.root("GET", path)["data"]["policy"]
-        team.cluster.root("PUT", path, {"policy": re.sub(r'path "\S+/(host|ban|person)/\S+" {[^}]+}', "", policy)})
-        host_states.add(archiver, "web1", host_states.REBUILT, "done")
-        assert standing.read_host(auditor, "web1").is_rebuilt
-
 
 def check_release_of_disk_key(team: Team) -> None:
-    """Check that an archiver sees what a restorer has recovered, and gets a remedy under the policy of 1.0.0."""
+    """Check that an archiver sees what a restorer has recovered, and gets a remedy if its policy lacks that."""
     server = {**team.root, "mount": "keyops", "auth_method": "token", "validate_certs": True}
     server |= {"connections": 4, "timeout": 300}
     archiver = {**server, "token": log_in(team.cluster, "keyops-archiver")}
@@ -167,7 +161,7 @@ def check_release_of_disk_key(team: Team) -> None:
     path = "sys/policies/acl/keyops-archiver"
     policy = team.cluster.root("GET", path)["data"]["policy"]
     team.cluster.root("PUT", path, {"policy": re.sub(r'path "\S+/(requests|approvals)/\S+" {[^}]+}', "", policy)})
-    with pytest.raises(VaultForbidden, match="run the playbook vault again"):
+    with pytest.raises(VaultForbidden, match="run the playbook vault"):
         find_released()
 
 

@@ -38,16 +38,6 @@ pytestmark = pytest.mark.full
 
 
 _TEMPLATES = Path(__file__).parents[3] / "roles/vault/templates"
-#: With this policy, every call reads all records, because it may not read the notes about key locations.
-_ARCHIVER_WITHOUT_NOTES = """
-path "{mount}/data/records/*" {{ capabilities = ["create", "read"] }}
-path "{mount}/data/events/*" {{ capabilities = ["create", "read"] }}
-path "{mount}/data/signing/*" {{ capabilities = ["create", "read"] }}
-path "{mount}/data/freezes/*" {{ capabilities = ["create", "read"] }}
-path "{mount}/data/sealed/*" {{ capabilities = ["create"] }}
-path "{mount}/data/shares/*" {{ capabilities = ["create"] }}
-path "{mount}/metadata/*" {{ capabilities = ["read", "list"] }}
-"""
 
 _DEFAULTS = {"validate_certs": True, "auth_method": "token", "connections": 4, "timeout": 300}
 
@@ -136,12 +126,6 @@ def _repeat(
         if number >= least and (until(errors) or time.monotonic() > deadline):
             break
     return errors
-
-
-def test_an_outdated_policy_still_archives(cluster: FaultyCluster, runs: Runs) -> None:
-    token = cluster.token("outdated", _ARCHIVER_WITHOUT_NOTES.format(mount=_MOUNT))
-    runs.options = lambda: _options(cluster, token=token)
-    assert not any(batch.error for batch in runs.run(nullcontext, (0, 0)))
 
 
 def test_lost_answers(cluster: FaultyCluster, runs: Runs) -> None:

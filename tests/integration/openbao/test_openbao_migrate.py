@@ -44,6 +44,7 @@ MANY = 200
 
 #: The duty ``migrator`` (role vault), with the right to destroy.
 POLICY = """
+path "keyops/config" { capabilities = ["read"] }
 path "keyops/data/*" { capabilities = ["create", "read"] }
 path "keyops/metadata/*" { capabilities = ["read", "list"] }
 path "keyops/destroy/*" { capabilities = ["update"] }

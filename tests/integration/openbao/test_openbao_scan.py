@@ -28,7 +28,8 @@ OBJECTS = [
     "places/h/1",
 ]
 QUESTIONS = [*OBJECTS, "records/z/1", "records/a/3", "sealed/9", "holds/a/1", paths.event(8)]
-OLD_POLICY = """
+WITHOUT_SCANS = """
+path "{mount}/config" {{ capabilities = ["read"] }}
 path "{mount}/data/*" {{ capabilities = ["create", "read"] }}
 path "{mount}/metadata/*" {{ capabilities = ["read", "list"] }}
 """
@@ -125,7 +126,7 @@ def test_damage_is_noticed_with_a_warm_cache(site):
 
 
 def test_a_policy_without_scans_costs_one_request(cluster, site):
-    token = cluster.token(site.mount, OLD_POLICY.format(mount=site.mount))
+    token = cluster.token(site.mount, WITHOUT_SCANS.format(mount=site.mount))
 
     answers = ask_with_scan(site, token)
 
@@ -136,7 +137,7 @@ def test_a_policy_without_scans_costs_one_request(cluster, site):
 def test_a_prefix_that_may_not_be_scanned_is_asked_as_usual(cluster, site):
     scans = [SCAN.format(mount=site.mount, prefix=prefix) for prefix in ("events/", "records/", "shares/")]
     refusal = f'path "{site.mount}/detailed-metadata/shares/b/*" {{ capabilities = ["deny"] }}'
-    token = cluster.token(site.mount, "".join([OLD_POLICY.format(mount=site.mount), *scans, refusal]))
+    token = cluster.token(site.mount, "".join([WITHOUT_SCANS.format(mount=site.mount), *scans, refusal]))
 
     answers = ask_with_scan(site, token)
 

@@ -39,7 +39,7 @@ def list_scans(requests: list[str]) -> list[str]:
 
 @contextlib.contextmanager
 def forbid_scans(cluster: Cluster, duty: str) -> Iterator[None]:
-    """Give a duty its policy of release 1.6.0, which lacks the stanzas for scans."""
+    """Remove the stanzas for scans from a duty's policy, as on a server without scans."""
     path = f"sys/policies/acl/keyops-{duty}"
     policy = cluster.root("GET", path)["data"]["policy"]
     cluster.root("PUT", path, {"policy": re.sub(r'path "\S+/detailed-metadata/\S+" {[^}]+}', "", policy)})

@@ -207,7 +207,7 @@ def freeze(key_id: str, number: int) -> str:
     return f"freezes/{key_id}/{number}"
 
 
-# The following objects are under freezes/ and signing/, which the policies of existing vault servers already cover.
+# The following objects are under freezes/ and signing/, where archivers and auditors may write notes.
 
 
 def ban(key_id: str) -> str:

@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import TypedDict, cast
 
-from ....module_utils._base.errors import FormatError, RecoveryError, VaultForbidden, VaultUnavailable
+from ....module_utils._base.errors import FormatError, RecoveryError, VaultUnavailable
 from ....module_utils._base.formats import canonical, paths
 from ....module_utils._base.remedy_rows import offer
 from ....module_utils._pki.statements.letter_statement import DONE, STEPS, Letter, LetterAnswer, Mailbox, verify_answer
@@ -176,7 +176,7 @@ def amend(vault: Vault, added: Collection[str], removed: Collection[str]) -> boo
 def _find_latest_number(vault: Vault) -> int:
     try:
         listed = set(vault.list(paths.MAILBOXES))
-    except VaultForbidden:  # the duty restorer may only probe
+    except vault.tolerated_refusal:  # the duty restorer may only probe
         return numbered.find_ends(vault, lambda _name, number: paths.mailbox(number), [""])[""]
 
     number = 0

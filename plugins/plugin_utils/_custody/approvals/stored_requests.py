@@ -9,7 +9,7 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Iterator
 
-from ....module_utils._base.errors import BannedRefused, FormatError, HostRefused, ObjectNotFound, VaultForbidden
+from ....module_utils._base.errors import BannedRefused, FormatError, HostRefused, ObjectNotFound
 from ....module_utils._base.formats import paths
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.remedy_rows import offer
@@ -51,10 +51,10 @@ def read_key_ids(envelope: bytes, request_id: str) -> list[str]:
 
 
 def read_destinations(vault: Vault, request_id: str) -> dict[str, str]:
-    """Return the destinations in an unverified recovery request by key ID; none if the credential may not read it."""
+    """Return the destinations in an unverified recovery request by key ID; none if the duty may not read it."""
     try:
         envelope = read(vault, request_id)
-    except VaultForbidden:
+    except vault.tolerated_refusal:  # the archiver may not read requests
         return {}
     with _add_request_id_to_errors(request_id):
         request = RecoveryRequest.read_unverified(envelope)
@@ -68,7 +68,7 @@ def can_continue(vault: Vault, request_id: str) -> bool:
     """
     try:
         require_eligible_requester(vault, read(vault, request_id))
-    except VaultForbidden:
+    except vault.tolerated_refusal:  # the archiver may not read requests
         return True  # only a credential that may recover keys can tell
     except (ObjectNotFound, HostRefused, BannedRefused):
         return False

@@ -124,7 +124,7 @@ def find_retired_agents(vault: Vault, all_revisions: RevisionsByKey) -> dict[str
 
     try:
         stored = stored_shares.find(vault, all_paths)
-    except VaultForbidden:
+    except vault.tolerated_refusal:  # an agent sees only their own shares
         return {}  # a recovery by former agents still causes a warning
 
     retired: dict[str, set[str]] = {}

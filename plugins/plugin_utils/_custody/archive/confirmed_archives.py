@@ -14,7 +14,6 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 
-from ....module_utils._base.errors import VaultForbidden
 from ....module_utils._base.formats import canonical, paths
 from ....module_utils._base.formats.record import Record
 from ....module_utils._custody.release import revisions
@@ -82,7 +81,7 @@ def _list_confirmed(vault: Vault, usable: Iterable[records.RevisionOrProblem]) -
     try:
         objects = stored_shares.read(vault, object_paths[:1])  # alone, because a server refuses each path separately
         objects.update(stored_shares.read(vault, set(object_paths) - objects.keys()))
-    except VaultForbidden:
+    except vault.tolerated_refusal:  # the archiver may not read ciphertext
         # A vault policy that keeps archivers from reading these objects also keeps everyone from changing them.
         return list(records.list_intact(vault, candidates))
 

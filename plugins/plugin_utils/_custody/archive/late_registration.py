@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 
-from ....module_utils._base.errors import AlgorithmUnavailable, VaultForbidden, VaultMoved, VaultReadOnly
+from ....module_utils._base.errors import AlgorithmUnavailable, VaultMoved, VaultReadOnly
 from ....module_utils._base.formats import canonical, times
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._protocol.key_archive import SigningKeyFacts
@@ -39,7 +39,7 @@ def register(host: ManagedHost, keys: Sequence[SigningKeyFacts], proofs: Mapping
     entries = [_build_entry(host.name, key, proofs[key["key_id"]]) for key in keys if key["key_id"] in proofs]
     try:
         signing_register.register_and_log(host.required_vault, host.log, entries)
-    except (AlgorithmUnavailable, VaultForbidden, VaultMoved, VaultReadOnly) as error:
+    except (AlgorithmUnavailable, VaultMoved, VaultReadOnly) as error:
         return [explain_unregistered(key["key"], str(error)) for key in keys]
     signing_conflicts.require_not_archived(
         host.required_vault, host.log, {entry.key_id: entry.public_key for entry in entries}

@@ -18,7 +18,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import TypedDict, final
 
-from ....module_utils._base.errors import FormatError, KeyLost, OptionError, StateError, VaultForbidden
+from ....module_utils._base.errors import FormatError, KeyLost, OptionError, StateError
 from ....module_utils._base.formats import age_locations
 from ....module_utils._base.formats.canonical import check_digest
 from ....module_utils._base.formats.record import Record
@@ -35,11 +35,6 @@ from ..._state.ledger.commands import format_command, format_variable, format_va
 from ..._state.ledger.records import ValidRevisions
 from ..._state.log import known_heads
 from ..._state.vault.contract import Vault
-
-FORBIDDEN_WARNING = (
-    "this credential may not note in the vault where keys belong, so finding lost keys takes longer: run the "
-    "playbook keyops.lifecycle.vault again, which gives it the right"
-)
 
 _REPLACEMENT = "'lost: replace' in keyops_keys generates a new key"
 _FINISH_IN_THIS_PLAY = (
@@ -219,21 +214,17 @@ def find_reserved(
     return {location: key_ids.get(location, "") for location in unique}
 
 
-def record_locations(vault: Vault, host: str, keys: Mapping[str, str], previous: ExpectedKeys) -> list[str]:
+def record_locations(vault: Vault, host: str, keys: Mapping[str, str], previous: ExpectedKeys) -> None:
     """Record in the vault which key ID is now expected at each path or PKCS#11 URI of a host.
 
-    Only differences from ``previous`` are written. Return a warning if the vault credential may not write them.
+    Only differences from ``previous`` are written.
     """
     changes = dict(keys)
     for location, key_id in keys.items():
         noted = previous.noted_at.get(location)
         if not key_id and noted and noted != location_notes.normalize(location):
             changes[noted] = ""
-    try:
-        location_notes.record_changes(vault, host, changes, previous.on_host)
-    except VaultForbidden:
-        return [FORBIDDEN_WARNING]
-    return []
+    location_notes.record_changes(vault, host, changes, previous.on_host)
 
 
 def fail_if_any(

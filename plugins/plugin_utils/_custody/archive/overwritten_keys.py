@@ -9,10 +9,8 @@ The new key stays in use and is archived. The former key is recovered under the 
 
 from __future__ import annotations
 
-import contextlib
 from collections.abc import Mapping, Sequence
 
-from ....module_utils._base.errors import VaultForbidden
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.formats.record import Record
 from ....module_utils._base.locations.location import KeyLocation
@@ -39,8 +37,7 @@ def list_warnings(host: ManagedHost, found: Mapping[str, str], gone: Mapping[str
     overwritten = [key for key in overwrites.find(vault, {host.name: found})[host.name] if key.former_id in former_ids]
     revisions = records.read_valid(vault, [key_id for key in overwritten for key_id in (key.former_id, key.new_id)])
     if any(revisions[key.new_id] for key in overwritten):  # only an archived key can have been recovered
-        with contextlib.suppress(VaultForbidden):  # without the log, a recovery is warned of too
-            overwritten = overwrites.exclude_recoveries(overwritten, host.name, event_log.verify(vault).events)
+        overwritten = overwrites.exclude_recoveries(overwritten, host.name, event_log.verify(vault).events)
 
     warnings = []
     for key in overwritten:
@@ -63,14 +60,3 @@ def offer_recovery(overwrite: Overwrite, revisions: Sequence[Record], host: str,
         f"If its data is not needed, set 'lost: replace' in its item for one run of {PROVISION.name}. "
         f"To get the former key back next to the new one, {request}"
     )
-
-
-def give_up(host: ManagedHost, found: Mapping[str, str]) -> list[str]:
-    """Give up the overwritten keys of these locations, which have the keys in ``found``; return warnings."""
-    if not found:
-        return []
-    try:
-        overwrites.give_up(host.required_vault, host.name, found)
-    except VaultForbidden:
-        return [lost_keys.FORBIDDEN_WARNING]
-    return []

@@ -21,17 +21,17 @@ def record_moves(vault: Vault, host: str, destinations: Mapping[str, str], decla
 
     ``destinations`` has the locations by key ID. One at which another key is expected is left alone.
     """
+    if not declared or not location_notes.has_notes(vault):
+        return
+    expected = location_notes.find_expected(vault, host)
+    taken = spellings.match(destinations.values(), expected)
+    moves = {}
+    for earlier, key_id in expected.items():
+        destination = destinations.get(key_id)
+        if destination is None or destination in taken:
+            continue
+        if expected_locations.is_declared_move(earlier, destination, declared):
+            moves[destination] = key_id
     # The duty restorer may not write these notes. The host's receipt then serves until the next archive.
     with contextlib.suppress(VaultForbidden):
-        if not declared or not location_notes.has_notes(vault):
-            return
-        expected = location_notes.find_expected(vault, host)
-        taken = spellings.match(destinations.values(), expected)
-        moves = {}
-        for earlier, key_id in expected.items():
-            destination = destinations.get(key_id)
-            if destination is None or destination in taken:
-                continue
-            if expected_locations.is_declared_move(earlier, destination, declared):
-                moves[destination] = key_id
         location_notes.record_changes(vault, host, moves, expected)

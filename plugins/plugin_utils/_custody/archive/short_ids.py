@@ -14,7 +14,7 @@ import datetime
 import re
 from collections.abc import Collection
 
-from ....module_utils._base.errors import ObjectNotFound, OptionError, VaultForbidden
+from ....module_utils._base.errors import ObjectNotFound, OptionError
 from ....module_utils._base.formats import paths, times
 from ....module_utils._base.formats.record import check_id
 from ....module_utils._base.remedy_rows import offer
@@ -64,7 +64,7 @@ def expand_request_id(vault: Vault, value: str) -> str:
         return check_id(value, "request_id")
     try:
         request_ids = _list_ids(vault, paths.REQUESTS, digits)
-    except VaultForbidden:  # the duty restorer
+    except vault.tolerated_refusal:  # the restorer may not list requests
         request_ids = _find_logged_requests(vault, digits)
     return _choose(request_ids, digits, "request_id", "recovery request")
 
@@ -88,8 +88,8 @@ def find_key_ids(vault: Vault, value: str) -> set[str]:
     for prefix in (paths.RECORDS, paths.SIGNING):
         try:
             key_ids |= _list_ids(vault, prefix, digits)
-        except VaultForbidden:
-            continue  # the duty restorer has nothing to do with signing keys, and may not list them
+        except vault.tolerated_refusal:  # the restorer has nothing to do with signing keys, and may not list them
+            continue
     return key_ids
 
 

@@ -11,7 +11,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import islice
 
-from ....module_utils._base.errors import FormatError, VaultForbidden
+from ....module_utils._base.errors import FormatError
 from ....module_utils._base.formats import canonical, paths
 from ....module_utils._base.formats.record import Record
 from ....module_utils._pki.statements.deposit_statement import DepositReceipt
@@ -97,11 +97,8 @@ def read_received(vault: Vault, groups: Iterable[str]) -> list[Deposit]:
     ``groups`` are the names of the third parties' groups of recovery agents. Signatures are not checked here, because
     the module deposit_receipt verified them before storing the receipts.
     """
-    try:
-        group_hashes = [hash_group(name) for name in sorted(groups)]
-        stored = numbered.read(vault, paths.deposit_receipt, group_hashes)
-    except VaultForbidden:
-        return []  # a server with the policies of an earlier release has no deposits
+    group_hashes = [hash_group(name) for name in sorted(groups)]
+    stored = numbered.read(vault, paths.deposit_receipt, group_hashes)
 
     newest: dict[str, DepositReceipt] = {}
     for group_hash, envelopes in stored.items():

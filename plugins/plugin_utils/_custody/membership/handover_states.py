@@ -16,7 +16,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Sequence
 
-from ....module_utils._base.errors import OptionError, VaultForbidden
+from ....module_utils._base.errors import OptionError
 from ....module_utils._custody.sealing import agent_certificate
 from ....module_utils._pki.keys.identity import key_id_of_certificate
 from ....module_utils._pki.statements.letter_statement import DECLINED
@@ -41,7 +41,7 @@ def read(vault: Vault, agent_ids: Collection[str]) -> dict[str, HandoverState]:
     stored = handover_notes.read(vault, agent_ids)
     try:
         letters = mailbox.read_outstanding(vault)
-    except VaultForbidden:
+    except vault.tolerated_refusal:  # the archiver may not read letters
         return stored
 
     states = {}

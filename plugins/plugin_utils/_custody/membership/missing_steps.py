@@ -12,7 +12,7 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Collection, Iterable, Iterator, Mapping
 
-from ....module_utils._base.errors import FormatError, VaultForbidden
+from ....module_utils._base.errors import FormatError
 from ....module_utils._base.formats import paths
 from ....module_utils._custody.membership.successions import GroupRef, StatementKey
 from ....module_utils._pki.statements.handover_statement import Handover
@@ -67,10 +67,7 @@ def explain_agent(
         successor_ids: The IDs of all agents in ``recovery_groups``.
         missing: The module's results for the archive records that still have the departing agent.
     """
-    try:
-        statements = _select_by_departing_agent(_walk_statements(vault), departing_ids)
-    except VaultForbidden:  # the server policies of an earlier release do not allow listing these statements
-        return _REPEAT_ADVICE
+    statements = _select_by_departing_agent(_walk_statements(vault), departing_ids)
 
     key_ids = {row["key_id"] for row in missing}
     has_known_successor = False
@@ -148,10 +145,7 @@ def read_signed_statements(vault: Vault, statement_keys: Iterable[StatementKey])
 
 def has_successor(vault: Vault, agent_ids: Collection[str]) -> bool:
     """Return whether any signed statement in the vault names a replacement for one of these recovery agents."""
-    try:
-        return any(handover.agent_id in agent_ids for _signer_id, handover in _walk_statements(vault))
-    except VaultForbidden:  # as in explain_agent
-        return False
+    return any(handover.agent_id in agent_ids for _signer_id, handover in _walk_statements(vault))
 
 
 def _walk_statements(vault: Vault) -> Iterator[tuple[str, Handover]]:

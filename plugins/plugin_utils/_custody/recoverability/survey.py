@@ -12,7 +12,6 @@ from functools import cached_property
 from itertools import islice
 from typing import Any
 
-from ....module_utils._base.errors import VaultForbidden
 from ....module_utils._base.formats import canonical
 from ....module_utils._base.formats.record import Record
 from ..._state.ledger import (
@@ -229,7 +228,7 @@ class _ArchiveReader:
         frozen, ever_frozen = freeze_standing.find_frozen_now_and_ever(
             self._vault, self._marks.select_frozen(entries), entries
         )
-        held = self._find_held(self._marks.select_held(entries))
+        held = decisions.find_held(self._vault, self._marks.select_held(entries))
         marked = self._marks.select_destroyed(entries)
         destroyed = destroyed_archives.find(self._vault, marked)
         destruction_decisions = decisions.find_approved_for_destruction(self._vault, set(marked) - destroyed)
@@ -248,13 +247,6 @@ class _ArchiveReader:
                 write_off=written_off.get(key_id),
                 was_frozen=key_id in ever_frozen,
             )
-
-    def _find_held(self, key_ids: Collection[str]) -> Mapping[str, list[str]]:
-        """Return, by key ID, the reasons of the legal holds that are in force."""
-        try:
-            return decisions.find_held(self._vault, key_ids)
-        except VaultForbidden:
-            return {}  # a server with the policies of an earlier release has no holds
 
     def _find_intact(self, parts: frozenset[str]) -> frozenset[str]:
         """Return which of these vault paths of encrypted keys and secret shares exist and are not known to be damaged.

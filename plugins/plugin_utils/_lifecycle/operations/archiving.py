@@ -35,7 +35,7 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
-from ....module_utils._base.errors import OptionError, RecoveryGroupError, VaultForbidden
+from ....module_utils._base.errors import OptionError, RecoveryGroupError
 from ....module_utils._base.formats import canonical, key_file_formats, times
 from ....module_utils._base.formats.record import Record
 from ....module_utils._base.locations.location import KeyLocation
@@ -363,12 +363,12 @@ def _write(job: Archiving, facts: _Facts, plan: TaskPlan, event_detail: str) -> 
         indexes = [decision.index for decision in batch if job.items[decision.index].get("_matched_by")]
         matches = [unrecorded.pop(index) for index in indexes if index in unrecorded]
         key_ids = {new_archives.get_location(decision.row): decision.key_id for decision in matches}
-        warnings.extend(lost_keys.record_locations(host.required_vault, host.name, key_ids, facts.expected))
+        lost_keys.record_locations(host.required_vault, host.name, key_ids, facts.expected)
 
     written = _store_archives(job, facts.agents, plan.to_seal, event_detail, opened, record_matches)  # 3 to 6
     located = list(unrecorded.values())
-    record_warnings = _record_locations(host, located, facts.in_vault, facts.expected)  # 7
-    return written, [*record_warnings, *(warning for warning in warnings if warning not in record_warnings)]
+    _record_locations(host, located, facts.in_vault, facts.expected)  # 7
+    return written, warnings
 
 
 def _add_age_recipients(
@@ -447,12 +447,13 @@ def _find_being_destroyed(
     Only keys that are due to be archived again are looked up, so that other runs need no further requests.
     """
     due_ids = [decision.key_id for decision in list_to_seal(decisions) if vault_facts.list_valid(decision.key_id)]
-    marked = destroyed_archives.find_marked(job.host.required_vault, [*due_ids, *job.certified_ids])
+    vault = job.host.required_vault
+    marked = destroyed_archives.find_marked(vault, [*due_ids, *job.certified_ids])
     if not marked:
         return frozenset()
     try:
-        return frozenset(find_approved_for_destruction(job.host.required_vault, marked))
-    except VaultForbidden:
+        return frozenset(find_approved_for_destruction(vault, marked))
+    except vault.tolerated_refusal:
         # An archiver cannot read whether a hold has stopped the destruction, and a held key must stay recoverable.
         return frozenset()
 
@@ -496,8 +497,8 @@ def _record_locations(
     located: Sequence[ArchiveDecision],
     vault_facts: KeysInVault,
     expected: lost_keys.ExpectedKeys,
-) -> list[str]:
-    """Record in the vault that the archived keys are expected at their locations on this host; return warnings."""
+) -> None:
+    """Record in the vault that the archived keys are expected at their locations on this host."""
     key_ids_by_location = {new_archives.get_location(decision.row): decision.key_id for decision in located}
 
     token_users.record(host.vault, host.name, key_ids_by_location)
@@ -505,13 +506,10 @@ def _record_locations(
     # A key that this run has sealed or revised has a record that names this host.
     unchanged_ids = [decision.key_id for decision in located if decision.state == "archived"]
     revisions_by_key = {key_id: vault_facts.list_valid(key_id) for key_id in unchanged_ids}
-    try:
-        key_holders.record_holder(host.required_vault, host.name, revisions_by_key)
-        if len(unchanged_ids) < len(located):  # a run that archives nothing stays cheap
-            _index_hosts(host)
-    except VaultForbidden:
-        return [lost_keys.FORBIDDEN_WARNING]
-    return lost_keys.record_locations(host.required_vault, host.name, key_ids_by_location, expected)
+    key_holders.record_holder(host.required_vault, host.name, revisions_by_key)
+    if len(unchanged_ids) < len(located):  # a run that archives nothing stays cheap
+        _index_hosts(host)
+    lost_keys.record_locations(host.required_vault, host.name, key_ids_by_location, expected)
 
 
 def _index_hosts(host: ManagedHost) -> None:

@@ -47,9 +47,9 @@ from ..._ansible.failures import Failure
 from ..._ansible.host_reply import HostReply, add_warnings, explain_malformed_reply
 from ..._ansible.managed_host import KeyJob, ManagedHost, Placement
 from ..._ansible.outcomes import Outcome
-from ..._custody.archive import displaced_keys, layered_archives, lost_keys, overwritten_keys
+from ..._custody.archive import displaced_keys, layered_archives, lost_keys
 from ..._custody.membership import absence_recording
-from ..._state.ledger import replaced_keys, signing_register, standing
+from ..._state.ledger import overwrites, replaced_keys, signing_register, standing
 from ..._state.ledger.commands import format_rotation_option
 from ..._state.ledger.entries import key_notes, observed_keys, token_users
 from ..._state.ledger.known_roots import KnownRoot
@@ -217,10 +217,12 @@ def _record_changes(
     host = job.host
     _write_event(host, rows, expected)
     locations = generation_plans.plan_locations(job.items, rows, findings, expected.on_host)
-    warnings = lost_keys.record_locations(host.required_vault, host.name, locations, expected)
-    warnings += overwritten_keys.give_up(host, generation_plans.select_accepted_losses(job.items, findings))
+    lost_keys.record_locations(host.required_vault, host.name, locations, expected)
+    accepted_losses = generation_plans.select_accepted_losses(job.items, findings)
+    if accepted_losses:
+        overwrites.give_up(host.required_vault, host.name, accepted_losses)
     removed = [row["key"] for row in rows if row["state"] == "absent"]
-    return warnings + observed_keys.forget(host.vault, host.name, removed, _list_declared(job))
+    return observed_keys.forget(host.vault, host.name, removed, _list_declared(job))
 
 
 def _list_declared(job: Generation) -> list[str]:
@@ -552,8 +554,7 @@ def _release_identities(
     released = {key: "" for key in identities if key in expected.on_host}
     if not released or host.check_mode:
         return expected
-    for warning in lost_keys.record_locations(host.required_vault, host.name, released, expected):
-        host.warn(warning)
+    lost_keys.record_locations(host.required_vault, host.name, released, expected)
     remaining = {key: key_id for key, key_id in expected.on_host.items() if key not in released}
     return replace(expected, on_host=remaining)
 

@@ -13,7 +13,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any
 
-from ....module_utils._base.errors import FormatError, KeyopsError, VaultForbidden
+from ....module_utils._base.errors import FormatError, KeyopsError
 from ....module_utils._base.formats.names import escape_controls, join_first
 from ....module_utils._base.playbook_names import choose, is_apply
 from ....module_utils._protocol.presence import CHECK_PRESENCE
@@ -50,8 +50,6 @@ def list_warnings(
         keys = undeclared_keys.read(host.vault, host.name, declared, expected)
         keys = [key for key in keys if not any(key_id in found_ids for key_id in key.archived_ids)]
         return _examine(host, keys, recovery_groups) if keys else []
-    except VaultForbidden:  # provisioning warns that the credential lacks this right
-        return []
     except KeyopsError as error:
         return [escape_controls(f"{host.name}: the keys that are not in keyops_keys were not checked: {error}")]
 

@@ -26,7 +26,6 @@ from ....module_utils._base.errors import (
     FrozenRefused,
     KeyopsError,
     NotArchivedRefused,
-    VaultForbidden,
     VaultMoved,
     VaultRolledBack,
 )
@@ -143,10 +142,10 @@ def _find_destroyed(vault: Vault, marked: frozenset[str]) -> frozenset[str]:
     Checking a mark needs the recovery agents' approvals. If the vault credential may not read them, all IDs are
     returned.
     """
+    destroyed = destroyed_archives.find(vault, marked)
     try:
-        destroyed = destroyed_archives.find(vault, marked)
         return destroyed.union(decisions.find_approved_for_destruction(vault, marked))
-    except VaultForbidden:  # an archiver cannot read the approvals that would show whether a destruction mark is valid
+    except vault.tolerated_refusal:  # the archiver may not read the approvals that show whether a mark is valid
         return marked
 
 

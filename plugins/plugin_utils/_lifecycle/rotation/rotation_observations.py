@@ -9,7 +9,6 @@ from __future__ import annotations
 from dataclasses import replace
 from functools import partial
 
-from ....module_utils._base.errors import VaultForbidden
 from ....module_utils._pki.keys import pem
 from ..._certificates import observed_certificates
 from ..._custody.owners import former_owners
@@ -43,10 +42,7 @@ def is_rolled_back(state: RotationState, row: CheckedRow) -> bool:
     certificate = _read_certificate(row)
     if state.host.vault is None or certificate is None:
         return False
-    try:
-        return observed_standing.was_restored(state.host.vault, state.host.name, certificate.digest)
-    except VaultForbidden:  # provisioning warns that the credential lacks this right
-        return False
+    return observed_standing.was_restored(state.host.vault, state.host.name, certificate.digest)
 
 
 def _list_revoked(state: RotationState) -> list[str]:

@@ -197,7 +197,7 @@ def _correct_locations(state: RotationState, planned: Collection[PlannedKey]) ->
     if moved and state.host.check_mode:
         state.expected = {path: key_id for path, key_id in expected.on_host.items() if key_id not in moved.values()}
     elif moved:
-        state.warnings += lost_keys.record_locations(state.host.vault, state.host.name, moved, expected)
+        lost_keys.record_locations(state.host.vault, state.host.name, moved, expected)
         state.expected = None
 
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 
 from ....module_utils._base.algorithms import NONSIGNING
-from ....module_utils._base.errors import IssuerRefused, OwnerRefused, RotationRefused, VaultForbidden
+from ....module_utils._base.errors import IssuerRefused, OwnerRefused, RotationRefused
 from ....module_utils._base.formats import times
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.playbook_names import choose, is_apply
@@ -226,10 +226,7 @@ def _find_undeclared(state: RotationState) -> dict[str, str]:
         return {}
     if state.host.explain_unreadable_lists():
         return {}
-    try:
-        undeclared = managed_keys.find_undeclared(state.host.vault, state.host.name, state.items.locations)
-    except VaultForbidden:  # provisioning warns that the credential lacks this right
-        return {}
+    undeclared = managed_keys.find_undeclared(state.host.vault, state.host.name, state.items.locations)
     if not undeclared or standing.read_host(state.host.vault, state.host.name).is_out_of_service:
         return {}
     return undeclared

@@ -193,9 +193,8 @@ def _switch(job: Switching, reply: _InspectionReply, rows: list[CheckedRow]) -> 
         host.log.write("rotate", "success", _list_replacements(host, changed, revisions))
         key_notes.add_replacements(host.vault, host.name, _select_irreversible(job, changed, revisions))
         _record_token_keys(job, changed)
-        location_warnings = _record_locations(job, changed)
+        _record_locations(job, changed)
         _show_recipients(job, changed, revisions)
-        outcome = outcome.add_warnings(location_warnings)
     return outcome
 
 
@@ -467,8 +466,8 @@ def _require_archived(rows: Iterable[protocol.InspectionRow], archives: Confirme
         )
 
 
-def _record_locations(job: Switching, rows: Sequence[protocol.Row]) -> list[str]:
-    """After a key rotation, record centrally the path or URI that each archived key now has, and return warnings.
+def _record_locations(job: Switching, rows: Sequence[protocol.Row]) -> None:
+    """After a key rotation, record centrally the path or URI that each archived key now has.
 
     ``rows`` has the host's result for each rotation, which names the new and the old key.
     """
@@ -487,7 +486,7 @@ def _record_locations(job: Switching, rows: Sequence[protocol.Row]) -> list[str]
 
     archived_ids = set(known.on_host.values())
     moved = {location: key_id for location, key_id in key_ids_by_location.items() if key_id in archived_ids}
-    return lost_keys.record_locations(host.required_vault, host.name, moved, known)
+    lost_keys.record_locations(host.required_vault, host.name, moved, known)
 
 
 def _list_replacements(

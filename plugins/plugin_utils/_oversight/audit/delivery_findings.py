@@ -10,7 +10,6 @@ import datetime
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 
-from ....module_utils._base.errors import VaultForbidden
 from ....module_utils._base.formats import times
 from ..._state.ledger.person import Person
 from ..._state.vault.contract import Vault
@@ -29,14 +28,7 @@ def add(
 ) -> ObservedVault:
     """Return the facts about the vault with the deliveries and their findings."""
     ahead_by_host = {host: settings.ahead for host, settings in renewal.items()}
-    try:
-        delivered = deliveries.read(vault, observed.survey.archives, observed.events, ahead_by_host)
-    except VaultForbidden:
-        detail = "this credential may not list people and delivered certificates; use the auditor's"
-        omission = Finding(
-            finding_kinds.PLACE_NOT_AUDITED, detail=detail, subject="deliveries", remedy=finding_kinds.USE_AUDITOR
-        )
-        return replace(observed, findings=(*observed.findings, omission))
+    delivered = deliveries.read(vault, observed.survey.archives, observed.events, ahead_by_host)
 
     findings = [*_find_expiring(delivered), *_find_waiting(delivered.people.by_id.values(), hosts)]
     return replace(observed, delivered=delivered, findings=(*observed.findings, *findings))

@@ -13,7 +13,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
-from ....module_utils._base.errors import VaultForbidden, VaultMoved, VaultReadOnly
+from ....module_utils._base.errors import VaultMoved, VaultReadOnly
 from ..._custody.disks import keys_in_use, slot_checks, volume_reports
 from ..._custody.disks.banned_slots import BannedSlots
 from ..._custody.disks.host_disks import HostDisks
@@ -73,7 +73,7 @@ def store(vault: Vault, before: _NotesByHost, after: _NotesByHost, check_mode: b
         event_log.require_not_migrated(vault)
         for host in changed_hosts:
             slot_notes.update(vault, host, before[host], after[host])
-    except (VaultForbidden, VaultMoved, VaultReadOnly) as error:
+    except (VaultMoved, VaultReadOnly) as error:
         return False, [f"the playbook status will not show this check of the keyslots: {error}"]
     return True, []
 

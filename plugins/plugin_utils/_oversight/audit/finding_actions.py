@@ -62,7 +62,6 @@ PARTS = {
     kinds.PLACE_NOT_AUDITED: (
         Part(kinds.PLACE_NOT_AUDITED.remedy, "investigate"),
         Part(kinds.CORRECT_PATH, "correct"),
-        Part(kinds.USE_AUDITOR, "investigate"),
         Part(kinds.REPAIR_STATE, "investigate"),
     ),
     kinds.ARCHIVE_INCOMPLETE: (Part("archive the key again while it exists", "run", _ARCHIVE),),

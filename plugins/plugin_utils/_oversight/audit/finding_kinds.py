@@ -268,7 +268,6 @@ PLACE_NOT_AUDITED = Kind(
 #: The remedies for particular causes of the two kinds above.
 CORRECT_VARIABLE = "Correct the variable that the details name, and run the audit again."
 CORRECT_PATH = "Correct the path in keyops_audit_paths, or remove it from that list for this host."
-USE_AUDITOR = "Run the audit with the auditor's login. If you did, run the playbook vault to update its policy."
 REPAIR_STATE = "Correct the problem on the controller that the details name, and run the audit again."
 ARCHIVE_INCOMPLETE = Kind(
     id="KL028",

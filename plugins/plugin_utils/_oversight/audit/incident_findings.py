@@ -9,12 +9,11 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from dataclasses import replace
 
-from ....module_utils._base.errors import VaultForbidden
 from ..._ansible.hsm_keys import ReadSharedKeys
 from ..._state.ledger.obligations import Obligation
 from ..._state.vault.contract import Vault
 from ..status import incident_steps
-from .finding_kinds import INCIDENT_UNFINISHED, PLACE_NOT_AUDITED, USE_AUDITOR
+from .finding_kinds import INCIDENT_UNFINISHED
 from .fleet_facts import Finding, ObservedVault
 
 
@@ -26,12 +25,7 @@ def add(
     read_shared_keys: ReadSharedKeys,
 ) -> ObservedVault:
     """Return the facts about the vault with the open steps and their findings. ``hosts`` are the inventory's."""
-    try:
-        steps = incident_steps.find(vault, observed.survey, hosts, read_shared_keys)
-    except VaultForbidden:
-        detail = "this credential may not list unfinished incidents; use the auditor's"
-        omission = Finding(PLACE_NOT_AUDITED, detail=detail, subject="incidents", remedy=USE_AUDITOR)
-        return replace(observed, findings=(*observed.findings, omission))
+    steps = incident_steps.find(vault, observed.survey, hosts, read_shared_keys)
 
     findings = [_build_finding(step, hosts, inventory) for step in steps]
     return replace(observed, open_steps=tuple(steps), findings=(*observed.findings, *findings))

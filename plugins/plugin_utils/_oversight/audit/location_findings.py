@@ -10,7 +10,6 @@ import re
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import replace
 
-from ....module_utils._base.errors import VaultForbidden
 from ....module_utils._base.formats import age_locations
 from ....module_utils._pki.keys.identity import KEY_ID_BY_HAND
 from ....module_utils._pki.usage.directory_certificates import NOT_A_DIRECTORY
@@ -127,10 +126,7 @@ def add_differences(
     """Return the vault's facts with the recorded keys that the audited hosts lack."""
     present = {host.name: _describe_presence(host, [key.path for key in host.absent]) for host in hosts}
     incomplete = {name for name, presence in present.items() if presence.absent}
-    try:
-        recovered = key_sightings.find_recovered(vault, incomplete, observed.events)
-    except VaultForbidden:  # the audit already notes that this credential may not read requests
-        recovered = {}
+    recovered = key_sightings.find_recovered(vault, incomplete, observed.events)
     found = differences.compare(vault, present, observed.expected_keys, recovered)
     # Asked last, because it reads the issuers of the whole inventory.
     found = [key for key in found if key.is_noted or not is_offline(key.host, key.location)]

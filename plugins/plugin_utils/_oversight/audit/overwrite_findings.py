@@ -12,7 +12,6 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 
-from ....module_utils._base.errors import VaultForbidden
 from ....module_utils._base.locations.location import KeyLocation
 from ..._custody.archive import overwritten_keys
 from ..._items.declarations import Declaration
@@ -30,11 +29,7 @@ def add(vault: Vault, observed: ObservedVault, hosts: Sequence[HostSurvey], inve
     if not wanted_ids:
         return observed
     found = {host.name: _list_declared_keys(host) for host in hosts if observed.expected_keys.get(host.name)}
-    try:
-        findings = list(_find(vault, observed, found, wanted_ids, inventory))
-    except VaultForbidden as error:
-        detail = f"it was not checked whether archived keys were overwritten: {error}"
-        findings = [Finding(finding_kinds.PLACE_NOT_AUDITED, detail=detail, remedy=finding_kinds.USE_AUDITOR)]
+    findings = list(_find(vault, observed, found, wanted_ids, inventory))
     return replace(observed, findings=(*observed.findings, *findings))
 
 
@@ -67,10 +62,7 @@ def _find_returned(vault: Vault, observed: ObservedVault, host: str) -> set[str]
 
     The search does not identify such a file if it is encrypted, or outside the audited directories.
     """
-    try:
-        recovered = key_sightings.find_recovered(vault, {host}, observed.events).get(host, {})
-    except VaultForbidden:  # the audit already notes that this credential may not read requests
-        return set()
+    recovered = key_sightings.find_recovered(vault, {host}, observed.events).get(host, {})
     return {key_id for location, key_id in recovered.items() if KeyLocation.parse(location).is_named_after(key_id)}
 
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Sequence
 
-from ....module_utils._base.errors import FormatError, ObjectNotFound, RecoveryError, VaultForbidden
+from ....module_utils._base.errors import FormatError, ObjectNotFound, RecoveryError
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._pki.statements.event_statement import Event
 from ....module_utils._protocol.fleet_audit import RecoveryRow
@@ -64,7 +64,7 @@ def _describe(vault: Vault, request_id: str, requested: Event | None, recovered:
     )
     try:
         request = stored_requests.read_verified(vault, request_id)
-    except (FormatError, ObjectNotFound, RecoveryError, VaultForbidden):
+    except (FormatError, ObjectNotFound, RecoveryError):
         return row  # the recovery is listed anyway, with an unknown owner and reason
     row["key_owner"] = escape_controls(request.key_owner)
     row["reason"] = escape_controls(request.reason)

@@ -13,7 +13,6 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 
-from ....module_utils._base.errors import VaultForbidden
 from ....module_utils._base.formats import times
 from ..._state.ledger import standing, undeclared_keys
 from ..._state.ledger.entries import observed_keys
@@ -33,22 +32,18 @@ def add(
     existing_ids = {key.key_id for host in hosts for key in host.keys}
     findings: list[Finding] = []
     unsearched_ids: set[str] = set()
-    try:
-        recorded = observed_keys.read_all(vault, [host.name for host in audited])
-        for host in audited:
-            expected = observed.expected_keys.get(host.name, {})
-            keys = undeclared_keys.select(declared[host.name], expected, recorded[host.name])
-            if not keys or standing.read_host(vault, host.name).is_out_of_service:
-                continue
-            remaining = [key for key in keys if host.noted_files.get(key.location) is not False]
-            findings += _find_lost(host, keys, existing_ids)
-            findings += _find_expired(host, remaining)
-            for location, detail in undeclared_keys.describe_due_crls(vault, remaining).items():
-                findings.append(Finding(finding_kinds.UNDECLARED_CRL_DUE, host.name, location, detail=detail))
-            unsearched_ids.update(_list_unsearched(host, keys))
-    except VaultForbidden as error:
-        detail = f"the keys that are not in keyops_keys were not checked: {error}"
-        findings.append(Finding(finding_kinds.PLACE_NOT_AUDITED, detail=detail, remedy=finding_kinds.USE_AUDITOR))
+    recorded = observed_keys.read_all(vault, [host.name for host in audited])
+    for host in audited:
+        expected = observed.expected_keys.get(host.name, {})
+        keys = undeclared_keys.select(declared[host.name], expected, recorded[host.name])
+        if not keys or standing.read_host(vault, host.name).is_out_of_service:
+            continue
+        remaining = [key for key in keys if host.noted_files.get(key.location) is not False]
+        findings += _find_lost(host, keys, existing_ids)
+        findings += _find_expired(host, remaining)
+        for location, detail in undeclared_keys.describe_due_crls(vault, remaining).items():
+            findings.append(Finding(finding_kinds.UNDECLARED_CRL_DUE, host.name, location, detail=detail))
+        unsearched_ids.update(_list_unsearched(host, keys))
     return replace(observed, findings=(*observed.findings, *findings), unsearched_ids=frozenset(unsearched_ids))
 
 

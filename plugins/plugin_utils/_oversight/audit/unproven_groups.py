@@ -11,7 +11,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 
-from ....module_utils._base.errors import VaultForbidden
 from ....module_utils._base.formats import paths
 from ....module_utils._base.formats.record import Record
 from ....module_utils._custody.membership import successions
@@ -34,10 +33,7 @@ def find_unfinished_resharings(vault: Vault, revisions_by_key: Mapping[str, Sequ
     Args:
         revisions_by_key: By key ID, the valid revisions of the archive record.
     """
-    try:
-        statement_paths = vault.list(paths.SUCCESSIONS)
-    except VaultForbidden:
-        return  # Other findings report the prefixes that this credential may not list.
+    statement_paths = vault.list(paths.SUCCESSIONS)
     if not statement_paths:
         return
 

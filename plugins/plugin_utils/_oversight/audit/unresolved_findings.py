@@ -12,7 +12,6 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 
-from ....module_utils._base.errors import VaultForbidden
 from ....module_utils._protocol.revoked_certificates import CaDates
 from ..._custody.owners import declared_owners
 from ..._state.ledger import certificate_chains, certificate_standing
@@ -36,15 +35,10 @@ def add_vault_facts(
     leaves: set[certificate_chains.Leaf] = set()
     for key in keys:
         leaves.update(_build_leaf(key, found) for found in key.certificates if found.der)
-    try:
-        revoked = certificate_standing.find_revoked(vault, leaves)
-        recorded = observed_keys.read_all(vault, {key.host for key in keys})
-        delivered = observed.delivered.in_use if observed.delivered else ()
-        crls = crl_findings.find(vault, keys, recorded, delivered, ca_files)
-    except VaultForbidden as error:
-        detail = f"revocations and rollbacks were not checked: {error}"
-        omission = Finding(finding_kinds.PLACE_NOT_AUDITED, detail=detail, remedy=finding_kinds.USE_AUDITOR)
-        return replace(observed, findings=(*observed.findings, omission))
+    revoked = certificate_standing.find_revoked(vault, leaves)
+    recorded = observed_keys.read_all(vault, {key.host for key in keys})
+    delivered = observed.delivered.in_use if observed.delivered else ()
+    crls = crl_findings.find(vault, keys, recorded, delivered, ca_files)
 
     rolled_back: set[tuple[str, str]] = set()
     reassigned: set[tuple[str, str]] = set()  # only a run sees an owner that the host's variables name

@@ -10,7 +10,6 @@ The vault is read page by page, so a large one needs little memory beyond its ar
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import replace
 from itertools import islice
 from typing import Any
 
@@ -32,7 +31,6 @@ from ..._state.ledger import (
     standing,
     stored_shares,
 )
-from ..._state.ledger.replaced_keys import ReplacedKeys
 from ..._state.log import event_log
 from ..._state.log.event_check import LogReport
 from ..._state.vault import paging
@@ -90,13 +88,9 @@ def read_vault(
     log = event_log.verify(vault, heads, list(signing_certificates))
     log_findings, alarms = _evaluate_log(log, set(known_problems))
 
-    try:
-        banned = standing.list_banned(vault)
-        departed = standing.list_departed_keys(vault)
-    except VaultForbidden:  # both need the same right
-        findings.append(_build_forbidden_finding(paths.BANS))
-        banned = departed = frozenset()
-    replacements = _read_replacements_if_allowed(vault, findings)
+    banned = standing.list_banned(vault)
+    departed = standing.list_departed_keys(vault)
+    replacements = replaced_keys.read_all(vault)
     findings += log_findings
     unlayered = _find_keys_without_post_quantum_layer(vault, revisions_by_key)
 
@@ -133,23 +127,6 @@ def _collect_referenced_paths(keys: Iterable[ArchivedKey]) -> set[str]:
     return referenced
 
 
-def _read_replacements_if_allowed(vault: Vault, findings: list[Finding]) -> ReplacedKeys:
-    """Return the keys that rotations have replaced. If listing them is forbidden, append a finding and return none."""
-    try:
-        return replaced_keys.read_all(vault)
-    except VaultForbidden:
-        findings.append(_build_forbidden_finding(paths.REPLACED_KEYS))
-        return ReplacedKeys()
-
-
-def _build_forbidden_finding(prefix: str) -> Finding:
-    """Build the finding for a vault prefix that the audit's credential may not list."""
-    finding = _build_finding(
-        finding_kinds.PLACE_NOT_AUDITED, prefix, "this credential may not list it; use the auditor's"
-    )
-    return replace(finding, remedy=finding_kinds.USE_AUDITOR)
-
-
 def _find_keys_without_post_quantum_layer(
     vault: Vault, revisions_by_key: Mapping[str, Sequence[Record]]
 ) -> dict[str, str] | None:
@@ -157,12 +134,9 @@ def _find_keys_without_post_quantum_layer(
 
     If no share in the vault has post-quantum encryption, return None without reading further.
     """
-    try:
-        if not vault.list(paths.LAYERED_SHARES, limit=1):
-            return None
-        coverage = layer_coverage.Coverage(vault)
-    except VaultForbidden:
-        return None  # A server whose policies come from an earlier release has no post-quantum layers.
+    if not vault.list(paths.LAYERED_SHARES, limit=1):
+        return None
+    coverage = layer_coverage.Coverage(vault)
 
     unlayered: dict[str, str] = {}
     remaining = iter(revisions_by_key.items())
@@ -264,13 +238,9 @@ def _find_orphans(vault: Vault, referenced: set[str]) -> Iterator[Finding]:
     """Yield an audit finding for each encrypted key or secret share in the vault that no archive record refers to."""
     for prefix in (paths.SEALED_KEYS, paths.SHARES, paths.LAYERED_SHARES):
         unreferenced = []
-        try:
-            for path in paging.walk_paths(vault, prefix):
-                if stored_shares.convert_to_plain_path(path) not in referenced:
-                    unreferenced.append(path)
-        except VaultForbidden:
-            yield _build_forbidden_finding(prefix)
-            continue
+        for path in paging.walk_paths(vault, prefix):
+            if stored_shares.convert_to_plain_path(path) not in referenced:
+                unreferenced.append(path)
 
         # Destroyed objects remain in listings, but are not orphans.
         for start in range(0, len(unreferenced), _PATHS_PER_REQUEST):
@@ -290,7 +260,8 @@ def _find_invalid_names(vault: Vault) -> Iterator[Finding]:
                 escaped = name.encode("unicode_escape").decode("ascii")
                 yield _build_finding(finding_kinds.VAULT_SHADOWED, escaped[:200], detail)
         except VaultForbidden:
-            continue
+            if f"{prefix}/" != paths.LOCATIONS:  # the only prefix that the auditor may not list
+                raise
 
 
 def _read_signing_register(
@@ -306,10 +277,7 @@ def _read_signing_register(
     for key_id, revisions in revisions_by_key.items():
         covering_ids.update(signing_register.list_covering_ids(key_id, revisions[0].public_key))
 
-    try:
-        registered = set(signing_register.list_ids(vault))
-    except VaultForbidden:
-        registered = set(signing_register.find_registered(vault, covering_ids))
+    registered = set(signing_register.list_ids(vault))
 
     claimed_times = signing_register.read_claimed_times(vault, sorted(registered))
     created = {key_id: timestamp for key_id, timestamp in claimed_times.items() if timestamp}

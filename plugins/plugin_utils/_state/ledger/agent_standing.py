@@ -4,8 +4,8 @@
 
 """Answer whether recovery agents are absent, and whether they have recently proven that they can decrypt their shares.
 
-A proof that follows an absence cancels it. A credential that may not read an agent's proofs sees none. Each function
-takes the agents' DER signing certificates by agent ID, and counts only the proofs that verify with them.
+A proof that follows an absence cancels it. The archiver may not read proofs, and sees none. Each function takes the
+agents' DER signing certificates by agent ID, and counts only the proofs that verify with them.
 """
 
 from __future__ import annotations
@@ -44,10 +44,10 @@ class AgentState:
 def read(vault: Vault, certificates: Mapping[str, bytes]) -> dict[str, AgentState]:
     """Return the state of each agent, by agent ID."""
     absent = absences.read(vault, certificates)
+    proofs = agent_proofs.read(vault, certificates)
     states = {}
-    for agent_id, certificate in certificates.items():
-        # One at a time, because an agent's credential may read only that agent's proofs.
-        proof = agent_proofs.read(vault, {agent_id: certificate}).get(agent_id)
+    for agent_id in certificates:
+        proof = proofs.get(agent_id)
         absence = absent.get(agent_id)
         states[agent_id] = AgentState(proof, absence.state if absence and not absence.is_cancelled_by(proof) else None)
     return states

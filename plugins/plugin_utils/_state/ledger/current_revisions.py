@@ -13,7 +13,6 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import islice
 
-from ....module_utils._base.errors import VaultForbidden
 from ....module_utils._base.formats import paths
 from ....module_utils._base.formats.record import Record
 from ....module_utils._custody.membership import successions
@@ -115,6 +114,6 @@ def read_succession_statements(
 
     try:
         statements_by_name = numbered.read(vault, build_path, pairs_by_name)
-    except VaultForbidden:
-        return {}  # a credential that may not read the statements treats no revision as superseded
+    except vault.tolerated_refusal:  # the archiver may not read them, and treats no revision as superseded
+        return {}
     return {pairs_by_name[name]: statements for name, statements in statements_by_name.items()}

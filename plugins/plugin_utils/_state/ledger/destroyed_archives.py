@@ -14,7 +14,7 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Iterable
 
-from ....module_utils._base.errors import DestroyedRefused, FormatError, VaultForbidden
+from ....module_utils._base.errors import DestroyedRefused, FormatError
 from ....module_utils._base.formats import canonical, paths, times
 from ....module_utils._base.remedy_rows import offer
 from ..vault.contract import Vault
@@ -47,11 +47,7 @@ def find_marked(vault: Vault, key_ids: Iterable[str]) -> frozenset[str]:
     key_ids_by_path = {paths.destroyed(key_id): key_id for key_id in key_ids}
     if not key_ids_by_path:
         return frozenset()
-    try:
-        existing = vault.exists(key_ids_by_path)
-    except VaultForbidden:
-        return frozenset()  # a server with the policies of an earlier release has no destroyed keys
-    return frozenset(key_ids_by_path[path] for path in existing)
+    return frozenset(key_ids_by_path[path] for path in vault.exists(key_ids_by_path))
 
 
 def find(vault: Vault, key_ids: Iterable[str]) -> frozenset[str]:

@@ -11,8 +11,6 @@ the key.
 A quorum of agents unfreezes a key by approving its current set of freezes (_pki/statements/lift_statement.py). That
 applies to the revisions of the key's record that name these agents. One more freeze puts all freezes back in force.
 Freezes do not protect against the vault itself.
-
-For a credential that may not read the records or the approvals, all freezes stay in force.
 """
 
 from __future__ import annotations
@@ -20,7 +18,6 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
-from ....module_utils._base.errors import VaultForbidden
 from ....module_utils._base.formats import freeze as freeze_format
 from ....module_utils._base.formats import paths
 from ....module_utils._base.formats.freeze import Freeze
@@ -95,7 +92,7 @@ def _evaluate_freezes(
         return {}
 
     if revisions_by_key is None:
-        revisions_by_key = _read_revisions_if_permitted(vault, freeze_ids)
+        revisions_by_key = records.read_revisions(vault, freeze_ids)
     valid = _list_valid_by_key(revisions_by_key, freeze_ids)
     unfrozen = _read_unfrozen_revisions(vault, freeze_ids, valid)
 
@@ -132,15 +129,6 @@ def list_usable(revisions: Iterable[records.RevisionOrProblem], frozen_key: Froz
     return [revision for revision in valid if revision.number in frozen_key.lifted_for]
 
 
-def _read_revisions_if_permitted(vault: Vault, key_ids: Iterable[str]) -> RevisionsByKey:
-    """Return the revisions of these keys' archive records, or none if the vault credential may not read them."""
-    try:
-        return records.read_revisions(vault, key_ids)
-    except VaultForbidden:
-        # Without the records it is unknown which agents may unfreeze a key, so all freezes stay in force.
-        return {}
-
-
 def _list_valid_by_key(revisions_by_key: RevisionsByKey, key_ids: Iterable[str]) -> dict[str, list[Record]]:
     """Return the valid revisions of each key's archive record; a key that is not in ``revisions_by_key`` has none."""
     return {key_id: records.list_valid(revisions_by_key.get(key_id, ())) for key_id in key_ids}
@@ -156,11 +144,7 @@ def _read_unfrozen_revisions(
         valid: By key ID, the valid revisions of the archive record.
     """
     agent_ids = {key_id: records.collect_agent_ids(revisions) for key_id, revisions in valid.items()}
-    try:
-        approvals = freezes.read_unfreeze_approvals(vault, freeze_ids, agent_ids)
-    except VaultForbidden:
-        # A server with the policies of an earlier release cannot store unfreeze approvals.
-        approvals = {}
+    approvals = freezes.read_unfreeze_approvals(vault, freeze_ids, agent_ids)
     superseded = current_revisions.find_superseded(vault, valid)
 
     unfrozen = {}
@@ -243,10 +227,7 @@ def _find_invalid_approvals(
         for number in range(1, freezes.MAX_APPROVALS_PER_AGENT + 1):
             agent_ids_by_path[paths.unfreeze_approval(key_id, freeze_id, agent.agent_id, number)] = agent.agent_id
 
-    try:
-        objects = vault.read(agent_ids_by_path)
-    except VaultForbidden:
-        return
+    objects = vault.read(agent_ids_by_path)
 
     for path, agent_id in agent_ids_by_path.items():
         if path not in objects:

@@ -19,7 +19,6 @@ from dataclasses import dataclass, field
 from functools import cached_property, partial
 from itertools import chain
 
-from ....module_utils._base.errors import VaultForbidden
 from ....module_utils._base.formats import times
 from ....module_utils._base.formats.record import Record
 from ....module_utils._base.locations.location import can_be_shared
@@ -187,10 +186,7 @@ class KeyEvidence:
 
     def select_possible_holders(self, hosts: Collection[str]) -> set[str]:
         """Return those of the hosts whose location notes may name one of the keys."""
-        try:
-            return key_holders.select_possible(self._vault, self.key_ids, hosts)
-        except VaultForbidden:  # the server has the policies of a release without location notes
-            return set(hosts)
+        return key_holders.select_possible(self._vault, self.key_ids, hosts)
 
     def read_expected(self, host: str) -> Mapping[str, str]:
         """Return, by location, the IDs of the archived keys that a host should have, whatever its state."""
@@ -243,13 +239,10 @@ class KeyEvidence:
 
         A host that is not among ``hosts`` is found only if a record or a holder note names it.
         """
-        try:
-            if location_notes.has_notes(self._vault):
-                candidates = set(filter(is_wanted, key_holders.find_all_candidates(self._vault, self.archives, hosts)))
-                since = _find_earliest_note_time(self.archives)
-                return location_notes.find_recent_by_host(self._vault, candidates, since)
-        except VaultForbidden:
-            pass  # the server has the policies of a release without location notes, so only the records can tell
+        if location_notes.has_notes(self._vault):
+            candidates = set(filter(is_wanted, key_holders.find_all_candidates(self._vault, self.archives, hosts)))
+            since = _find_earliest_note_time(self.archives)
+            return location_notes.find_recent_by_host(self._vault, candidates, since)
         return location_notes.derive_from_records(self._vault)
 
 

@@ -13,7 +13,6 @@ from collections.abc import Callable, Collection
 from dataclasses import dataclass
 from functools import cache
 
-from ....module_utils._base.errors import VaultForbidden
 from ....module_utils._base.formats import paths
 from ..vault.contract import Vault
 
@@ -46,7 +45,7 @@ def _build_filter(vault: Vault, prefix: str) -> KeyFilter:
     def list_marked() -> frozenset[str] | None:
         try:
             return frozenset(vault.list_level(prefix))
-        except VaultForbidden:
+        except vault.tolerated_refusal:  # the archiver may not list holds
             return None
 
     def select(key_ids: Collection[str]) -> Collection[str]:

@@ -96,22 +96,16 @@ def find_expected(vault: Vault, host: str) -> KeyIdsByLocation:
 
     If the vault has no index of key locations yet, it is created from the archive records.
     """
-    try:
-        locations = _read_locations(vault, [host])[host]
-        if locations.last_note or has_notes(vault):
-            return _KeyIdsWithOrigin(locations)
-    except VaultForbidden:
-        return derive_from_records(vault).get(host, {})
+    locations = _read_locations(vault, [host])[host]
+    if locations.last_note or has_notes(vault):
+        return _KeyIdsWithOrigin(locations)
     return _KeyIdsWithOrigin(_Locations(_create_notes_from_records(vault).get(host, {}), last_note=0))
 
 
 def find_expected_by_host(vault: Vault, hosts: Iterable[str]) -> dict[str, KeyIdsByLocation]:
     """Return, by host and key location, the IDs of the expected archived keys, without writing to the vault."""
-    try:
-        if has_notes(vault):
-            return {host: locations.expected for host, locations in _read_locations(vault, hosts).items()}
-    except VaultForbidden:
-        pass  # the records have the same information
+    if has_notes(vault):
+        return {host: locations.expected for host, locations in _read_locations(vault, hosts).items()}
     return derive_from_records(vault)
 
 
@@ -153,11 +147,8 @@ def read_changes(vault: Vault, host_digest: str, first: int) -> Changes:
 def find_ever_expected(vault: Vault, host: str) -> set[tuple[str, str]]:
     """Return the location and ID of each key that a host's notes have ever expected. Reads all its notes."""
     entries: set[tuple[str, str]] = set()
-    try:
-        for _path, content in numbered.walk(vault, partial(paths.key_locations, _hash_host_name(host))):
-            entries.update((normalize(location), key_id) for location, key_id in _parse_note(content) if key_id)
-    except VaultForbidden:
-        return set(derive_from_records(vault).get(host, {}).items())
+    for _path, content in numbered.walk(vault, partial(paths.key_locations, _hash_host_name(host))):
+        entries.update((normalize(location), key_id) for location, key_id in _parse_note(content) if key_id)
     return entries
 
 
@@ -306,7 +297,7 @@ def _create_notes_from_records(vault: Vault) -> dict[str, KeyIdsByLocation]:
         # The numbers are fixed, so a concurrent conversion or a newer note that was stored first is kept.
         vault.create(objects)
         vault.create({marker_path: marker})
-    except VaultForbidden:
+    except VaultForbidden:  # in check mode, and for the restorer
         pass  # the next task that may write does the conversion, and the result is the same
     return expected_by_host
 

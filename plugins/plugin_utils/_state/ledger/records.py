@@ -18,7 +18,7 @@ from functools import partial
 from itertools import chain, groupby, islice
 from typing import Union
 
-from ....module_utils._base.errors import FormatError, ObjectNotFound, RecordMismatch, VaultForbidden
+from ....module_utils._base.errors import FormatError, ObjectNotFound, RecordMismatch
 from ....module_utils._base.formats import paths, record
 from ....module_utils._base.formats.record import Record, RecordedAgent
 from ....module_utils._base.remedy_rows import offer
@@ -237,7 +237,9 @@ def find_deposited_group(vault: Vault) -> str | None:
         if not content:
             return None
         return Manifest.read_unverified(content).group
-    except (FormatError, VaultForbidden):
+    except FormatError:
+        return None
+    except vault.tolerated_refusal:  # the archiver may not read deposits, and then requires the shares of all groups
         return None
 
 

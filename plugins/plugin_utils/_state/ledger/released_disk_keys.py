@@ -16,11 +16,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
-from ....module_utils._base.errors import FormatError, VaultForbidden
+from ....module_utils._base.errors import FormatError
 from ....module_utils._base.formats import paths, times
 from ....module_utils._base.formats.canonical import check_digest
 from ....module_utils._base.formats.record import Record
-from ....module_utils._base.remedy_rows import offer
 from ..vault import numbered
 from ..vault.contract import Vault
 from . import records
@@ -52,22 +51,6 @@ class RequestNote:
     expires: str = ""
 
 
-def find_released(vault: Vault, key_ids: Iterable[str]) -> dict[str, Release]:
-    """Return the release of each of these disk keys that has one, by key ID. One that is not open takes precedence.
-
-    Raises:
-        VaultForbidden: The vault server's policies do not cover disk keys.
-    """
-    try:
-        return _find_releases(vault, key_ids)
-    except VaultForbidden as error:
-        remedy = offer("Have the server's administrator run the playbook vault again", "run", playbook="vault")
-        raise VaultForbidden(
-            f"cannot check whether disk keys were released: {error}. The policies of release 1.0.0 do not allow that. "
-            f"{remedy}"
-        ) from error
-
-
 def add_note(vault: Vault, key_ids: Iterable[str], note: RequestNote) -> None:
     """Store a note for each of these disk keys that lacks it."""
     content = notes.dump(_FORMAT, request_id=note.request_id, expires=note.expires)
@@ -75,7 +58,8 @@ def add_note(vault: Vault, key_ids: Iterable[str], note: RequestNote) -> None:
     numbered.add(vault, paths.disk_request, dict.fromkeys(unnoted, lambda _number: content))
 
 
-def _find_releases(vault: Vault, key_ids: Iterable[str]) -> dict[str, Release]:
+def find_released(vault: Vault, key_ids: Iterable[str]) -> dict[str, Release]:
+    """Return the release of each of these disk keys that has one, by key ID. One that is not open takes precedence."""
     notes_by_key = _read_notes(vault, key_ids)
     requested_ids = [key_id for key_id, key_notes in notes_by_key.items() if key_notes]
     now = times.format_time(times.now())

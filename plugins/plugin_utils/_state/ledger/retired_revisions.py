@@ -12,7 +12,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 
-from ....module_utils._base.errors import VaultForbidden
 from ....module_utils._base.formats import paths
 from ....module_utils._base.formats.record import Record
 from ..vault.contract import Vault
@@ -39,11 +38,8 @@ def find_marked(vault: Vault, revisions: Iterable[tuple[str, int]]) -> set[tuple
     pairs_by_path = {paths.retired_revision(key_id, number): (key_id, number) for key_id, number in revisions}
     if not pairs_by_path:
         return set()
-    try:
-        # The markers are read, not only tested for existence, so that letters to agents include them.
-        markers = vault.read(pairs_by_path)
-    except VaultForbidden:  # the policies of the first release do not cover the markers
-        return set()
+    # The markers are read, not only tested for existence, so that letters to agents include them.
+    markers = vault.read(pairs_by_path)
     return {pairs_by_path[path] for path in markers}
 
 
@@ -84,12 +80,12 @@ def list_share_paths(revisions: Iterable[Record]) -> set[str]:
 
 
 def _find_stored_shares(vault: Vault, revisions: Sequence[Record]) -> frozenset[str]:
-    """Return the paths of these archive records' secret shares that still exist; none if checking is forbidden."""
+    """Return the paths of these archive records' secret shares that still exist, as far as the duty may know."""
     if not revisions:
         return frozenset()
     try:
         return stored_shares.find(vault, list_share_paths(revisions))
-    except VaultForbidden:  # an agent sees only their own shares, and carries out no decision
+    except vault.tolerated_refusal:  # an agent sees only their own shares, and carries out no decision
         return frozenset()
 
 

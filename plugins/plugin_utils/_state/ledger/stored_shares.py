@@ -15,7 +15,7 @@ import datetime
 from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING
 
-from ....module_utils._base.errors import MissingLibrary, OptionError, RecoveryGroupError, VaultForbidden
+from ....module_utils._base.errors import MissingLibrary, OptionError, RecoveryGroupError
 from ....module_utils._base.formats import paths, x509_loading
 from ....module_utils._custody.sealing.sealed_keys import RecoveryGroup
 from ....module_utils._pki.keys import public_keys
@@ -36,11 +36,7 @@ def find(vault: Vault, object_paths: Iterable[str]) -> frozenset[str]:
 def find_layered(vault: Vault, object_paths: Iterable[str]) -> frozenset[str]:
     """Return the given vault paths of secret shares that are stored with an extra layer of ML-KEM encryption."""
     plain_by_layered = _map_layered_to_plain(object_paths)
-    try:
-        existing = vault.exists(plain_by_layered)
-    except VaultForbidden:
-        return frozenset()  # a server with the policies of an earlier release has no post-quantum layers
-    return frozenset(plain_by_layered[path] for path in existing)
+    return frozenset(plain_by_layered[path] for path in vault.exists(plain_by_layered))
 
 
 def read(vault: Vault, object_paths: Iterable[str]) -> dict[str, bytes]:
@@ -51,12 +47,7 @@ def read(vault: Vault, object_paths: Iterable[str]) -> dict[str, bytes]:
     unique_paths = set(object_paths)
     contents = dict(vault.read(unique_paths))
     plain_by_layered = _map_layered_to_plain(unique_paths - contents.keys())
-    try:
-        layered_contents = vault.read(plain_by_layered)
-    except VaultForbidden:
-        return contents
-
-    for path, content in layered_contents.items():
+    for path, content in vault.read(plain_by_layered).items():
         contents[plain_by_layered[path]] = content
     return contents
 

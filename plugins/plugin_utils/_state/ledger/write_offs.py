@@ -14,7 +14,6 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from functools import partial
 
-from ....module_utils._base.errors import VaultForbidden
 from ....module_utils._base.formats import paths
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.formats.record import Record
@@ -42,10 +41,7 @@ def read(vault: Vault, keys: Mapping[str, Sequence[Record]]) -> dict[str, str]:
 
     ``keys`` has the archive records of the keys to look up, by key ID. Keys without such a statement are left out.
     """
-    try:
-        notes_by_key_id = numbered.read(vault, partial(_build_path, keys), keys)
-    except VaultForbidden:  # the server policies of the first release do not cover write-offs
-        return {}
+    notes_by_key_id = numbered.read(vault, partial(_build_path, keys), keys)
 
     reasons = {}
     for key_id, contents in notes_by_key_id.items():

@@ -87,6 +87,7 @@ class CachingVault(Vault):
 
     def __init__(self, vault: Vault) -> None:
         """Wrap a vault in a read-only cache that fetches each object only once."""
+        self.tolerated_refusal = vault.tolerated_refusal
         self._vault = vault
         #: The content by path, or None if the object does not exist.
         self._contents: dict[str, bytes | None] = {}

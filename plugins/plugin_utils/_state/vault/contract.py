@@ -14,6 +14,10 @@ One contract test suite checks these invariants for every backend:
 - An entry that another program has stored under an invalid name is not an object. ``list`` skips it, so that it cannot
   be used to stop a reader, and ``list_invalid_names`` reports it.
 
+A read that the credential may not make raises VaultForbidden, and never means that there is no object. Code that
+several duties share may catch ``tolerated_refusal`` for a read that one of them is denied by design. A task that
+reports on the vault, or destroys objects, first calls ``require_every_read``, so that no such handler applies to it.
+
 The meaning of objects (records, the event log, ...) is implemented once, above this contract. Names are validated here
 for every backend, so that a caller can reach nothing but objects. An open vault belongs to the process that opened it.
 """
@@ -60,11 +64,13 @@ class Vault(ABC):
 
     Attributes:
         address: The vault's backend and location, without any credential (see backends.py). It is empty if unknown.
+        tolerated_refusal: What to catch around a read that some duty is denied by design.
     """
 
     address = ""
     #: Whether each operation waits for the network, so that ``prefetch`` saves time.
     is_remote = False
+    tolerated_refusal: tuple[type[VaultForbidden], ...] = (VaultForbidden,)
     _cache: ReadCache | None = None
 
     @property
@@ -77,6 +83,10 @@ class Vault(ABC):
     def evidence(self) -> RollbackEvidence:
         """The task's evidence of a rollback. It belongs to the open vault, so that no check can omit it."""
         return RollbackEvidence()
+
+    def require_every_read(self) -> None:
+        """Tolerate no refusal until the vault is closed, because the task's duty may read all that the task needs."""
+        self.tolerated_refusal = ()
 
     def cache_reads(self) -> None:
         """Answer repeated questions from memory until the vault is closed, by the rules of read_cache.py."""

@@ -10,7 +10,6 @@ import heapq
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 
-from ....module_utils._base.errors import VaultForbidden
 from .contract import Paths, Vault
 
 
@@ -22,6 +21,7 @@ class PredictedVault(Vault):
         self.address = vault.address
         self.is_remote = vault.is_remote
         self.evidence = vault.evidence
+        self.tolerated_refusal = vault.tolerated_refusal
         self._vault = vault
         self._objects = dict(objects)
         self._destroyed: set[str] = set()
@@ -48,7 +48,7 @@ class PredictedVault(Vault):
         for prefix in prefixes:
             try:
                 taken.update(self.list(f"{prefix}/"))
-            except VaultForbidden:  # a duty may create notes that it may not list; notes are never destroyed
+            except self.tolerated_refusal:  # a duty may create notes that it may not list; notes are never destroyed
                 taken.update(self.exists(path for path in objects if path.startswith(f"{prefix}/")))
 
         created = objects.keys() - taken

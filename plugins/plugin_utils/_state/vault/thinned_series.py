@@ -3,8 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """Read and extend a series of numbered objects that may have gaps, where a quorum's decision has destroyed objects.
 
-Reading past a gap requires permission to list the names. A server with the policies of an earlier release does not
-grant it, but does not allow destroying these objects either. There the series has no gaps, and numbered.py handles it.
+Reading past a gap requires permission to list the names.
 """
 
 from __future__ import annotations
@@ -13,8 +12,7 @@ import re
 from collections.abc import Iterator
 from itertools import count
 
-from ....module_utils._base.errors import VaultForbidden
-from . import numbered, paging
+from . import paging
 from .contract import Vault
 
 
@@ -24,22 +22,14 @@ def walk(vault: Vault, series: str) -> Iterator[tuple[str, bytes]]:
     Args:
         series: The prefix that the numbers follow. It ends with a slash.
     """
-    try:
-        numbers = _list_numbers(vault, series)
-    except VaultForbidden:
-        yield from numbered.walk(vault, lambda number: f"{series}{number}")
-        return
+    numbers = _list_numbers(vault, series)
     paths = [f"{series}{number}" for number in sorted(numbers)]
     yield from paging.read_each(vault, paths, batch_size=4)
 
 
 def add(vault: Vault, series: str, content: bytes) -> None:
     """Store the content in the vault at the path ``<series><number>``, with the lowest number never used before."""
-    try:
-        taken = _list_numbers(vault, series)
-    except VaultForbidden:
-        numbered.add(vault, lambda name, number: f"{name}{number}", {series: lambda _number: content})
-        return
+    taken = _list_numbers(vault, series)
 
     for number in count(1):
         if number in taken:

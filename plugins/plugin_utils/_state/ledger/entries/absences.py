@@ -17,7 +17,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from .....module_utils._base.errors import FormatError, VaultForbidden
+from .....module_utils._base.errors import FormatError
 from .....module_utils._base.formats import canonical, paths, times
 from .....module_utils._pki.statements.proof_statement import Proof
 from ...vault import numbered
@@ -55,10 +55,7 @@ def read(vault: Vault, signing_certificates: Mapping[str, bytes]) -> dict[str, A
     Absent means lost, departed, or unable to decrypt their secret shares. An absence is left out if a later entry
     contains a valid proof that the agent can decrypt them.
     """
-    try:
-        series = numbered.read(vault, paths.agent_state, signing_certificates)
-    except VaultForbidden:  # affects only the duty destroyer, which removes no key from a host
-        return {}
+    series = numbered.read(vault, paths.agent_state, signing_certificates)
 
     absences = {}
     for agent_id, contents in series.items():

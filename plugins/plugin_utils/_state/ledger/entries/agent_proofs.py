@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from .....module_utils._base.errors import VaultForbidden
 from .....module_utils._base.formats import paths
 from .....module_utils._pki.statements.proof_statement import Proof
 from ...vault import numbered
@@ -18,7 +17,7 @@ def read(vault: Vault, signing_certificates: Mapping[str, bytes]) -> dict[str, P
     """Return, by agent ID, each recovery agent's latest signed report on whether they can decrypt their shares."""
     try:
         stored = numbered.read(vault, paths.proof, signing_certificates)
-    except VaultForbidden:
+    except vault.tolerated_refusal:  # the archiver may not read proofs, and relies on the notes of absences
         return {}
 
     proofs: dict[str, Proof] = {}

@@ -16,7 +16,7 @@ from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import asdict, dataclass, field
 from typing import Any, get_type_hints
 
-from .....module_utils._base.errors import FormatError, VaultError, VaultForbidden, VaultReadOnly
+from .....module_utils._base.errors import FormatError, VaultError, VaultReadOnly
 from .....module_utils._base.formats import canonical, paths, periods, times
 from .....module_utils._base.formats.canonical import check_digest
 from .....module_utils._base.locations import spellings
@@ -189,8 +189,8 @@ def update(vault: Vault | None, host: str, change: Callable[[ObservedKeys], None
         journal.update(vault, paths.observed_keys, notes.hash_host(host), revise)
     except VaultReadOnly as error:
         return [_explain_failure(host, error)]
-    except VaultForbidden:
-        return []  # as for the duty restorer. Provisioning warns if the archiver lacks this right
+    except vault.tolerated_refusal:  # the restorer may not write these notes; the next run of the archiver does
+        return []
     except VaultError as error:
         return [_explain_failure(host, error)]
     return []

@@ -32,6 +32,7 @@ from .....module_utils._base.errors import ArchiveExpires, NotAVault, VaultError
 from ..contract import Paths, Vault
 from . import outages, scan, server_expiry, token_cache, turns
 from .content_cache import Entry
+from .login_errors import build_policy_error
 from .rare_objects import RareObjects
 from .scanned_reads import ScannedReads
 from .server import Server
@@ -167,13 +168,11 @@ class OpenBaoVault(Vault):
         token_cache.set_value(cache_key, True)
 
     def _refuse_automatic_deletion(self) -> None:
-        """Raise ArchiveExpires if the vault server's secrets engine is configured to delete objects after some time.
-
-        The check passes if the credential may not read that configuration, as under an earlier release's ACL policy.
-        Automatic deletion is then detected when the first object is created.
-        """
-        config = _get_response_data(self._server.request("get", f"{self._mount}/config"))
-        lifetime = str(config.get("delete_version_after", "0s"))
+        """Raise ArchiveExpires if the secrets engine is configured to delete objects after some time."""
+        response = self._server.request("get", f"{self._mount}/config")
+        if response.status == 403:
+            raise self._build_response_error(response, "read", "config")
+        lifetime = str(_get_response_data(response).get("delete_version_after", "0s"))
         if re.search("[1-9]", lifetime):
             raise self._build_expiry_error(f"{lifetime} after it is written")
 
@@ -336,10 +335,7 @@ class OpenBaoVault(Vault):
         """Return the error for an unexpected HTTP response. ``action`` is a verb for the message, such as "read"."""
         display_path = f"{self._mount}/{path[:60]}"
         if response.status == 403:
-            return VaultForbidden(
-                f"the vault's policy does not let this credential {action} {display_path}; use the one of this duty, "
-                "and check the mount, the namespace and the policies (role vault)"
-            )
+            return build_policy_error(action, display_path)
         if response.status in (200, 204, 404, 405):
             return NotAVault(
                 f"vault.mount: there is no key-value engine of version 2 at {self._mount!r} "

@@ -111,7 +111,7 @@ def read_scan(server: Server) -> Scan:
             scan.add_prefix(prefix, _read_directory(server, prefix))
         except _ScanFailed:
             if prefix == paths.EVENTS:
-                break  # Every duty that reports may scan the log, unless its policy is from an earlier release.
+                break  # A credential that may scan anything may scan the log. Scans are optional.
     return scan
 
 

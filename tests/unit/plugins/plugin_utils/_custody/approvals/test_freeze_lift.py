@@ -309,9 +309,7 @@ def test_bad_input(case: Case, options: dict, expected: type) -> None:
         assert vault.list("lifts/") == []
 
 
-def test_who_may_not_see_lifts_sees_a_frozen_key(case: Case) -> None:
-    """A server whose policies are of an earlier release."""
-
+def test_freezes_are_not_evaluated_without_the_right_to_read_records_and_lifts(case: Case) -> None:
     class Restricted(MemoryVault):
         hidden = ""
 
@@ -330,7 +328,8 @@ def test_who_may_not_see_lifts_sees_a_frozen_key(case: Case) -> None:
     assert not freeze_standing.find_frozen(full, [case.key_id])
     for hidden in ("lifts/", "records/"):
         full.hidden = hidden
-        assert freeze_standing.find_fully_frozen(full, [case.key_id])
+        with pytest.raises(VaultForbidden):
+            freeze_standing.find_fully_frozen(full, [case.key_id])
 
 
 @pytest.mark.parametrize(

@@ -25,7 +25,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.statements i
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import hsm_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ManagedHost, Placement
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._custody.archive import lost_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.operations import generation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.operations.undeclared_roots import (
     DeclaredRoots,
@@ -479,12 +478,14 @@ def test_an_age_identity_is_no_longer_expected_before_it_is_removed(
     assert site.read_expected() == ({} if is_released else {key: KEY_ID})
 
 
-def test_a_credential_that_may_not_release_an_identity_causes_a_warning(site, monkeypatch):
+def test_a_credential_that_may_not_release_an_identity_does_not_remove_it(site, monkeypatch):
     site.expect({IDENTITY: KEY_ID})
     monkeypatch.setattr(location_notes, "record_changes", mock.Mock(side_effect=errors.VaultForbidden("denied")))
-    site.run([build_item(IDENTITY, state="absent", destroy_unarchived=True)], build_reply())
+    site.call = mock.Mock()
+    with pytest.raises(errors.VaultForbidden):
+        site.run([build_item(IDENTITY, state="absent", destroy_unarchived=True)])
 
-    assert site.warnings == [lost_keys.FORBIDDEN_WARNING]
+    site.call.assert_not_called()
 
 
 def test_all_removed_keys_are_no_longer_expected(site):

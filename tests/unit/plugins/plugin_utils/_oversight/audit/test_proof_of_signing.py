@@ -247,7 +247,7 @@ class AuditorsVault(MemoryVault):
 
     def _read(self, paths):
         readable = ("records/", "places/", "requests/", "approvals/", "lifts/", "events/", "signing/", "freezes/")
-        self._check(paths, readable)
+        self._check(paths, (*readable, "deposits/", "decisions/", "holds/", "destroyed/"))
         return super()._read(paths)
 
     def _destroy(self, paths):

@@ -6,12 +6,11 @@
 
 import inspect
 import itertools
-import json
 import re
 from pathlib import Path
 
-import jinja2
 import pytest
+from vaults.policies import list_capabilities, read_policy
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import paths
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import kinds
@@ -45,21 +44,6 @@ def build_examples():
 EXAMPLES = build_examples()
 
 
-def read_policy(duty, supports_scan=True):
-    environment = jinja2.Environment(loader=jinja2.FileSystemLoader(ROOT / "roles/vault/templates"))
-    environment.filters["to_json"] = json.dumps
-    template = environment.get_template(f"{duty}.hcl.j2")
-    text = template.render(mount="kv", agent_id=DIGEST, approle="role", renews=False, supports_scan=supports_scan)
-    return dict(re.findall(r'path "(.*)" \{\s*capabilities = (.*)', text))
-
-
-def list_capabilities(policy, path):
-    """Apply the most specific stanza, as the server does: the latest first wildcard, and then no final glob."""
-    matching = [glob for glob in policy if re.fullmatch(glob.replace("+", "[^/]+").replace("*", ".*"), path)]
-    matching.sort(key=lambda glob: (len(re.split("[+*]", glob)[0]), not glob.endswith("*")))
-    return json.loads(policy[matching[-1]]) if matching else []
-
-
 def test_every_path_has_exactly_one_kind():
     assert sorted(kind.name for kind in kinds.KINDS) == sorted(EXAMPLES)
     for name, path in EXAMPLES.items():
@@ -87,7 +71,7 @@ def test_a_token_with_two_policies_writes_what_either_duty_may(duties):
     first, second = map(read_policy, duties)
     combined = first | second
     for glob in first.keys() & second.keys():
-        combined[glob] = json.dumps(json.loads(first[glob]) + json.loads(second[glob]))
+        combined[glob] = first[glob] + second[glob]
     allowed = {name for name, path in EXAMPLES.items() if "create" in list_capabilities(combined, f"kv/data/{path}")}
     assert allowed == {kind.name for kind in kinds.KINDS if kind.writers.intersection(duties)}
 
@@ -107,7 +91,7 @@ def test_a_duty_scans_only_what_it_may_list(duty):
 @pytest.mark.parametrize("duty", DUTIES)
 def test_scans_are_the_only_difference_between_servers(duty):
     with_scans = read_policy(duty)
-    other_rules = {glob: granted for glob, granted in with_scans.items() if granted != '["list", "scan"]'}
+    other_rules = {glob: granted for glob, granted in with_scans.items() if granted != ["list", "scan"]}
     assert read_policy(duty, supports_scan=False) == other_rules
 
 

@@ -123,7 +123,8 @@ def test_listings_name_banned_and_departed_keys():
 
 def test_a_missing_right_is_not_taken_for_good_standing(vault):
     freezes.freeze(vault, KEY_ID, "it signs")
-    assert KEY_ID in freeze_standing.find_fully_frozen(vault, [KEY_ID])
+    with pytest.raises(VaultForbidden):
+        freeze_standing.find_fully_frozen(vault, [KEY_ID])
     with pytest.raises(VaultForbidden):
         certificate_standing.find_revoked(vault, [Leaf(b"any certificate")])
     with pytest.raises(VaultForbidden):

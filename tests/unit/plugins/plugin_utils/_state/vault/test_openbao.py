@@ -184,11 +184,17 @@ def test_an_engine_that_deletes_by_itself_gets_nothing():
         assert not server.requests
         with opened(server, writable=False) as vault:
             assert vault.exists(["events/1"])
-    # A credential of an earlier release may not ask; the answer to its first object tells.
+    # If the setting is changed after the check, the answer to the next object tells.
     ending = 200, {"data": {"version": 1, "deletion_time": "2126-01-01T00:00:00.123456789Z"}}
-    with ScriptedServer(in_turn(ending), config=DENIED) as server, opened(server) as vault:  # noqa: SIM117
-        with pytest.raises(ArchiveExpires):
+    with ScriptedServer(in_turn(ending)) as server, opened(server) as vault, pytest.raises(ArchiveExpires):
+        vault.create({"events/1": b"a"})
+
+
+def test_a_credential_that_may_not_check_for_automatic_deletion_writes_nothing():
+    with ScriptedServer(in_turn(METADATA), config=DENIED) as server, opened(server) as vault:
+        with pytest.raises(VaultForbidden, match="run the playbook vault"):
             vault.create({"events/1": b"a"})
+        assert not server.requests
 
 
 @pytest.mark.parametrize(("year", "exists"), [("2026-01", False), ("2126-01", True)])

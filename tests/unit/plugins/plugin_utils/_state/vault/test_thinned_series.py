@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import pytest
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import DestroyedRefused, VaultForbidden
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import VaultForbidden
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault import thinned_series
 from ansible_collections.keyops.lifecycle.tests.unit.plugins.plugin_utils.memory_vault import MemoryVault
 
@@ -16,7 +16,7 @@ SERIES = "approvals/handover/1/2/"
 
 
 class StrictVault(MemoryVault):
-    """A server whose policies are of an earlier release."""
+    """A vault that refuses every listing."""
 
     def _list(self, prefix, after, limit):
         raise VaultForbidden("this credential may not list that")
@@ -37,11 +37,9 @@ def test_the_others_are_read_and_no_number_comes_twice():
     assert read(vault) == [*left, ("12", b"new")]
 
 
-def test_without_the_right_to_list_it_is_a_series_like_any_other():
+def test_without_the_right_to_list_it_is_neither_read_nor_extended():
     vault = StrictVault()
-    for content in (b"a", b"b"):
-        thinned_series.add(vault, SERIES, content)
-    assert read(vault) == [("1", b"a"), ("2", b"b")]
-    vault.destroy([f"{SERIES}2"])
-    with pytest.raises(DestroyedRefused):
-        thinned_series.add(vault, SERIES, b"c")
+    with pytest.raises(VaultForbidden):
+        thinned_series.add(vault, SERIES, b"a")
+    with pytest.raises(VaultForbidden):
+        read(vault)

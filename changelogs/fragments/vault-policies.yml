@@ -1,0 +1,13 @@
+---
+breaking_changes:
+  - >-
+    With a vault server, a task fails with ``VaultForbidden`` if its credential lacks a right that its duty needs, so a
+    report that succeeds has read everything that it depends on. Run the playbook ``vault`` once after the upgrade; it
+    updates the policies, and existing logins stay valid. A policy of your own must grant what the role's policy for that
+    duty grants, including ``read`` on ``MOUNT/config``. Only the rights to scan are optional. ``audit`` requires the
+    auditor's login; with another one, it fails instead of reporting KL027.
+bugfixes:
+  - >-
+    With an outdated policy on a vault server, a refused read counted as "there is none". ``status``, ``audit`` and
+    ``agents`` could then succeed although they had not seen legal holds, destroyed keys, write-offs, deposits or
+    post-quantum shares. After the playbook ``vault``, run ``status`` and ``audit`` again.

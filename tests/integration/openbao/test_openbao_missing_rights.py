@@ -1,0 +1,69 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Without any one stanza of its duty's policy, a report fails with the remedy, or is refused nothing that it needs."""
+
+from __future__ import annotations
+
+import contextlib
+import re
+from collections.abc import Iterator
+from unittest import mock
+
+import pytest
+from simulation.clock import Clock
+from simulation.world import World
+from vaults.openbao_cluster import Cluster
+from vaults.openbao_fleet import ServerFleet, read_key_id
+from vaults.openbao_scans import forbid_scans
+from vaults.reporting_runs import REPORTS, Report, has_failed_with_remedy
+
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.servers import openbao
+
+pytestmark = pytest.mark.full
+
+_STANZA = re.compile(r'path "keyops/\S+" {[^}]+}')
+#: The only refusal that a complete policy causes: the auditor may not list the key locations.
+_EXPECTED_REFUSAL = mock.call("list", "keyops/places/")
+
+
+@pytest.fixture(name="fleet", scope="module")
+def _fleet(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ServerFleet]:
+    """A healthy fleet with one archived key, which is under a legal hold."""
+    directory = tmp_path_factory.mktemp("rights")
+    clock = Clock()
+    with Cluster(directory / "cluster", 1) as cluster, clock.install():
+        fleet = ServerFleet(World(directory, clock), cluster)
+        host = fleet.world.add_host("mail")
+        fleet.succeed("archiver", "provision")
+        for agent in fleet.world.office.list_current():
+            agent.files.prove(fleet.world.vault_path, vault=fleet.server.log_in(agent.name))
+        key_ids = [read_key_id(item) for item in host.items.values()]
+        fleet.succeed("restorer", "hold", keyops_decision_keys=key_ids, keyops_reason="a lawsuit")
+        yield fleet
+
+
+@pytest.mark.parametrize("may_scan", [False, True], ids=["unscanned", "scanned"])
+@pytest.mark.parametrize("report", REPORTS, ids=lambda report: report.playbook)
+def test_a_report_fails_if_a_missing_stanza_causes_a_refusal(
+    fleet: ServerFleet, report: Report, may_scan: bool
+) -> None:
+    path = f"sys/policies/acl/keyops-{report.duty}"
+
+    def play(policy: str) -> tuple[bool, bool]:
+        """Run the report under a policy. Return whether it was refused anything, and whether it ended as it must."""
+        fleet.cluster.root("PUT", path, {"policy": policy})
+        duty = "archiver" if report.playbook in ("compromise", "retire_host") else report.duty
+        with mock.patch.object(openbao, "build_policy_error", wraps=openbao.build_policy_error) as refuse:
+            outcome = fleet.play(duty, report.playbook, report.check_mode, **report.variables)
+        is_refused = any(call != _EXPECTED_REFUSAL for call in refuse.call_args_list)
+        return is_refused, has_failed_with_remedy(outcome) if is_refused else outcome.succeeded
+
+    with contextlib.nullcontext() if may_scan else forbid_scans(fleet.cluster, report.duty):
+        complete = fleet.cluster.root("GET", path)["data"]["policy"]
+        results = {stanza: play(complete.replace(stanza, "")) for stanza in _STANZA.findall(complete)}
+        assert play(complete)[1]
+
+    assert any(is_refused for is_refused, _is_right in results.values())
+    assert [stanza for stanza, (_is_refused, is_right) in results.items() if not is_right] == []
