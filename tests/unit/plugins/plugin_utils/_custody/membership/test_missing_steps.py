@@ -88,7 +88,7 @@ def test_each_state_of_a_replacement(office):
 
 
 def test_a_successor_whose_statements_were_not_merged(office):
-    """The merge came before the successor stood in the inventory: it is to be repeated."""
+    """The merge came before the successor was in the inventory. Letters would do, but so does a second merge."""
     case = Departure(office)
     copy = office.scene.folder / "copy" / "vault.db"
     shutil.copytree(office.path.parent, copy.parent)
