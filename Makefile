@@ -207,10 +207,11 @@ run-wine:
 
 # A demo looks for the code of keyops-agent in its own checkout, so links lead to this one.
 .PHONY: released-demos
-released-demos: setup ## Run the last release's own demo against this checkout
+released-demos: setup ## Run the last release's own demo against this checkout, after the porting guide's steps
 	@for archive in tests/released/demos/*.tar.xz; do \
 		folder=$(build)/released/$$(basename $$archive .tar.xz); printf '\n== %s ==\n' $$archive; \
 		rm -rf $$folder; mkdir -p $$folder/$(build); tar -xf $$archive -C $$folder --no-same-permissions; \
+		git apply --directory=$$folder $${archive%.tar.xz}.patch; \
 		ln -sr agent $$folder/; ln -sr $(build)/collections $$folder/$(build)/; \
 		$(run) $$folder/demo/run; \
 	done
