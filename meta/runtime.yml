@@ -4,17 +4,6 @@
 ---
 requires_ansible: ">=2.16.0,<2.23.0"  # outside this range, Ansible warns and continues
 
-# Names from a pre-release: these modules now handle keys in files and on tokens.
-plugin_routing:
-  modules: &on_token
-    private_key_on_token:
-      redirect: keyops.lifecycle.private_key
-    csr_on_token:
-      redirect: keyops.lifecycle.csr
-    key_archive_on_token:
-      redirect: keyops.lifecycle.key_archive
-  action: *on_token
-
 action_groups:
   # Every module of the collection.
   all:

@@ -26,7 +26,9 @@ all:
       hosts:
         host3:
       vars:
-        keyops_rotation_certify: "{{ project_folder }}/molecule/fleet/rotation/certify.yml"
+        # Only the rotation has an issuer. The first certificates come from openssl.
+        rotation_issuer:
+          tasks: "{{ project_folder }}/molecule/fleet/rotation/certify.yml"
         keyops_rotation_notify: "{{ project_folder }}/molecule/fleet/rotation/notify.yml"
     servers:
       children:

@@ -95,9 +95,6 @@ options:
     type: str
     choices: [fail, skip]
     default: fail
-  certify_tasks:
-    description: The role's C(keyops_rotation_certify).
-    type: str
   notify_tasks:
     description: The role's C(keyops_rotation_notify).
     type: str
@@ -238,7 +235,6 @@ ARGUMENT_SPEC = {
     "minimum_threshold": {"type": "int", "default": 2},
     **option_specs.VOUCHED_CERTIFICATES,
     "on_refusal": {"type": "str", "choices": ["fail", "skip"], "default": "fail"},
-    "certify_tasks": {"type": "str"},
     "notify_tasks": {"type": "str"},
     **option_specs.SETTLING_TIME,
     "handlers": {"type": "bool", "default": False},

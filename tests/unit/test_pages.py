@@ -59,21 +59,22 @@ def test_tables_are_those_of_the_code(page: str) -> None:
     assert page_tables.update_page(page, text) == text, remedy
 
 
+def list_internal_plugins() -> set[str]:
+    plugins = CHECKOUT.glob("plugins/*/*.py")
+    return {path.stem for path in plugins if re.search(r"^short_description: \W*Internal: ", path.read_text(), re.M)}
+
+
 def test_exactly_the_internal_plugins_are_marked() -> None:
     internal = (CHECKOUT / page_tables.MODULES_PAGE).read_text().split("## Internal plugins\n")[1]
-    plugins = CHECKOUT.glob("plugins/*/*.py")
-    marked = {path.stem for path in plugins if re.search(r"^short_description: \W*Internal: ", path.read_text(), re.M)}
-    assert set(re.findall(r"`(\w+)`", internal)) == marked
+    assert set(re.findall(r"`(\w+)`", internal)) == list_internal_plugins()
 
 
-def test_exactly_the_internal_filters_without_a_caller_are_marked() -> None:
+def test_every_internal_plugin_has_a_caller() -> None:
     task_files = [*CHECKOUT.glob("roles/**/*.yml"), *CHECKOUT.glob("playbooks/**/*.yml")]
     tasks = "\n".join(path.read_text() for path in task_files)
-    called = set(re.findall(r"keyops\.lifecycle\.(\w+)", tasks))
-    filters = {path.stem: path.read_text() for path in CHECKOUT.glob("plugins/filter/*.py")}
-    internal = {name for name, source in filters.items() if "Internal: " in source}
-    marked = {name for name, source in filters.items() if "No role uses this filter." in source}
-    assert marked == internal - called
+    calls = (CHECKOUT / "plugins/plugin_utils/_roles/errands/calls.py").read_text()
+    called = {*re.findall(r"keyops\.lifecycle\.(\w+)", tasks), *re.findall(r'Call\("(\w+)"', calls)}
+    assert list_internal_plugins() - called == set()
 
 
 @pytest.mark.parametrize("role", page_tables.ROLES)

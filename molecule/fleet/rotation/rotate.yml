@@ -6,6 +6,7 @@
   ansible.builtin.import_playbook: keyops.lifecycle.rotate
   vars:
     keyops_hosts: servers
+    keyops_issuer: "{{ rotation_issuer | default({}) }}"
 
 - name: See what was rotated
   hosts: rotated
@@ -30,6 +31,7 @@
   ansible.builtin.import_playbook: keyops.lifecycle.rotate
   vars:
     keyops_hosts: servers
+    keyops_issuer: "{{ rotation_issuer | default({}) }}"
 
 - name: See that nothing was left to do
   hosts: servers

@@ -39,7 +39,6 @@ class Options(DiskOptions, CriteriaOptions, StateDirOptions, PolicyOptions):
     minimum_threshold: int
     on_refusal: str
     vouched_certificates: list[object]
-    certify_tasks: str | None
     notify_tasks: str | None
     settling_time: float
     handlers: bool

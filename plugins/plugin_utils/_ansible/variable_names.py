@@ -40,6 +40,8 @@ _DEFINED_BY_PLAYBOOK = re.compile(rf"^\s*(?:register: )?({PREFIX}\w+)(?::|$)", r
 _INPUTS = {"keyops_request", "keyops_log_head", "keyops_result"}
 #: Facts that plugins set. Ansible also provides them as variables, and may cache them for later runs.
 _FACTS = {"keyops_age_recipients"}
+#: By an unknown name, the variable that does its job. The most similar name would be one with another job.
+_MEANT = {"keyops_rotation_certify": "keyops_issuer"}
 
 
 def list_key_lists(names: Iterable[str]) -> list[str]:
@@ -90,6 +92,8 @@ def describe_unknown(name: str, hosts: str = "") -> str:
 
 def find_nearest(name: str) -> str:
     """Return the known variable name that is most similar, or an empty string."""
+    if name in _MEANT:
+        return _MEANT[name]
     list_name = name.removeprefix(f"{KEYS}_")
     if list_name != name:
         return KEY_LIST_PREFIX + list_name

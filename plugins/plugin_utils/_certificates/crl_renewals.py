@@ -23,13 +23,6 @@ class Renewal(TypedDict):
     key_index: int
     #: The validity period of that key's certificates.
     days: object
-    #: Only the filter crl_renewals sets it, to the host that it chooses to ask the CA.
-    leader: str | None
-
-
-def list_renewals(keys: Iterable[Declaration], default: object) -> list[Renewal]:
-    """Return each distinct CA of these keys whose CRL only a task can renew. Raise OptionError for an invalid one."""
-    return select(list_issuers(keys, default))
 
 
 def list_issuers(keys: Iterable[Declaration], default: object) -> dict[int, Mapping[str, Any]]:
@@ -48,7 +41,7 @@ def select(issuers_by_index: Mapping[int, Mapping[str, Any]]) -> list[Renewal]:
         ca = issuer.compute_crl_id()
         days = issuer.settings.get("days") or option_specs.SIGNING_CA["days"]["default"]
         if ca not in renewals or _count_days(days) > _count_days(renewals[ca]["days"]):
-            renewals[ca] = Renewal(ca=ca, key_index=index, days=days, leader=None)
+            renewals[ca] = Renewal(ca=ca, key_index=index, days=days)
     return list(renewals.values())
 
 

@@ -82,14 +82,13 @@ def validate_issuer(option: object, key: str) -> dict[str, Any]:
     return {issuer.kind: issuer.settings}
 
 
-def group_by_issuer(keys: Iterable[Declaration], default: object, passphrases: bool = False) -> list[IssuerGroup]:
+def group_by_issuer(keys: Iterable[Declaration], default: object) -> list[IssuerGroup]:
     """Group the inventory's keys by their CA, and convert each to an entry of key_certificate's option ``keys``.
 
     Keys that get no certificate are skipped.
 
     Args:
         default: The option ``issuer`` for the keys that do not have their own.
-        passphrases: Whether the entries include the keys' passphrases and PINs.
 
     Raises:
         OptionError: An issuer is invalid or has no CSR to sign, or a certificate would get the path of its key.
@@ -99,7 +98,7 @@ def group_by_issuer(keys: Iterable[Declaration], default: object, passphrases: b
         issuer = get_issuer(key, default)
         if issuer is not None:
             group = _find_or_add_group(groups, issuer)
-            group["certificates"].append(_build_certificate_item(key, issuer, passphrases))
+            group["certificates"].append(_build_certificate_item(key, issuer))
 
     for group in groups:
         group_issuer = registry.load({group["kind"]: group["settings"]})
@@ -122,11 +121,11 @@ def _find_or_add_group(groups: list[IssuerGroup], issuer: Mapping[str, Any]) -> 
     return group
 
 
-def _build_certificate_item(key: Declaration, issuer: Mapping[str, Any], with_passphrase: bool) -> dict[str, Any]:
+def _build_certificate_item(key: Declaration, issuer: Mapping[str, Any]) -> dict[str, Any]:
     """Convert a key's inventory entry to the options with which the module key_certificate gets its certificate.
 
-    They are the key's location and purpose, the certificate's path, and the CSR and renewal options, but not the CA's
-    settings. The key's passphrase or PIN is included only if ``with_passphrase`` is set.
+    They are the key's location, purpose and passphrase or PIN, the certificate's path, and the CSR and renewal options,
+    but not the CA's settings.
     """
     csr_options = {name: value for name, value in adapt_request(key, issuer).items() if name in _CSR_OPTIONS}
     item: dict[str, Any] = {"key": key.options.get("key"), "certificate": key.choose_certificate_path(), **csr_options}
@@ -148,7 +147,7 @@ def _build_certificate_item(key: Declaration, issuer: Mapping[str, Any], with_pa
     if key.options.get("certificate_on_token"):
         item["certificate_on_token"] = key.options["certificate_on_token"]
     for name in ("passphrase", "pin"):
-        if with_passphrase and members.get(name):
+        if members.get(name):
             item[name] = members[name]
     return item
 
@@ -159,7 +158,7 @@ def list_certificate_items(keys: Iterable[Declaration], default: object) -> list
     ``default`` is the option ``issuer`` for keys without their own. Keys that get no certificate are skipped.
     """
     items = []
-    for group in group_by_issuer(keys, default, passphrases=True):
+    for group in group_by_issuer(keys, default):
         for item in group["certificates"]:
             items.append({**item, "issuer": {group["kind"]: group["settings"]}})
     return items

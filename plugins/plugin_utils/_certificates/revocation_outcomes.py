@@ -44,8 +44,6 @@ class RevokedValues(TypedDict, total=False):
     results: list[RevocationRow]
     crl: str
     msg: str
-    #: A caller of the filter merged_revocations states that the issuer cannot revoke.
-    unsupported: bool
     #: The kind of the issuer, if only an errand or another module can ask it.
     waiting: str
 
@@ -116,10 +114,7 @@ def merge(attempts: Iterable[Attempt]) -> list[RevocationRow]:
     for attempt in attempts:
         result = attempt["result"]
         reported = {row["digest"]: row for row in result.get("results") or []}
-        if result.get("unsupported"):
-            unreported = Outcome("unknown")
-        else:
-            unreported = Outcome("failed", problem=str(result.get("msg") or "the issuer reported nothing"))
+        unreported = Outcome("failed", problem=str(result.get("msg") or "the issuer reported nothing"))
 
         for text in attempt["certificates"]:
             row = _build_row(read_leaf(text), unreported)

@@ -43,7 +43,7 @@ argument_specs:
             other options of the module signed_certificates, except C(requests). C(host) is the inventory host that has the CA's
             key; the default is the controller.
           - C(tasks) is the absolute path of a task file on the controller. It is included for each certificate with
-            C(keyops_to_certify), like C(keyops_rotation_certify) of the role rotate. To revoke too, give a dictionary
+            C(keyops_to_certify), which has the paths C(request) and C(certificate) on the host. To revoke too, give a dictionary
             with that path as C(certify), and as C(revoke) a file that is included on the controller with C(keyops_to_revoke).
           - C(self_signed) has each signing key sign its own certificate. It accepts C(days). Without that, the string
             V(self_signed) suffices.
@@ -136,13 +136,6 @@ argument_specs:
           - How long an old decryption key is kept on its host after it was replaced, for example V(90d).
           - The default is the policy's C(recipient_usage_period). If neither is set, the key is kept indefinitely.
         type: str
-      keyops_rotation_certify:
-        description:
-          - Absolute path of a task file on the controller that obtains one certificate. It is included for each new key with
-            C(keyops_to_certify), which has C(key), C(key_id), C(usage), C(request) and C(certificate), the path on the host where
-            the certificate is expected.
-          - Without it or an issuer, new keys wait until you have installed their certificates.
-        type: path
       keyops_trusted_roots:
         description:
           - The roots for the items' C(ca_file) and C(crl_file). Each is a certificate file on the controller, PEM text, or a declared

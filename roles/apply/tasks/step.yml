@@ -32,7 +32,6 @@
           keep: "{{ keyops_rotate_keep | default(omit) }}"
           compromised: []
           exports: "{{ keyops_exports | keyops.lifecycle.exported_keys if keyops_exports else [] }}"
-          certify_tasks: "{{ keyops_rotation_certify | default(omit) }}"
           notify_tasks: "{{ keyops_rotation_notify | default(omit) }}"
           settling_time: "{{ keyops_settling_time | default(omit) }}"
           handlers: "{{ not __keyops_own_play | default(false) }}"  # the collection's playbooks have none

@@ -104,7 +104,7 @@ argument_specs:
             other options of the module signed_certificates, except C(requests). C(host) is the inventory host that has the CA's
             key; the default is the controller.
           - C(tasks) is the absolute path of a task file on the controller. It is included for each certificate with
-            C(keyops_to_certify), like C(keyops_rotation_certify) of the role rotate. To revoke too, give a dictionary
+            C(keyops_to_certify), which has the paths C(request) and C(certificate) on the host. To revoke too, give a dictionary
             with that path as C(certify), and as C(revoke) a file that is included on the controller with C(keyops_to_revoke).
           - C(self_signed) has each signing key sign its own certificate. It accepts C(days). Without that, the string
             V(self_signed) suffices.

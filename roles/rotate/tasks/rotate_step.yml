@@ -23,7 +23,6 @@
         minimum_threshold: "{{ keyops_minimum_threshold }}"
         on_refusal: "{{ keyops_on_refusal }}"
         vouched_certificates: "{{ keyops_vouched_certificates }}"
-        certify_tasks: "{{ keyops_rotation_certify | default(omit) }}"
         notify_tasks: "{{ keyops_rotation_notify | default(omit) }}"
         settling_time: "{{ keyops_settling_time | default(omit) }}"
         handlers: "{{ not __keyops_own_play | default(false) }}"  # the collection's playbooks have none

@@ -236,7 +236,7 @@ def test_cmp_and_a_challenge_password(scene: story.Scene, chain: tuple[CaFiles, 
 def test_a_refused_certificate_is_ordered_once(
     scene: story.Scene, chain: tuple[CaFiles, CaFiles], host: story.Machine
 ) -> None:
-    """By an issuer in provision, and by keyops_rotation_certify in rotate."""
+    """For a first certificate in provision, and for a successor's in rotate."""
     root, dummy = chain
     orders, profile, tasks = (host.folder / name for name in ("orders", "profile", "certify.yml"))
     profile.write_text("keyUsage=digitalSignature\nextendedKeyUsage=clientAuth\n")
@@ -262,9 +262,9 @@ def test_a_refused_certificate_is_ordered_once(
     other["issuer"] = {"authority": {"key": str(root.key), "certificate": str(root.certificate)}}
     fail_twice("provision", first, {**first, "keyops_keys": [item, other]})
     assert "OK" in verify_with_openssl(root.certificate, (host.folder / "other.pem").read_text())
-    rotation = {"keyops_rotation_certify": str(tasks), "keyops_rotate_key_ids": [key_id(Path(item["key"]))]}
+    rotation = {"keyops_rotate_key_ids": [key_id(Path(item["key"]))]}
     item["certificate"] = str(host.folder / "tls.pem")
-    fail_twice("rotate", *[{**first, "keyops_issuer": {}, **rotation}] * 2)
+    fail_twice("rotate", *[{**first, **rotation}] * 2)
 
 
 @pytest.fixture(name="cluster", scope="module")

@@ -21,12 +21,12 @@ from plays import story
 from rotation.estate import Estate
 from rotation.renewing import Roles
 
-from ansible_collections.keyops.lifecycle.plugins.filter.merged_revocations import merged_revocations
 from ansible_collections.keyops.lifecycle.plugins.filter.revocation_offers import revocation_offers
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.ca.crl import Crl
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_logins
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import revocation_outcomes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import certificate_standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import key_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
@@ -74,7 +74,7 @@ class Site:
         plan = self.controller.run("key_compromise", **options)
         offer = {"certificates": plan["to_revoke"] + plan["to_confirm"], "reason": "keyCompromise"}
         result = self.controller.run("issuer_revocation", issuer=self.estate.issuer, **offer)
-        rows = merged_revocations([{"certificates": offer["certificates"], "result": result}])
+        rows = revocation_outcomes.merge([{"certificates": offer["certificates"], "result": result}])
         return self.controller.run("key_compromise", revoked=rows, **options)
 
     def forge_note(self, certificate):

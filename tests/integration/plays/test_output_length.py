@@ -71,10 +71,8 @@ def test_the_tasks_for_a_successor_can_include_the_role_certify(run_playbook, tm
     (tmp_path / "certify.json").write_text(json.dumps([include]))
     inventory = json.loads((tmp_path / "hosts.json").read_text())
     web = inventory["all"]["hosts"]["web1"]
-    web["keyops_keys"][0].update(issuer=False, certificate=f"{tmp_path}/web1/www.pem")
-    web.update(
-        keyops_rotation_certify=f"{tmp_path}/certify.json", keyops_rotate_key_ids=[key_id(tmp_path / "web1/www.key")]
-    )
+    web["keyops_keys"][0].update(issuer={"tasks": f"{tmp_path}/certify.json"}, certificate=f"{tmp_path}/web1/www.pem")
+    web.update(keyops_rotate_key_ids=[key_id(tmp_path / "web1/www.key")])
     (tmp_path / "hosts.json").write_text(json.dumps(inventory))
 
     output = run_playbook("rotate")

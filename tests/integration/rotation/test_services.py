@@ -23,7 +23,6 @@ from plays.story import openssl
 from rotation.estate import PASSWORD, TLS, Estate, keytool
 from rotation.rotating import EFFECTS
 
-from ansible_collections.keyops.lifecycle.plugins.filter.by_issuer import by_issuer
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
     KeyExists,
@@ -133,7 +132,7 @@ def test_check_mode_predicts_which_certificates_change(estate):
     adopted, own = estate.plant("www", *TLS), estate.item("own")
     estate.provision(own)
     own["request"]["subject"] = "CN=another"
-    keys = by_issuer([adopted, own], estate.issuer)[0]["certificates"]
+    keys = estate.list_orders([adopted, own])
     rows = estate.host.run("key_certificate", check_mode=True, keys=keys, presume_requests=True)["results"]
     assert [row["changed"] for row in rows] == [False, True]
 
@@ -358,9 +357,7 @@ def test_a_password_that_java_refuses_orders_no_certificate(estate):
     estate.host.run("private_key", keys=key_options([{**item, "regenerate": "never"}], "private_key"))
     estate.host.run("csr", keys=key_options([item], "csr"))
     with pytest.raises(OptionError, match="ASCII"):
-        estate.host.run(
-            "key_certificate", check_mode=True, keys=by_issuer([item], estate.issuer, True)[0]["certificates"]
-        )
+        estate.host.run("key_certificate", check_mode=True, keys=estate.list_orders([item]))
 
 
 def test_a_certificate_that_a_keystore_has_twice_does_not_outlive_its_key(estate):

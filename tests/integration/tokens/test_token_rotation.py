@@ -17,9 +17,9 @@ from harness import soak
 from hsm import token_scene, tokens
 from hsm.token_host import TokenHost
 from plays import story
+from rotation.successors import list_successors
 
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
-from ansible_collections.keyops.lifecycle.plugins.filter.successor_keys import successor_keys
 
 _AT_RANDOM = ""
 _DIE_AFTER_REMOVAL = """
@@ -65,7 +65,7 @@ def test_a_killed_switch_is_finished_by_the_next(tmp_path: Path) -> None:
     for death in deaths:
         key_ids = [row["key_id"] for row in host.machine.run("key_rotation_info", keys=rotated)["results"]]
         rows = host.machine.run("key_rotation_info", keys=rotated, key_ids=key_ids)["results"]
-        coming = successor_keys(keys, rows, rotated)
+        coming = list_successors(keys, rows, rotated)
         made = host.machine.run("private_key", keys=key_options(coming, "private_key"))["results"]
         archived = host.machine.run("key_archive", keys=key_options(coming, "key_archive"), **groups)["results"]
         assert archived[0]["key_id"] == made[0]["key_id"]

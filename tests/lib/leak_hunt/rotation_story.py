@@ -48,7 +48,7 @@ def play(world: World) -> Rotation:
         "keyops_hosts": "host1",
         "keyops_rotate_only": [*key_files, age_identities.FILE, disk_keys.DEVICE],
         "keyops_rotate_before": time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime()),
-        "keyops_rotation_certify": str(HERE / "plays" / "rotation_certify.yml"),
+        "leak_rotation_issuer": {"tasks": str(HERE / "plays" / "rotation_certify.yml")},
         "keyops_rotation_notify": str(HERE / "plays" / "rotation_notify.yml"),
     }
     command = ("keyops.lifecycle.rotate", "-e", f"@{world.write('rotation.yml', variables)}")

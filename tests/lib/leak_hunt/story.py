@@ -97,6 +97,7 @@ def _write_keys(world: World, host: str, rows: list[tuple]) -> None:
             item["request"] = {"path": f"/etc/keyops/{name}.csr", "subject": f"CN={name}.{host}.example.com"}
         if name in CERTIFIED:
             item["certificate"] = f"/etc/keyops/{name}.pem"
+            item["issuer"] = "{{ leak_rotation_issuer | default(false) }}"
         if name == "issued":
             item["issuer"] = _make_issuer(world, file)
         keys.append(item)

@@ -15,13 +15,14 @@ from issuers.authorities import CaFiles, create_csr, signed_by_openssl
 from plays import story
 from plays.story import openssl
 
-from ansible_collections.keyops.lifecycle.plugins.filter.by_issuer import by_issuer
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
 from ansible_collections.keyops.lifecycle.plugins.filter.retired_keys import retired_keys
-from ansible_collections.keyops.lifecycle.plugins.filter.successor_keys import successor_keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import key_services
 from ansible_collections.keyops.lifecycle.plugins.modules.key_services import ARGUMENT_SPEC
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations
+from rotation.successors import list_successors
 
 TLS = ("keyUsage=critical,digitalSignature,keyEncipherment", "extendedKeyUsage=serverAuth")
 PASSWORD = "keystore password"
@@ -81,9 +82,14 @@ class Estate:
         if keys:
             self.host.run("key_archive", keys=keys, key_owner=self.host.name, recovery_groups=self.scene.groups())
 
+    def list_orders(self, items: tuple | list) -> list[dict]:
+        """Return the items of key_certificate without their issuer, so that the module itself asks no CA."""
+        (group,) = issuers.group_by_issuer(declarations.read(items), self.issuer)
+        return group["certificates"]
+
     def certify(self, items: tuple | list) -> dict:
         """Issue certificates for the keys with openssl, install them with key_certificate, and return its result."""
-        requested = by_issuer(items, self.issuer, True)[0]["certificates"]
+        requested = self.list_orders(items)
         rows = self.host.run("key_certificate", check_mode=True, keys=requested)["results"]
         chain = openssl("x509", "-in", self.authority.certificate).decode()
         issued = [signed_by_openssl(self.authority, row["request"]) + chain for row in rows]
@@ -101,7 +107,7 @@ class Estate:
         ``order`` has further options of the module key_rotation_info, which decides what is due.
         """
         keys = key_options(items, "key_rotation", self.issuer)
-        successors = successor_keys(items, self.plan(*items, **order), keys)
+        successors = list_successors(items, self.plan(*items, **order), keys)
         if successors:
             self.provision(*successors)
 

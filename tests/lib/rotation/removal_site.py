@@ -28,13 +28,13 @@ from plays import local_play, story
 from ansible_collections.keyops.lifecycle.plugins.filter.delivered_keys import delivered_keys
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
 from ansible_collections.keyops.lifecycle.plugins.filter.retired_keys import retired_keys
-from ansible_collections.keyops.lifecycle.plugins.filter.successor_keys import successor_keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.host_task import HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks.private_key_info import run as run_search
 from ansible_collections.keyops.lifecycle.plugins.modules import private_key_info
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
+from rotation.successors import list_successors
 
 #: The steps of the playbook retire_host.
 STAGES = ("check", "begin", "revoke", "record", "remove", "finish")
@@ -180,7 +180,7 @@ class Site:
         """Rotate one key as the role rotate does, and return the new key's ID; ``changed`` overrides its options."""
         rotated = key_options(self.keys, "key_rotation")
         rows = self.host.run("key_rotation_info", keys=rotated, key_ids=[key_id])["results"]
-        successor_items = [{**item, **changed} for item in successor_keys(self.keys, rows, rotated)]
+        successor_items = [{**item, **changed} for item in list_successors(self.keys, rows, rotated)]
         (successor,) = self.host.run("private_key", keys=key_options(successor_items, "private_key"))["results"]
 
         if to_archive := key_options(successor_items, "key_archive"):

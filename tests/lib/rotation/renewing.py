@@ -19,7 +19,10 @@ from plays import story
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.modules.key_services import ARGUMENT_SPEC
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.provisioning import service_reloads
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._roles.routines import declared_csrs
 
 #: A run that needs more rounds does not end.
 _MAX_ROUNDS = 40
@@ -65,7 +68,7 @@ class Roles:
 
     Attributes:
         services: The host's services, by name.
-        certify: Stands for ``keyops_rotation_certify``, and gets ``keyops_to_certify``.
+        certify: Stands for the default issuer, of the kind ``tasks``. It gets the paths of a CSR and of the reply.
         notify: Stands for ``keyops_rotation_notify``, and gets ``keyops_switched``.
         warnings: The warnings of all tasks of the last run.
         changed: Whether any task of the last run has reported a change.
@@ -75,7 +78,7 @@ class Roles:
 
     host: story.Machine
     services: dict[str, Service] = field(default_factory=dict)
-    certify: Callable[[dict], None] | None = None
+    certify: Callable[[str, str], None] | None = None
     notify: Callable[[list[dict]], None] | None = None
     warnings: list[str] = field(default_factory=list)
     changed: bool = False
@@ -85,9 +88,10 @@ class Roles:
     def rotate(self, keys: list[dict], check_mode: bool = False, **options: object) -> dict:
         """Run the role rotate, and return ``keyops_rotation``. ``options`` are those of the module rotated_keys."""
         self._reset()
-        for option, stand_in in (("certify_tasks", self.certify), ("notify_tasks", self.notify)):
-            if stand_in:
-                options.setdefault(option, self._write_task_file())
+        if self.certify:
+            options.setdefault("issuer", {"tasks": self._write_task_file()})
+        if self.notify:
+            options.setdefault("notify_tasks", self._write_task_file())
 
         previous: dict = {}
         for _round in range(_MAX_ROUNDS):
@@ -96,8 +100,8 @@ class Roles:
             if requests is None:
                 return result
 
-            for uncertified in requests["uncertified"]:
-                self.certify(uncertified)
+            if self.certify and requests["waiting"]:
+                self._obtain_certificates(keys, requests["waiting"], options)
             served = [item for item in keys if item["key"] in requests["served"]]
             served_options = key_options(served, "key_services", options.get("issuer"), True)
             notification = self._update_services(served_options, requests["announced"], check_mode)
@@ -110,6 +114,16 @@ class Roles:
         """Run the role services, and return the last state of its notification."""
         self._reset()
         return self._update_services(key_options(keys, "key_services", issuer, bool(self.notify)), [], False)
+
+    def _obtain_certificates(self, keys: list[dict], rows: list[dict], options: dict) -> None:
+        """Have ``certify`` answer the CSRs that wait, then install the certificates and add them to the records."""
+        for row in rows:
+            self.certify(row["path"], row["issued_path"])
+        declared = declarations.read(keys)
+        certified = declarations.read([csr.item for csr in declared_csrs.describe(declared, rows)])
+        (group,) = issuers.group_by_issuer(certified, options["issuer"])
+        records = declared_csrs.describe_records(options, declared, certified, self.warnings.append)
+        self.host.run("provisioned_keys", certify=group["certificates"], **records)
 
     def _reset(self) -> None:
         self.warnings = []

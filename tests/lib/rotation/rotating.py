@@ -133,7 +133,7 @@ class RotationHost:
         """Rotate the original keys with the role rotate, in this process, and return whether any key was replaced."""
         roles = Roles(
             self.host,
-            certify=lambda successor: self.certify(successor["request"], successor["certificate"]),
+            certify=self.certify,
             notify=lambda rows: self.announced.extend(row["key_id"] for row in rows),
         )
         archiving = {"key_owner": self.host.name, "recovery_groups": self.scene.groups()}
@@ -159,7 +159,7 @@ class RotationHost:
             "keyops_recovery_groups": self.scene.groups(),
             "keyops_state_dir": str(self.host.folder / "state"),
             "keyops_rotate_key_ids": self.asked()["key_ids"],
-            "keyops_rotation_certify": str(controller / "certify.yml"),
+            "keyops_issuer": {"tasks": str(controller / "certify.yml")},
             "keyops_rotation_notify": str(notify),
         }
 

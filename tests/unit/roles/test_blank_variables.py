@@ -38,7 +38,7 @@ NAMED = """
     package_index packages people people_columns people_keep_valid people_keys people_plaintext_pages post_quantum
     purpose reason recovery_groups remove_delivered report_dir request_disk request_id request_key_ids request_keys
     request_places requester_certificate requester_key requester_passphrase requester_pin reuse_process rotate_ahead
-    rotate_keep step_timeout rotate_key_ids rotate_only rotation_certify rotation_notify schedule_ansible_playbook
+    rotate_keep step_timeout rotate_key_ids rotate_only rotation_notify schedule_ansible_playbook
     schedule_config_dir schedule_cron_dir schedule_jobs schedule_library_dir schedule_log_dir schedule_metrics_dir
     schedule_packages schedule_python schedule_start schedule_state_dir schedule_units_dir schedule_user
     schedule_with serial settling_time spared_keys strict system_python testing_ca testing_dir token_libraries

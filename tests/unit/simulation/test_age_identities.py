@@ -17,13 +17,13 @@ from pathlib import Path
 import pytest
 import yaml
 from key_files import converted_keys
+from plays.summaries import summarize
 from simulation import drill
 from simulation.faults import Fault
 from simulation.player import playbooks
 from simulation.player.runs import Run
 from simulation.steps import agents
 
-from ansible_collections.keyops.lifecycle.plugins.filter.run_summary import run_summary
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys import file as key_file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys.containers import age
 
@@ -524,7 +524,7 @@ def test_keys_that_authenticate_are_refused(fleet):
 
 def test_the_summary_names_each_identity_that_is_recovered_into_one_file():
     rows = [{"key": "/keys.txt", "key_id": digit * 64, "changed": True} for digit in "12"]
-    assert len(run_summary(["a"], {"a": {"__keyops_recovery": {"results": rows}}}, ["recover"])) == 2
+    assert len(summarize({"a": {"__keyops_recovery": {"results": rows}}}, ["recover"])) == 2
 
 
 def test_an_extended_profile_allows_identities(fleet):

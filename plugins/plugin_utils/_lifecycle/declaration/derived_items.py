@@ -131,11 +131,6 @@ def _get_declared_location(location: str, declared: Collection[str]) -> str:
     return KeyLocation.parse(location).file or spellings.find_equivalent(location, declared) or location
 
 
-def build_request_item(row: Mapping[str, Any], items: Mapping[str, Mapping[str, Any]]) -> dict[str, Any]:
-    """Return the item of recovery_request for a lost key, which ``row`` of lost_key_info describes."""
-    return {**find_recovery_options(row["key"], items), "key_id": row["key_id"], "key": row["key"]}
-
-
 def select_protection(item: Mapping[str, Any]) -> dict[str, Any]:
     """Return those options of an item that protect its key."""
     return {name: item[name] for name in _PROTECTING if name in item}
@@ -197,7 +192,7 @@ def _list_evidence(old: Mapping[str, Any], item: Mapping[str, Any]) -> list[str]
     return [*paths, *item.get("certificates", ())]
 
 
-def build_waiting_item(declared: Declaration, row: Mapping[str, Any], issuer: object) -> dict[str, Any]:
+def build_waiting_item(declared: Declaration, row: Mapping[str, Any]) -> dict[str, Any]:
     """Return the item of the key, successor or staged key whose CSR a waiting row of key_certificate describes."""
     item = declared.to_item()
     if "names" in row:
@@ -211,8 +206,6 @@ def build_waiting_item(declared: Declaration, row: Mapping[str, Any], issuer: ob
         waiting.pop("rotation_dir", None)  # a staged key is already below it
     waiting["certificate"] = row["certificate"]
     waiting["request"] = {**item["request"], "path": row["path"]}
-    if issuer:
-        waiting.setdefault("issuer", issuer)
     for name in ("renew", "replaces"):
         if row.get(name):
             waiting[name] = row[name]

@@ -59,13 +59,12 @@ def plan(selection: Selection, key_owner: str | None, lost: Sequence[LostRow]) -
     if selection["skip_requested"]:
         lost = [row for row in lost if not row["request_id"]]
     given = [_drop_unset({"key_id": item["key_id"], "key": item["key"]}) for item in selection["keys"] or ()]
-    items_by_owner = group_by_owner(lost, {}, key_owner, given, selection["key_ids"])
+    items_by_owner = group_by_owner(lost, key_owner, given, selection["key_ids"])
     return [_drop_unset({"key_owner": owner, "keys": items}) for owner, items in items_by_owner.items()]
 
 
 def group_by_owner(
     lost: Sequence[_Item],
-    declared: Mapping[str, _Item],
     key_owner: str | None,
     other_keys: Sequence[_Item],
     key_ids: Sequence[str],
@@ -73,7 +72,6 @@ def group_by_owner(
     """Return the items of recovery_request by owner, with at least one owner.
 
     Args:
-        declared: By location, the items whose options the lost keys get.
         key_owner: The owner of ``other_keys``, of ``key_ids``, and of each lost key that has no other.
     """
     items_by_owner: dict[str | None, list[_Item]] = {}
@@ -81,7 +79,7 @@ def group_by_owner(
         items_by_owner[key_owner] = list(other_keys)
     for row in lost:
         owner = row.get("request_owner") or key_owner
-        items_by_owner.setdefault(owner, []).append(derived_items.build_request_item(row, declared))
+        items_by_owner.setdefault(owner, []).append({"key_id": row["key_id"], "key": row["key"]})
     for key_id in key_ids:
         items_by_owner[key_owner].append({"key_id": key_id})
     return items_by_owner

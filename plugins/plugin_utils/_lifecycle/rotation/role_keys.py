@@ -82,7 +82,7 @@ def keep_names(state: RotationState, planned: PlannedKey) -> None:
     key = planned.key
     if not has_other_names(state, planned):
         return
-    issuer = state.items.get_renewal_issuer(key)
+    issuer = state.items.get_issuer(key)
     certificate = _find_certificate(state, planned)
     if issuer is None or certificate is None:
         return  # the operator's own CA decides

@@ -82,10 +82,10 @@ class RotationItems:
         self._considered = {item.key: item for item in keys if item.key in self.rotated}
         self.owned = declared_owners.read(host, self._considered.values(), params["key_owner"])
 
-    def _convert(self, keys: Sequence[Declaration], module: str, issuer: object = None) -> list[Any]:
+    def _convert(self, keys: Sequence[Declaration], module: str) -> list[Any]:
         """Return the validated option ``keys`` of a module for those of these declared keys that it applies to."""
         notifies = self._params["notify_tasks"] is not None
-        selected = declared_keys.select(keys, module, issuer or self._params["issuer"], notifies, self._warn)
+        selected = declared_keys.select(keys, module, self._params["issuer"], notifies, self._warn)
         return self._validate(module, selected)
 
     def _validate(self, module: str, items: list[dict[str, Any]]) -> list[Any]:
@@ -120,23 +120,13 @@ class RotationItems:
         del settings["keys"]
         return cast(ArchiveSettings, settings)
 
-    @property
-    def _renewal_issuer(self) -> object:
-        """The default issuer of renewals. Without one, the user's tasks that certify successors act as one."""
-        tasks = self._params["certify_tasks"]
-        return self._params["issuer"] or ({"tasks": tasks} if tasks else None)
-
     def get_issuer(self, key: str) -> dict[str, Any] | None:
-        """Return the issuer of a key's successor, if it has one."""
+        """Return the issuer of a key's next certificate, if it has one."""
         return issuers.get_issuer(self._considered[key], self._params["issuer"])
 
     def get_declaration(self, key: str) -> Declaration:
         """Return the item of a key that the task considers."""
         return self._considered[key]
-
-    def get_renewal_issuer(self, key: str) -> dict[str, Any] | None:
-        """Return the issuer of a key's next certificate, which may be the user's tasks."""
-        return issuers.get_issuer(self._considered[key], self._renewal_issuer)
 
     def has_unknown_names(self, key: str) -> bool:
         """Return whether a key's names depend on facts that were not gathered."""
@@ -150,7 +140,7 @@ class RotationItems:
         """Return whether a certificate can be obtained for the key itself."""
         item = self._considered[key]
         has_path = bool(self.rotated[key]["certificate"])
-        return has_path and item.has_request and bool(item.choose_issuer(self._renewal_issuer))
+        return has_path and item.has_request and bool(item.choose_issuer(self._params["issuer"]))
 
     def has_purpose(self, key: str) -> bool:
         """Return whether a key's item has the option ``purpose``."""
@@ -202,11 +192,9 @@ class RotationItems:
             OptionError: The key's item is invalid for one of these modules.
         """
         declared = self._considered[key.key]
-        issuer = self._params["issuer"]
         lists: ModuleLists = {"private_key": [], "key_archive": [], "key_services": []}
         if key.plan.step is NextStep.CERTIFY:
             item = declared
-            issuer = cast("dict[str, Any]", self._renewal_issuer)
         else:
             certificate = self.rotated[key.key]["certificate"]
             item = Declaration(derived_items.build_successor_item(declared, key.row, certificate))
@@ -217,7 +205,7 @@ class RotationItems:
 
         replaces = key.inspected.advice.get("renewal_id")
         order = item.derive({**item.options, "renew": key.plan.needs_order, "replaces": replaces})
-        lists["key_certificate"] = self._convert([order], "key_certificate", issuer)
+        lists["key_certificate"] = self._convert([order], "key_certificate")
         return lists
 
     def build_removal_item(self, key: str, old: Mapping[str, Any]) -> private_key.KeyItem:

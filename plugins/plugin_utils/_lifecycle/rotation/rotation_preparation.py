@@ -110,8 +110,7 @@ def _evaluate_tasks(state: RotationState, key: PlannedKey) -> None:
     if pending_orders.stop_if_pending(state, key):
         return
     problem = key.row["problem"] or f"{key.inspected.item['certificate']} is unchanged"
-    source = state.params["certify_tasks"] if state.needs_own_tasks(key.key) else "Its issuer"
-    message = f"{source} left no usable certificate: {problem}. The old key stays in use"
+    message = f"Its issuer left no usable certificate: {problem}. The old key stays in use"
     remedy = offer("Get a valid certificate from the CA and run again", "repeat")
     state.progress.fail(key.key, IssuerRefused(f"{message}. {remedy}"))
 
@@ -148,10 +147,6 @@ def check_before_spending(state: RotationState, lists: Mapping[str, ModuleLists]
     notify_tasks = state.params["notify_tasks"]
     if notify_tasks:
         _require(state, lists, partial(task_files.check_task_file, notify_tasks, "keyops_rotation_notify"))
-    certify_tasks = state.params["certify_tasks"]
-    if certify_tasks:
-        keys = [key for key in lists if state.needs_own_tasks(key)]
-        _require(state, keys, partial(task_files.check_task_file, certify_tasks, "keyops_rotation_certify"))
 
 
 def _is_first_certificate(state: RotationState, key: str) -> bool:

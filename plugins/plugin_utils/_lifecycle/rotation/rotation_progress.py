@@ -48,23 +48,12 @@ class Previous(TypedDict, total=False):
     notification: Notification
 
 
-class UncertifiedKey(TypedDict):
-    """The variable ``keyops_to_certify`` for a successor."""
-
-    key: str
-    key_id: str
-    usage: str | None
-    request: str
-    certificate: str
-
-
 @dataclass
 class Requests:
     """What the role must do after this task.
 
     Attributes:
         waiting: The rows of key_certificate whose issuers need tasks.
-        uncertified: The successors that the tasks of ``keyops_rotation_certify`` must certify.
         served: The keys whose services must be brought up to date.
         announced: The keys among them that were switched.
         handlers: Whether the play's handlers must be notified.
@@ -73,7 +62,6 @@ class Requests:
     """
 
     waiting: list[WaitingRow] = field(default_factory=list)
-    uncertified: list[UncertifiedKey] = field(default_factory=list)
     served: list[str] = field(default_factory=list)
     announced: list[str] = field(default_factory=list)
     handlers: bool = False

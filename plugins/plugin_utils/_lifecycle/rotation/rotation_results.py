@@ -24,7 +24,7 @@ from ..._ansible.outcomes import build_error_row
 from . import rotation_observations, shared_switches, supplied_certificates
 from .key_plans import NextStep
 from .planned_keys import PlannedKey
-from .rotation_progress import DumpedProgress, Progress, UncertifiedKey
+from .rotation_progress import DumpedProgress, Progress
 from .rotation_state import RotationState
 
 if TYPE_CHECKING:
@@ -75,7 +75,7 @@ def request_tasks(state: RotationState) -> None:
     _request_notification(state)
 
     requests = state.progress.requests
-    has_requests = bool(requests.waiting or requests.uncertified or requests.served or state.progress.retries)
+    has_requests = bool(requests.waiting or requests.served or state.progress.retries)
     requests.resumes = has_requests and not state.host.check_mode
     shared_switches.end_task(state)
     for key in state.list_open(state.planned):
@@ -86,13 +86,10 @@ def request_tasks(state: RotationState) -> None:
 
 
 def _settle_waiting(state: RotationState, key: PlannedKey) -> None:
-    """Ask the user's tasks for a successor's certificate, or let the successor wait for the operator."""
+    """Let a successor wait for a certificate from the operator, or fail its key if that cannot wait."""
     row = key.row
     progress = state.progress.of(key.key)
-    if state.params["certify_tasks"] and state.needs_own_tasks(key.key):
-        state.progress.requests.uncertified.append(_describe_uncertified(key))
-        progress.asked = state.connection.fingerprints[key.key]
-    elif "verdict" in row or key.plan.is_urgent:
+    if "verdict" in row or key.plan.is_urgent:
         message = f"There is no usable certificate: {row['problem']}. The old key stays in use"
         if key.plan.is_urgent:
             message += f", although {key.plan.describe_reasons()}"
@@ -115,27 +112,15 @@ def _settle_waiting(state: RotationState, key: PlannedKey) -> None:
 
 def _offer_certification(text: str, key: PlannedKey) -> str:
     """Return the remedy for a successor that needs a certificate from the operator."""
-    files = _describe_uncertified(key)
-    if not files["request"]:
+    item = key.inspected.item
+    if not item["request"]:
         # Not offered to programs: only a person can choose the subject.
         return "Its item has no request, so it has no CSR. Add request, or save a certificate there; then run again"
-    if algorithms.cannot_sign(key.inspected.item["algorithm"] or key.row["algorithm"] or ""):
+    if algorithms.cannot_sign(item["algorithm"] or key.row["algorithm"] or ""):
         text += ". This key cannot sign its CSR, which most CAs refuse; the issuer authority certifies such keys"
-    return offer(text, "certify", request=files["request"], certificate=files["certificate"])
-
-
-def _describe_uncertified(key: PlannedKey) -> UncertifiedKey:
-    item = key.inspected.item
-    request = ""
-    if item["request"]:
-        request = build_successor_name(rotation_files.build_base_path(item, "request"))
-    return UncertifiedKey(
-        key=key.row["next"],
-        key_id=str(key.row["next_key_id"]),
-        usage=item["usage"],
-        request=request,
-        certificate=build_successor_name(rotation_files.build_base_path(item, "certificate")),
-    )
+    request = build_successor_name(rotation_files.build_base_path(item, "request"))
+    certificate = build_successor_name(rotation_files.build_base_path(item, "certificate"))
+    return offer(text, "certify", request=request, certificate=certificate)
 
 
 def _request_notification(state: RotationState) -> None:
@@ -180,7 +165,7 @@ def _is_time_for_outdated(state: RotationState) -> bool:
         is_deferred = any(dependant["is_deferred"] for dependant in progress.dependants.values())
         if not limits.get("notifies_outdated") or (is_deferred and not progress.ca_level):
             return False
-    return state.host.check_mode or not (progress.requests.waiting or progress.requests.uncertified)
+    return state.host.check_mode or not progress.requests.waiting
 
 
 def build_changes(state: RotationState) -> TaskResult:

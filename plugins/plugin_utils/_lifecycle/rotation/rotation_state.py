@@ -277,13 +277,9 @@ class RotationState:
         """Return whether the role must run before the key's rotation can be finished."""
         return key in self.items.served or self.params["handlers"]
 
-    def needs_own_tasks(self, key: str) -> bool:
-        """Return whether the key's successor needs a certificate, and has no issuer."""
-        return bool(self.items.rotated[key]["certificate"]) and self.items.get_issuer(key) is None
-
     def needs_operator(self, key: str) -> bool:
         """Return whether only the operator can obtain the certificate of the key's successor."""
-        return self.needs_own_tasks(key) and not self.params["certify_tasks"]
+        return bool(self.items.rotated[key]["certificate"]) and self.items.get_issuer(key) is None
 
     def is_waiting_for_issuer(self, key: str) -> bool:
         """Return whether this task asks the role to obtain the key's certificate."""

@@ -162,7 +162,7 @@ def read_hosts(playbook: str, hosts: Iterable[Host]) -> JobResult:
     pending = 0
     failures: Failures = []
     for host in hosts:
-        outcomes = read_outcomes(host.variables, [playbook], explain=True, failure=host.failure)
+        outcomes = read_outcomes(host.variables, [playbook], host.failure)
         of_keys = [outcome for outcome in outcomes if outcome.subject.name and not outcome.is_about_service]
         totals.hosts += 1
         totals.changed += len({outcome.subject.name for outcome in of_keys if not outcome.undone})

@@ -115,10 +115,8 @@ class KeyOutcome:
         return self.failure if unreachable_hosts.is_unreachable(self.failure) else None
 
 
-def read_outcomes(
-    variables: Variables, steps: Sequence[str], explain: bool, failure: Failure | None
-) -> list[KeyOutcome]:
-    """Return what these steps did on one host. With ``explain``, include ``failure`` and those of helper tasks."""
+def read_outcomes(variables: Variables, steps: Sequence[str], failure: Failure | None) -> list[KeyOutcome]:
+    """Return what these steps did on one host, including its ``failure`` and the failures of helper tasks."""
     outcomes: list[KeyOutcome] = []
     if "apply" in steps:
         recovered = variables.get("keyops_provisioned", {}).get("_recovered", {})
@@ -128,12 +126,11 @@ def read_outcomes(
         steps = ["provision", "rotate"]
     for step in steps:
         outcomes += _STEPS[step](variables)
-    if explain:
-        outcomes += _read_other_failures(variables, steps)
-        if not any(outcome.failure for outcome in outcomes):
-            outcomes += _read_rotation_failure(variables, steps)
-        outcomes += _read_unreadable_lists(variables, steps, outcomes)
-        outcomes += _read_host_failure(failure, outcomes)
+    outcomes += _read_other_failures(variables, steps)
+    if not any(outcome.failure for outcome in outcomes):
+        outcomes += _read_rotation_failure(variables, steps)
+    outcomes += _read_unreadable_lists(variables, steps, outcomes)
+    outcomes += _read_host_failure(failure, outcomes)
     outcomes += _read_trust_files(variables, steps)
     outcomes += _read_unchecked_services(variables, steps)
     outcomes += _read_services(variables, steps)

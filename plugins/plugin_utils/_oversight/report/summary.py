@@ -49,9 +49,9 @@ def format_summary(
 
     ``postponed`` names the other hosts, for which a scheduled job had no time.
     """
-    keys = read_keys(hosts, steps, explain=True)
+    keys = read_keys(hosts, steps)
     reached, unreachable = _separate_unreachable(keys)
-    lines = [_format_totals(hosts, keys, steps, check_mode), *format_keys(reached, check_mode, explain=True)]
+    lines = [_format_totals(hosts, keys, steps, check_mode), *format_keys(reached, check_mode)]
     lines += archive_totals.format_lines(hosts, steps)
     if unfinished := verdict.describe_unfinished(hosts):
         lines.append(unfinished)
@@ -65,11 +65,11 @@ def format_summary(
     return lines
 
 
-def read_keys(hosts: Iterable[Host], steps: Sequence[str], explain: bool) -> Keys:
+def read_keys(hosts: Iterable[Host], steps: Sequence[str]) -> Keys:
     """Return what the steps have done. A failed host has an entry even if the cause is unknown."""
     keys: dict[_Name, list[KeyOutcome]] = {}
     for host in hosts:
-        outcomes = read_outcomes(host.variables, steps, explain, host.failure)
+        outcomes = read_outcomes(host.variables, steps, host.failure)
         if host.has_failed and not any(outcome.failure for outcome in outcomes):
             outcomes.append(KeyOutcome(Subject(), "FAILED (see above)", undone=True))
         for outcome in outcomes:
@@ -77,17 +77,14 @@ def read_keys(hosts: Iterable[Host], steps: Sequence[str], explain: bool) -> Key
     return keys
 
 
-def format_keys(keys: Keys, check_mode: bool, explain: bool) -> list[str]:
+def format_keys(keys: Keys, check_mode: bool) -> list[str]:
     """Return a line for each of up to ten keys, those with problems first, and one that counts the rest.
 
     If there are more keys, one of them stands for all whose problem has the same cause.
     """
     groups = _group_keys(keys)
     shown = {group[0]: keys[group[0]] for group in groups[:_SHOWN]}
-    if explain:
-        entries = _format_explained(shown, check_mode)
-    else:
-        entries = {name: [_format_key_line(name[0], outcomes, check_mode)] for name, outcomes in shown.items()}
+    entries = _format_explained(shown, check_mode)
 
     lines = []
     for first, *alike in groups[:_SHOWN]:
@@ -147,7 +144,7 @@ def describe_postponed(hosts: Sequence[str]) -> str:
     )
 
 
-def describe_no_change(check_mode: bool) -> str:
+def _describe_no_change(check_mode: bool) -> str:
     """Return the sentence for a run that has nothing to list."""
     return "No key would be changed." if check_mode else "No key was changed."
 
@@ -159,7 +156,7 @@ def _format_totals(hosts: Sequence[Host], keys: Keys, steps: Sequence[str], chec
 
     of_hosts = f"{len(hosts)} host(s), {failed} failed."
     if not keys:
-        return f"{of_hosts} {describe_no_change(check_mode)}"
+        return f"{of_hosts} {_describe_no_change(check_mode)}"
     verb = "processed" if _STEPS_WITHOUT_CHANGE.intersection(steps) else "changed"
     if check_mode:
         verb = f"would be {verb}"

@@ -125,7 +125,7 @@ def _name_ending(host: Host, steps: Sequence[str]) -> str:
         return "unreachable"
     if host.variables.get("__keyops_people", {}).get("unreachable"):
         return "unreachable"
-    outcomes = read_outcomes(host.variables, steps, explain=True, failure=host.failure)
+    outcomes = read_outcomes(host.variables, steps, host.failure)
     if any(outcome.find_connection_failure() for outcome in outcomes):
         return "unreachable"
     return "failed"

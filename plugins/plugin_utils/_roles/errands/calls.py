@@ -84,7 +84,6 @@ class RotateOptions(RecordOptions, total=False):
     keep: str
     compromised: list[str]
     exports: Items
-    certify_tasks: str
     notify_tasks: str
     settling_time: object
     handlers: bool

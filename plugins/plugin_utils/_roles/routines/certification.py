@@ -157,7 +157,7 @@ class Certification:
         declared_keys.require_valid(declared)
         by_certificate = {csr.row["certificate"]: csr for csr in csrs}
         groups = []
-        for group in issuers.group_by_issuer(declared, self._default_issuer, passphrases=True):
+        for group in issuers.group_by_issuer(declared, self._default_issuer):
             orders = [_Order(by_certificate[item["certificate"]], item) for item in group["certificates"]]
             groups.append((group, orders))
         return groups

@@ -20,13 +20,13 @@ from .certification import WaitingCsr
 _RECORD_OPTIONS: Final = ("key_owner", "recovery_groups", "minimum_threshold", "on_refusal", "vouched_certificates")
 
 
-def describe(declared: Sequence[Declaration], rows: Sequence[WaitingRow], issuer: object = None) -> list[WaitingCsr]:
-    """Return the CSR of each row, which may be that of a successor or of a staged key. ``issuer`` is their default."""
+def describe(declared: Sequence[Declaration], rows: Sequence[WaitingRow]) -> list[WaitingCsr]:
+    """Return the CSR of each row, which may be that of a successor or of a staged key."""
     positions = {item.key: position for position, item in enumerate(declared)}
     csrs = []
     for row in rows:
         position = positions[get_declared_key(row)]
-        csrs.append(WaitingCsr(row, build_waiting_item(declared[position], row, issuer), position))
+        csrs.append(WaitingCsr(row, build_waiting_item(declared[position], row), position))
     return csrs
 
 

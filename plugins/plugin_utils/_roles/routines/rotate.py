@@ -27,7 +27,7 @@ from ..._certificates import ca_dependants, crl_renewals, due_dates
 from ..._items import declarations, typed_times
 from ..._lifecycle.declaration import declared_keys
 from ..._lifecycle.rotation.rotation_progress import Previous, Progress, Requests
-from ..errands import calls, kinds, order
+from ..errands import calls, order
 from . import crls, declared_csrs, role_calls, services
 from .certification import Certification, WaitingCsr
 from .routine import Routine
@@ -181,7 +181,7 @@ class Rotate(Routine[Inputs]):
                 previous["notification"] = self._notify(requests)
             if not requests.resumes:
                 return
-            if not (requests.waiting or requests.uncertified or requests.served):
+            if not (requests.waiting or requests.served):
                 self.run.wait_for_round()  # it may need the results of the other hosts
             self._call(previous)
 
@@ -222,19 +222,11 @@ class Rotate(Routine[Inputs]):
         """Obtain the requested certificates, and return the outcome."""
         issuer = self._options.get("issuer")
         certification = Certification(self.run, issuer, self._describe_records)
-        if not issuer and "certify_tasks" in self._options:  # those tasks then also renew certificates
-            issuer = {"tasks": self._options["certify_tasks"]}
-        csrs = declared_csrs.describe(self._declared, requests.waiting, issuer)
+        csrs = declared_csrs.describe(self._declared, requests.waiting)
         unverified = self._progress.unverified if self._progress else {}
         refusals = role_calls.verify_names(self.run, csrs, self._declared, issuer, unverified)
         certification.failures.update(refusals)
         certification.obtain([csr for csr in csrs if csr.key not in refusals])
-        if requests.resumes and requests.uncertified:
-            # rotated_keys evaluates the files that these tasks leave, so their answers are not needed.
-            for to_certify in requests.uncertified:
-                variables = {"keyops_to_certify": to_certify}
-                self.run.send(kinds.RunIssuerTasks(path=self._options["certify_tasks"], variables=variables))
-            self.run.wait()
         return certification
 
     def _describe_records(self, csrs: Sequence[WaitingCsr]) -> calls.ProvisionOptions:

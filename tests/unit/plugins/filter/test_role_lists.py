@@ -7,14 +7,13 @@
 from __future__ import annotations
 
 import pytest
+from rotation.successors import list_successors
 
 from ansible_collections.keyops.lifecycle.plugins.filter.delivered_keys import delivered_keys
 from ansible_collections.keyops.lifecycle.plugins.filter.exported_keys import exported_keys
-from ansible_collections.keyops.lifecycle.plugins.filter.keys_to_request import keys_to_request
 from ansible_collections.keyops.lifecycle.plugins.filter.recovery_places import recovery_places
 from ansible_collections.keyops.lifecycle.plugins.filter.retired_keys import retired_keys
 from ansible_collections.keyops.lifecycle.plugins.filter.sources_below import sources_below
-from ansible_collections.keyops.lifecycle.plugins.filter.successor_keys import successor_keys
 
 
 def test_a_successor_has_the_options_of_its_key_and_places_of_its_own() -> None:
@@ -28,9 +27,9 @@ def test_a_successor_has_the_options_of_its_key_and_places_of_its_own() -> None:
         {"key": "/mail.key", "next": "/mail.key.next", "state": "due", "algorithm": "ec-p256"},
         {"key": "/plain.key", "next": "/plain.key.next", "state": "ready", "algorithm": "ec-p256"},
         {"key": "/other.key", "next": "/other.key.next", "state": "current", "algorithm": "ec-p256"},
-        {"key": "/unlisted.key", "next": "/unlisted.key.next", "state": "due", "algorithm": "ec-p256"},
     ]
-    assert successor_keys(keys, rows, [{"key": "/mail.key", "certificate": "/mail.pem"}]) == [
+    rotated = [{"key": "/mail.key", "certificate": "/mail.pem"}, {"key": "/plain.key"}]
+    assert list_successors(keys, rows, rotated) == [
         {
             "key": "/mail.key.next",
             "place": "/mail.key",
@@ -62,16 +61,6 @@ def test_a_key_in_two_exports_is_one_key() -> None:
     ]
     rows = [{"format": "pkcs12", "keys": [{"key": "/a", "usage": "signature"}, {"key": "/b", "usage": "signature"}]}]
     assert delivered_keys(exports, rows) == [{"key": "/a", "state": "absent"}, {"key": "/b", "state": "absent"}]
-
-
-def test_a_lost_key_is_asked_for_with_the_options_of_its_place() -> None:
-    rows = [{"key": "/a.key", "key_id": "a"}, {"key": "pkcs11:object=b", "key_id": "b"}]
-    keys = [{"key": "pkcs11:object=b", "pin": "1234"}]
-    assert keys_to_request(rows, keys, ["c"]) == [
-        {"key_id": "a", "key": "/a.key"},
-        {"key_id": "b", "key": "pkcs11:object=b", "pin": "1234"},
-        {"key_id": "c"},
-    ]
 
 
 @pytest.mark.parametrize(

@@ -7,10 +7,9 @@
 from __future__ import annotations
 
 import pytest
+from rotation.successors import list_successors
 
 from ansible_collections.keyops.lifecycle.plugins.filter.card_certificates import card_certificates
-from ansible_collections.keyops.lifecycle.plugins.filter.successor_keys import successor_keys
-from ansible_collections.keyops.lifecycle.plugins.filter.waiting_keys import waiting_keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base import option_specs
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.usage import csr_profiles
@@ -19,7 +18,10 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._custody.archive 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._custody.owners import declared_owners
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import short_form
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.declaration import declared_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.declaration import (
+    declared_keys,
+    derived_items,
+)
 
 ISSUER = {"tasks": "/issue.yml"}
 TOKEN_KEY = "pkcs11:token=hsm;object=www?module-path=/lib/token.so"
@@ -180,13 +182,14 @@ def test_the_owner_of_a_short_item_is_known_from_the_options_read_for_other_host
     assert owned.people == {"anna@example.com"}
 
 
-def test_filters_see_the_long_form():
+def test_derived_items_have_the_long_form():
     row = {"key": SHORT["key"], "state": "due", "next": "/tls/www.key.next", "algorithm": "ec-p256"}
-    (successor,) = successor_keys([SHORT], [row], select(SHORT, "key_rotation"))
+    (successor,) = list_successors([SHORT], [row], select(SHORT, "key_rotation"))
     (order,) = select(successor, "key_certificate")
     assert (order["path"], order["certificate"]) == ("/tls/www.csr.next", "/tls/www.pem.next")
 
-    (waiting,) = waiting_keys([SHORT], [{"key": SHORT["key"], "path": "/tls/www.csr", "certificate": "/tls/www.pem"}])
+    row = {"key": SHORT["key"], "path": "/tls/www.csr", "certificate": "/tls/www.pem"}
+    waiting = derived_items.build_waiting_item(Declaration(SHORT), row)
     assert waiting["request"] == LONG["request"]
     assert key_locations.list_locations([Declaration(MAIL)]) == []
 

@@ -69,6 +69,7 @@ def test_users_set_what_argument_specs_have_and_what_playbooks_use_without_makin
     [
         *(("keyops_recovery_group", "keyops_recovery_groups"), ("keyops_key", "keyops_keys")),
         *(("keyops_vualt", "keyops_vault"), ("keyops_request_place", "keyops_request_places")),
+        ("keyops_rotation_certify", "keyops_issuer"),
         *(("keyops_mail_domain", ""), ("keyops_foo", "")),
     ],
 )

@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 from plays import story
+from plays.summaries import summarize
 
-from ansible_collections.keyops.lifecycle.plugins.filter.run_summary import run_summary
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.declaration import declared_keys
 
 
@@ -29,7 +29,7 @@ def test_items_with_names_and_an_issuer_but_no_request_are_listed() -> None:
 
 def test_the_summary_names_them_with_the_remedy() -> None:
     hostvars = {"web": {"keyops_provisioned": {"without_request": ["/k/a.key"]}}}
-    summary = " ".join(run_summary(["web"], hostvars, ["provision"]))
+    summary = " ".join(summarize(hostvars, ["provision"]))
     assert "/k/a.key: NOT certified" in summary and "into request" in summary
 
 

@@ -16,10 +16,10 @@ import pytest
 from guarded.bench import Bench
 
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
-from ansible_collections.keyops.lifecycle.plugins.filter.waiting_keys import waiting_keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import short_form
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.declaration import derived_items
 
 PLUGINS = Path(__file__).parents[5] / "plugins"
 ITEM = {"key": "/tls/www.key", "purpose": "tls_server", "names": ["www.example.com"]}
@@ -56,11 +56,12 @@ def test_the_repr_has_no_values_and_no_unknown_names():
     assert repr(declared) == "<Declaration with key, passphrase>"
 
 
-def test_rules_see_the_canonical_spelling_and_filters_return_the_users():
+def test_rules_see_the_canonical_spelling_and_derived_items_keep_the_users():
     item = {**ITEM, "algorithm": "P-256", "archive": False}
     declared = Declaration(item)
     assert (declared.algorithm, declared.options["archive"]) == ("ec-p256", "never")
-    (waiting,) = waiting_keys([item], [{"key": item["key"], "path": "/tls/www.csr", "certificate": "/tls/www.pem"}])
+    row = {"key": item["key"], "path": "/tls/www.csr", "certificate": "/tls/www.pem"}
+    waiting = derived_items.build_waiting_item(declared, row)
     assert (waiting["algorithm"], waiting["archive"]) == ("P-256", False)
 
 

@@ -9,11 +9,13 @@ from __future__ import annotations
 import pytest
 from plays import story
 
-from ansible_collections.keyops.lifecycle.plugins.filter.requests_by_owner import requests_by_owner
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import ObjectNotFound, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import paths
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._custody.approvals.lost_key_requests import choose_owner
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._custody.archive import key_history
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.declaration.requested_keys import (
+    group_by_owner,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import (
     notes,
@@ -299,8 +301,8 @@ def test_each_owner_gets_one_request():
         {"key_id": "a", "key": "/a.key", "request_owner": ALICE},
         {"key_id": "b", "key": "/b.key", "request_owner": None},
     ]
-    assert requests_by_owner(lost, [], "station", [], ["c"]) == [
-        {"key_owner": "station", "items_to_request": [{"key_id": "b", "key": "/b.key"}, {"key_id": "c"}]},
-        {"key_owner": ALICE, "items_to_request": [{"key_id": "a", "key": "/a.key"}]},
-    ]
-    assert requests_by_owner([], [], "station") == [{"key_owner": "station", "items_to_request": []}]
+    assert group_by_owner(lost, "station", [], ["c"]) == {
+        "station": [{"key_id": "b", "key": "/b.key"}, {"key_id": "c"}],
+        ALICE: [{"key_id": "a", "key": "/a.key"}],
+    }
+    assert group_by_owner([], "station", [], []) == {"station": []}

@@ -2,15 +2,16 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""by_issuer: who certifies which key of a list, and where its certificate goes."""
+"""Which issuer certifies each key of a list, and where its certificate is stored."""
 
 from __future__ import annotations
 
 import pytest
 
-from ansible_collections.keyops.lifecycle.plugins.filter.by_issuer import by_issuer
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.plugin_errors import FilterFailed
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations
 
 AUTHORITY = {"authority": {"key": "/ca.key", "certificate": "/ca.pem", "key_passphrase": "made for this test"}}
 PKI = {"pki": {"role": "tls"}}
@@ -18,6 +19,10 @@ PKI = {"pki": {"role": "tls"}}
 
 def item(name: str, **more: object) -> dict:
     return {"key": f"/{name}.key", "usage": "authentication", "request": {"path": f"/{name}.csr"}, **more}
+
+
+def by_issuer(keys: list[dict], default: object) -> list[issuers.IssuerGroup]:
+    return issuers.group_by_issuer(declarations.read(keys), default)
 
 
 def test_the_host_s_issuer_is_for_all_that_have_a_request_and_name_no_other() -> None:
@@ -35,7 +40,7 @@ def test_the_host_s_issuer_is_for_all_that_have_a_request_and_name_no_other() ->
         "usage": "authentication",
         "issuer_id": "",
     }
-    assert "secret" not in str(first) and "secret" in str(by_issuer(keys, AUTHORITY, True))
+    assert first["certificates"][1]["passphrase"] == "secret"
     assert [wanted["certificate"] for wanted in second["certificates"]] == ["/b.pem"]
     assert by_issuer(keys[:1], {}) == [] and by_issuer([], AUTHORITY) == []
 
@@ -66,6 +71,6 @@ def test_a_rotation_knows_the_same_certificate() -> None:
     ],
 )
 def test_what_is_no_issuer_is_said_without_its_secrets(wrong: dict) -> None:
-    with pytest.raises(FilterFailed) as raised:
+    with pytest.raises(OptionError) as raised:
         by_issuer([wrong], None)
     assert "made for this test" not in str(raised.value)

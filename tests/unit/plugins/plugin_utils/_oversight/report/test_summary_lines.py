@@ -7,14 +7,14 @@
 from __future__ import annotations
 
 import pytest
+from plays.summaries import summarize
 
-from ansible_collections.keyops.lifecycle.plugins.filter.run_summary import run_summary
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._custody.archive.archive_results import Archived
 
 
 def test_a_lost_key_comes_first_and_the_rest_is_counted() -> None:
     rows = [{"key": f"/{number}", "changed": True} for number in range(30)] + [{"key": "/gone", "state": "lost"}]
-    lines = run_summary(["idle", "h"], {"idle": {}, "h": {"__keyops_archived": {"results": rows}}}, ["archive"], True)
+    lines = summarize({"idle": {}, "h": {"__keyops_archived": {"results": rows}}}, ["archive"], True)
     assert lines[:2] == ["h /gone: LOST", "h /0: would be archived"]
     assert lines[10:] == ["and 21 more"]
 
@@ -26,7 +26,7 @@ def test_a_lost_key_comes_first_and_the_rest_is_counted() -> None:
 def test_every_service_that_was_not_notified_is_named(step: str, name: str) -> None:
     variables = {name: {"services": {"not_notified": {"/a": {"web": "it is stopped"}}}}}
     hostvars = {f"h{number}": variables for number in range(12)}
-    lines = run_summary(hostvars, hostvars, [step], check_mode=True, explain=True)
+    lines = summarize(hostvars, [step], check_mode=True)
     assert lines[0] == "h0 /a: web NOT notified (it is stopped)"
     assert lines[10:] == ["and 2 more", "h10, h11: web NOT notified (it is stopped)"]
 
@@ -36,7 +36,7 @@ def test_unchecked_services_are_named_and_those_of_many_hosts_are_counted() -> N
     actions = [{"name": name, "state": state} for name, state in states.items()]
     variables = {"keyops_provisioned": {"services": {"_unchecked": {"/a": actions}}}}
     hostvars = {f"h{number}": variables for number in range(30)}
-    lines = run_summary(hostvars, hostvars, ["provision"])
+    lines = summarize(hostvars, ["provision"])
     assert lines[0] == "h0 /a: web and proxy reloaded, not checked, app restarted, not checked"
     assert lines[-1] == "h10, h11, h12, h13, h14 and 15 more: app restarted, not checked"
 
@@ -48,7 +48,7 @@ def test_a_rotated_key_is_shown_with_the_service_that_lacks_it() -> None:
         "outcomes": {"/a": {"outcome": "rotated", "key_id": "new"}},
         "not_notified": {"/a": {"web": "it is stopped"}},
     }
-    lines = run_summary(["h"], {"h": {"keyops_rotation": rotation}}, ["rotate"])
+    lines = summarize({"h": {"keyops_rotation": rotation}}, ["rotate"])
     assert lines == ["h /a new: rotated, web NOT notified (it is stopped)"]
 
 
@@ -62,17 +62,18 @@ def test_a_failed_rotation_tells_whether_the_new_key_is_installed() -> None:
             "/restored": {"outcome": "failed", "key_id": None, "error": error},
         },
     }
-    assert run_summary(["h"], {"h": {"keyops_rotation": rotation}}, ["rotate"]) == [
-        "h /kept new: switched, but NOT confirmed in service (ServiceError)",
+    assert summarize({"h": {"keyops_rotation": rotation}}, ["rotate"]) == [
+        "h /kept new: switched, but NOT confirmed in service",
+        *("  nginx has stopped", "  Error class: ServiceError"),
         "h /restored old: NOT rotated (ServiceError)",
     ]
 
 
 def explain(step: str, **variables: object) -> list[str]:
-    return run_summary(["h"], {"h": variables}, [step], explain=True)
+    return summarize({"h": variables}, [step])
 
 
-def test_a_failure_is_explained_once_and_only_on_request() -> None:
+def test_a_failure_is_explained_once() -> None:
     message = "key 12ab... is gone (a; b); restore it. Run: ansible-playbook -i hosts.yml keyops.lifecycle.request"
     failure = {"failed": True, "error_class": "OptionError", "msg": message}
     result = {**failure, "generated": {**failure, "msg": message[:20]}}
@@ -85,7 +86,6 @@ def test_a_failure_is_explained_once_and_only_on_request() -> None:
         "    ansible-playbook -i hosts.yml keyops.lifecycle.request",
         "  Error class: OptionError",
     ]
-    assert run_summary(["h"], {"h": {"keyops_provisioned": result}}, ["provision"]) == ["h: FAILED (OptionError)"]
 
 
 def test_each_key_of_a_rotation_has_its_own_cause() -> None:
@@ -141,7 +141,7 @@ def test_a_failed_key_without_a_row_is_named() -> None:
         "failed_keys": ["/gone", "pkcs11:object=www"],
         "generated": {"results": [{"key": "/gone", "state": "lost"}]},
     }
-    lines = run_summary(["h"], {"h": {"keyops_provisioned": provisioned}}, ["provision"])
+    lines = summarize({"h": {"keyops_provisioned": provisioned}}, ["provision"])
     assert lines == ["h: FAILED (WrongPin)", "h /gone: LOST", "h pkcs11:object=www: FAILED"]
 
 
@@ -157,14 +157,14 @@ def test_a_new_certificate_in_the_record_does_not_count_as_archiving(earlier_cha
         "certified": {"results": [{"key": "/a", "changed": True, "problem": "missing"}]},
         "_only_new_certificates": [key for key in changes if changes[key]],
     }
-    assert run_summary(["h"], {"h": {"keyops_provisioned": provisioned}}, ["provision"]) == [f"h /a: {text}"]
+    assert summarize({"h": {"keyops_provisioned": provisioned}}, ["provision"]) == [f"h /a: {text}"]
 
 
 def test_keys_that_a_rotation_has_recorded_again_are_named() -> None:
     recorded = {"/a": "archived", "/b": "registered"}
     rows = [{"key": key, "key_id": "id", "state": "current"} for key in recorded]
     rotation = {"removed": [], "results": rows, "outcomes": {}, "recorded": recorded}
-    lines = run_summary(["h"], {"h": {"keyops_rotation": rotation}}, ["rotate"])
+    lines = summarize({"h": {"keyops_rotation": rotation}}, ["rotate"])
     assert lines == ["h /a id: archived again", "h /b id: added to the signing register"]
 
 
