@@ -6,7 +6,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from types import MappingProxyType
 from typing import Any
 
@@ -46,14 +46,11 @@ class ActionModule(LifecycleAction):
     _declared: list[Declaration]
     #: By key reference, the names that come from the host's facts.
     _names: Mapping[str, unknown_names.Names] = MappingProxyType({})
-    _without_request: Sequence[str] = ()
 
     def run(self, tmp: Any = None, task_vars: dict[str, Any] | None = None) -> TaskResult:
-        """Provision the keys, and add what the role's later tasks and the summary need."""
+        """Provision the keys, and add what the role's later tasks need."""
         result = super().run(tmp, task_vars)
         unknown_names.add_to_rows(result.get("certified", {}).get("waiting", ()), self._names)
-        if self._without_request:
-            result["without_request"] = list(self._without_request)
         return result
 
     def _may_create_vault(self) -> bool:
@@ -64,9 +61,7 @@ class ActionModule(LifecycleAction):
         declared = declarations.read_leniently(self._user_options.get("keys"))  # ``expand`` refuses anything else
         self._names = self._gather_names(declared)
         self._declared = fact_names.fill(declared, self._names)
-        issuer = self._user_options.get("issuer")
-        self._user_options = declared_keys.expand(self._user_options, self._declared, self._warn)
-        self._without_request = declared_keys.list_without_request(self._declared, issuer)
+        self._user_options = declared_keys.expand(self._user_options, self._declared, self._warn, skips_refused=True)
         return super()._validate_options()
 
     def _run_entry_file(self, task: ControllerTask[Any]) -> TaskResult:

@@ -255,7 +255,7 @@ options:
         description:
           - The key is a CA's. If it is missing, but O(keys[].certificate) exists or O(vault) knows the key, it is lost;
             see O(keys[].lost).
-          - The roles set this for keys with C(purpose=ca).
+          - The roles set this for keys with the usage C(certificate_signing).
         type: bool
         default: false
         version_added: 1.2.0

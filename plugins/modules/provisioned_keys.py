@@ -146,12 +146,6 @@ staged:
   type: list
   elements: str
   version_added: 1.1.0
-without_request:
-  description: The items of O(keys) that have names and an issuer, but get no certificate because they lack C(request).
-  returned: when there are any
-  type: list
-  elements: str
-  version_added: 1.2.0
 unchecked_cas:
   description:
     - The CAs on other hosts that the inventory declares and a predicted certificate needs, but that this run would not

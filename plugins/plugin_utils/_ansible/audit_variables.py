@@ -59,8 +59,7 @@ class AuditVariables:
         if period == self._variables.get("omit"):  # before ansible-core 2.19, omit is a string
             return
         if isinstance(period, (str, int)) and str(period).strip():
-            # The module fleet_audit reads the period again, and shows the warnings.
-            canonical = typed_times.read_period(str(period), _PERIOD, "expiring_within", lambda _warning: None)
+            canonical = typed_times.read_period(str(period), _PERIOD, "expiring_within")
             periods.parse_duration(canonical, _PERIOD)
 
     def validate_all(self) -> None:

@@ -11,7 +11,7 @@ the joined list, and names that lack facts are marked (fact_names.py). An item f
 - If ``keyops_keys`` is built from variables with such names, it chooses among them, and only roles' lines are added.
 - A key in two lists is refused. So is a variable that two lists need with different values, and a list that a host has
   reported as a fact.
-- So is a role's list that cannot be read. A caller that can do without that list uses unreadable_lists.py.
+- So is a role's list that cannot be read. A caller that can do without that list or key uses unreadable_lists.py.
 - A host without a ``keyops_keys__NAME`` costs one search of its variables' names.
 """
 
@@ -108,18 +108,21 @@ def read_selected(templar: Any, variables: Mapping[str, Any]) -> Mapping[str, An
     return join(templar, select(templar, variables))
 
 
-def read_all(templar: Any, variables: Mapping[str, Any]) -> Mapping[str, Any]:
+def read_all(templar: Any, variables: Mapping[str, Any], skips_conflicts: bool = False) -> Mapping[str, Any]:
     """Return a host's variables with all its keys, including those that a caller passes.
+
+    ``skips_conflicts`` is as in ``join``.
 
     Raises:
         OptionError: The lists cannot be joined.
     """
     if not (list_key_lists(variables) and is_set_by_caller(variables)):
-        return join(templar, collect(templar, variables))
+        return join(templar, collect(templar, variables), skips_conflicts=skips_conflicts)
 
     inventory = ansible_internals.read_inventory_variables(variables)
     helpers = written_values.list_reached([variables[KEYS]], variables)
-    joined = join(templar, collect(templar, {**variables, KEYS: inventory.get(KEYS)}, left_out=helpers))
+    lists = collect(templar, {**variables, KEYS: inventory.get(KEYS)}, left_out=helpers)
+    joined = join(templar, lists, skips_conflicts=skips_conflicts)
     # The caller's issuer and key owner apply only to its own list.
     defaults = _list_overridden_defaults(inventory, variables)
     listed = {path: _add_defaults(item, defaults) for path, item in index(VariableScope(templar, joined)).items()}
@@ -145,15 +148,15 @@ def list_passed_over(templar: Any, variables: Mapping[str, Any]) -> list[dict[st
         return []
 
 
-def open_scope(templar: Any, variables: Mapping[str, Any]) -> VariableScope:
+def open_scope(templar: Any, variables: Mapping[str, Any], skips_conflicts: bool = False) -> VariableScope:
     """Return the scope of ``read_all``, or raise OptionError."""
-    return VariableScope(templar, read_all(templar, variables))
+    return VariableScope(templar, read_all(templar, variables, skips_conflicts))
 
 
-def evaluate_all(templar: Any, variables: Mapping[str, Any]) -> Any:
+def evaluate_all(templar: Any, variables: Mapping[str, Any], skips_conflicts: bool = False) -> Any:
     """Return all keys of a host, evaluated. Return None on an error, which that host's own tasks report."""
     try:
-        return ansible_internals.evaluate(templar, read_all(templar, variables), KEYS)
+        return ansible_internals.evaluate(templar, read_all(templar, variables, skips_conflicts), KEYS)
     except OptionError:
         return None
 
@@ -220,19 +223,31 @@ def explain_unevaluated(line: str, role: RoleList, error: OptionError) -> Option
     )
 
 
-def join(templar: Any, lists: Lists, protects_secrets: bool = True) -> Mapping[str, Any]:
+def join(templar: Any, lists: Lists, protects_secrets: bool = True, skips_conflicts: bool = False) -> Mapping[str, Any]:
     """Return the variables of some lists with the joined one as ``keyops_keys``, or raise OptionError.
 
     Args:
         protects_secrets: Whether to apply ``protect_secrets``. Only a caller that evaluates no secret may omit that.
+        skips_conflicts: Whether to leave out a key that two lists have, instead of raising the error.
     """
+    variables, conflicts = join_with_conflicts(templar, lists, protects_secrets)
+    if conflicts and not skips_conflicts:
+        raise OptionError(". ".join(conflicts))
+    return variables
+
+
+def join_with_conflicts(
+    templar: Any, lists: Lists, protects_secrets: bool = True
+) -> tuple[Mapping[str, Any], list[str]]:
+    """Return what ``join`` does without the keys that two lists have, and a message for each of those."""
     lists = replace(lists, variables=fact_names.mark(templar, lists.variables))
     if lists.names == [KEYS]:
-        return lists.variables
+        return lists.variables, []
     if protects_secrets:
         lists = protect_secrets(templar, lists)
     scope = VariableScope(templar, lists.variables)
-    return {**lists.variables, KEYS: concatenate(lists, scope.read_list, lambda value: scope.expand(value, KEYS))}
+    items, conflicts = concatenate(lists, scope.read_list, lambda value: scope.expand(value, KEYS))
+    return {**lists.variables, KEYS: items}, conflicts
 
 
 def protect_secrets(templar: Any, lists: Lists) -> Lists:
@@ -241,28 +256,29 @@ def protect_secrets(templar: Any, lists: Lists) -> Lists:
     return replace(lists, variables=variables, roles=roles)
 
 
-def concatenate(lists: Lists, read_list: ReadList, read_option: ReadOption) -> list[Item]:
-    """Return the items of all lists, which the caller evaluates as far as it may.
+def concatenate(lists: Lists, read_list: ReadList, read_option: ReadOption) -> tuple[list[Item], list[str]]:
+    """Return the items of all lists, which the caller evaluates as far as it may, and the conflicts among them.
+
+    A conflict is the message for a key that two lists have. All items of that key are left out, because none is known
+    to be the right one.
 
     Raises:
-        OptionError: A variable is not a list, or two lists have the same key.
+        OptionError: A variable is not a list.
     """
-    # A play for an earlier release may build keyops_keys from all variables whose names match a shorter prefix.
-    may_repeat_others = isinstance(lists.variables.get(KEYS), str)
-    joined = []
+    located: list[tuple[Item, str | None]] = []
     names_by_location: dict[str, str] = {}
+    conflicts: dict[str | None, str] = {}
     for name in lists.names:
         role = lists.roles.get(name)
         for item, location in _locate_items(name, role, read_list, read_option):
+            located.append((adapt_item(item, role) if role else item, location))
             first_name = names_by_location.setdefault(location, name) if location else name
-            if first_name == name:
-                joined.append(adapt_item(item, role) if role else item)
-            elif role or not (first_name == KEYS and may_repeat_others):
-                raise OptionError(
+            if first_name != name:
+                conflicts[location] = (
                     f"{_describe_key(read_option(item['key']))} is in both {first_name} and {name}. Declare each key "
                     "once, and give each application a path of its own"
                 )
-    return joined
+    return [item for item, location in located if location not in conflicts], list(conflicts.values())
 
 
 def adapt_item(item: Item, role: RoleList) -> Item:

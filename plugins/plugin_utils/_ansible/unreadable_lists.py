@@ -9,7 +9,8 @@ A caller that can work on a part uses this file instead, which replaces each unr
 
 - A role that works on the remaining keys must fail its host at its end, with ``explain``.
 - While ``explain`` returns a message, a key without an item may still be declared. Nothing may conclude otherwise.
-- A conflict between two readable lists still fails the whole host, because neither list is known to be the wrong one.
+- A key that two lists have is left out likewise, because neither item is known to be the right one.
+- A variable that two lists need with different values fails the whole host.
 """
 
 from __future__ import annotations
@@ -90,25 +91,44 @@ def separate_from_caller(templar: Any, variables: Mapping[str, Any], callers: Co
 def read_selected(templar: Any, variables: Mapping[str, Any]) -> Mapping[str, Any]:
     """Return what ``key_lists.read_selected`` does, without the unreadable lists; or raise OptionError."""
     separated = separate_for_task(templar, variables)
-    joined = key_lists.read_selected(templar, separated.variables)
-    if not separated.errors:
+    joined, conflicts = key_lists.join_with_conflicts(templar, key_lists.select(templar, separated.variables))
+    if not (separated.errors or conflicts):
         return joined
     # A pattern skips the files that have an item, and might otherwise archive a signing key of an unreadable list.
-    return {**joined, KEYS: [item for item in joined[KEYS] if not (isinstance(item, Mapping) and "match" in item)]}
+    items = [item for item in joined[KEYS] if not (isinstance(item, Mapping) and "match" in item)]
+    if conflicts and not items:  # in place of an empty list, the roles would read keyops_keys itself
+        raise OptionError(". ".join(conflicts))
+    return {**joined, KEYS: items}
 
 
 def explain(templar: Any, variables: Mapping[str, Any]) -> str | None:
-    """Return why some lists are left out of a task's keys, with the remedy; None if it has all."""
-    errors = separate_for_task(templar, variables).errors
-    if not errors:
+    """Return why some lists or keys are left out of a task's keys, with the remedy; None if it has all."""
+    separated = separate_for_task(templar, variables)
+    conflicts = _list_conflicts(templar, separated.variables)
+    skipped = []
+    if separated.errors:
+        skipped.append(f"the keys of {' and '.join(separated.errors)}")
+    if conflicts:
+        skipped.append("the keys that are in two lists")
+    if not skipped:
         return None
-    causes = ". ".join(str(error) for error in errors.values())
-    return f"{causes}. Until then, the keys of {' and '.join(errors)} are skipped, and so is any item with match"
+    causes = ". ".join([*map(str, separated.errors.values()), *conflicts])
+    return f"{causes}. Until then, {' and '.join(skipped)} are skipped, and so is any item with match"
+
+
+def _list_conflicts(templar: Any, variables: Mapping[str, Any]) -> list[str]:
+    """Return a message for each key that two of a task's lists have."""
+    if not key_lists.list_added(variables):
+        return []
+    try:
+        return key_lists.join_with_conflicts(templar, key_lists.select(templar, variables))[1]
+    except OptionError:  # the task that reads the keys fails the whole host with it
+        return []
 
 
 def open_scope(templar: Any, variables: Mapping[str, Any]) -> VariableScope:
     """Return the scope of ``key_lists.open_scope`` without the unreadable lists, or raise OptionError."""
-    return key_lists.open_scope(templar, separate(templar, variables, Depth.LOCATIONS).variables)
+    return key_lists.open_scope(templar, separate(templar, variables, Depth.LOCATIONS).variables, skips_conflicts=True)
 
 
 def open_scope_with_all_cas(templar: Any, variables: Mapping[str, Any]) -> VariableScope:
@@ -120,10 +140,10 @@ def open_scope_with_all_cas(templar: Any, variables: Mapping[str, Any]) -> Varia
 
 def evaluate_all(templar: Any, variables: Mapping[str, Any]) -> Any:
     """Return what ``key_lists.evaluate_all`` does, without the unreadable lists."""
-    keys = key_lists.evaluate_all(templar, variables)
+    keys = key_lists.evaluate_all(templar, variables, skips_conflicts=True)
     if keys is not None or not _list_lines(variables):
         return keys
-    return key_lists.evaluate_all(templar, separate(templar, variables, Depth.ALL).variables)
+    return key_lists.evaluate_all(templar, separate(templar, variables, Depth.ALL).variables, skips_conflicts=True)
 
 
 def _list_lines(variables: Mapping[str, Any]) -> list[str]:

@@ -6,7 +6,7 @@
 
 - An unambiguous form is accepted: ``RSA-3072`` becomes ``rsa-3072``, and ``24 h`` becomes ``24h``.
 - An ambiguous value is refused, with the option, the value and a valid form.
-- A value that existing plays may rely on keeps its meaning, with a warning.
+- A valid value that is easily mistaken for another, such as an owner's name with a space at its end, gets a warning.
 - A secret is left unchanged, and no message shows it.
 
 typed_values.py parses the single values.

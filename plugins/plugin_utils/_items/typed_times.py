@@ -32,18 +32,14 @@ _UNIT_SPELLINGS = {
     "mo": ("mo", "month", "months"),
     "y": ("y", "yr", "year", "years"),
 }
-#: In these options ``m`` means minutes, as released plays rely on.
-_OPTIONS_WITH_MINUTES = ("expires_in", "expiring_within")
-#: Up to this number, ``m`` gets a warning, because the user has more probably meant months.
-_MAX_AMBIGUOUS_MINUTES = 12
 
 
-def read_period(text: str, name: str, option_name: str, warn: Warn) -> str:
+def read_period(text: str, name: str, option_name: str) -> str:
     """Convert a duration as the user typed it (``24 hours``) to its canonical form (``24h``), or raise OptionError.
 
     Args:
         name: The option's full name, for messages.
-        option_name: Its last component, which determines whether an empty value or the unit ``m`` is accepted.
+        option_name: Its last component, which determines whether an empty value is accepted.
     """
     remedy = f"specify a number followed by {periods.UNITS}, like 24h or 30d"
     if not text.strip():
@@ -53,7 +49,7 @@ def read_period(text: str, name: str, option_name: str, warn: Warn) -> str:
 
     number, spelling = _split_period(text)
     if number and spelling == "m":
-        return _read_ambiguous_minutes(number, name, option_name, warn)
+        raise _explain_ambiguous_unit(name, number, f"{number}mo for months")
     for unit, spellings in _UNIT_SPELLINGS.items():
         if number and spelling.lower() in spellings:
             return f"{number}{unit}"
@@ -72,25 +68,16 @@ def _split_period(text: str) -> tuple[str, str]:
     return text.removesuffix(unit), unit.strip()
 
 
-def _read_ambiguous_minutes(number: str, name: str, option_name: str, warn: Warn) -> str:
-    """Return a period that was typed with the unit ``m`` as minutes, such as ``5min``.
-
-    Raise OptionError for an option in which ``m`` could mean months. ``name`` is the option's full name, for messages,
-    and ``option_name`` is its last component.
-    """
-    remedy = f"write {number}mo for months, and {number}min for minutes"
-    if option_name not in _OPTIONS_WITH_MINUTES:
-        raise OptionError(f"{name}: '{number}m' may be minutes or months; {remedy}")
-    if int(number) <= _MAX_AMBIGUOUS_MINUTES:
-        warn(f"{name}: '{number}m' is read as minutes; {remedy}")
-    return f"{number}min"
+def _explain_ambiguous_unit(name: str, number: str, as_months: str) -> OptionError:
+    """Return the error for a period with the unit ``m``. ``as_months`` shows how to write that many months."""
+    return OptionError(f"{name}: '{number}m' may be minutes or months; write {as_months}, and {number}min for minutes")
 
 
 def read_days(text: str, name: str) -> str | int:
     """Convert a period such as ``2w`` to a number of days. Return text without a unit unchanged."""
     if not re.search(r"\d\s*[^\W\d]", text):
         return text  # a number, or something that Ansible refuses
-    period = read_period(text, name, "", lambda _text: None)
+    period = read_period(text, name, "")
     number, unit = _split_period(period)
     if unit not in _DAYS_PER_UNIT:
         raise OptionError(f"{name}: {quote_value(text)} is not a number of days; write it like 90 or 90d")
@@ -114,7 +101,7 @@ def read_timestamp(text: str, name: str) -> str:
     return times.format_time(timestamp)
 
 
-def read_server_ttls(data: Mapping[str, Any], name: str, warn: Warn) -> dict[str, Any]:
+def read_server_ttls(data: Mapping[str, Any], name: str) -> dict[str, Any]:
     """Return OpenBao settings with each TTL string, such as ``token_ttl``, converted to the units s, m, h or d.
 
     ``name`` is the option that holds the settings, for messages.
@@ -122,17 +109,17 @@ def read_server_ttls(data: Mapping[str, Any], name: str, warn: Warn) -> dict[str
     settings = dict(data)
     for member, value in data.items():
         if member.endswith("ttl") and isinstance(value, str):
-            settings[member] = _read_ttl(value, f"{name}.{member}", warn)
+            settings[member] = _read_ttl(value, f"{name}.{member}")
     return settings
 
 
-def _read_ttl(text: str, name: str, warn: Warn) -> str:
+def _read_ttl(text: str, name: str) -> str:
     """Convert a period to the units that a vault server supports: s, m, h and d."""
     if re.fullmatch("[0-9smhd]*", text):
         if name.endswith("secret_id_ttl") and re.fullmatch(r"[0-9]m", text):
-            warn(f"{name}: {text!r} is read as minutes; for months, specify days")
+            raise _explain_ambiguous_unit(name, text[0], f"{int(text[0]) * _DAYS_PER_UNIT['mo']}d for months")
         return text
-    period = read_period(text, name, "", warn)
+    period = read_period(text, name, "")
     if period.endswith(("mo", "y")):
         raise OptionError(f"{name}: a vault server does not support months or years; specify days, like 90d")
     if period.endswith("w"):

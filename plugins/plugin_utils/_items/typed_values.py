@@ -4,8 +4,8 @@
 
 """Parse single option values for typed.py, according to the argument spec and the option's name.
 
-Each parser returns the value in the form that the modules expect. It warns if existing plays may rely on a meaning that
-the user probably did not intend, and raises OptionError for an ambiguous value.
+Each parser returns the value in the form that the modules expect. It warns of a valid value that the user probably did
+not intend, and raises OptionError for an ambiguous value.
 """
 
 from __future__ import annotations
@@ -79,6 +79,8 @@ _OWNERS = ("key_owner", "expected_owner")
 _NUMBERS = ("owner", "group", "mode", "limit")
 #: Free text, and names of existing objects: surrounding spaces are harmless there, or part of the name.
 _FREE_TEXT = ("reason", "title", "public_key", "src", "files", "places")
+#: Text that only people read. An unquoted number there must not delay the response to an incident.
+_COMMENTS = ("reason", "title")
 #: If these were empty, the vault would silently be used without the user's own CA, or without signed events.
 _NEVER_EMPTY = ("ca_cert", "log_signing_key")
 
@@ -112,9 +114,9 @@ def read_single(option: ArgumentSpec, value: Any, name: str, warn: typed_times.W
     if kind == "int" and short_name in typed_times.DAYS and isinstance(value, str):
         return typed_times.read_days(value, name)
     if kind == "dict" and short_name == "data" and isinstance(value, Mapping):
-        return typed_times.read_server_ttls(value, name, warn)
+        return typed_times.read_server_ttls(value, name)
     if kind == "raw":
-        return _read_subject(value, name, warn) if short_name == "subject" else value
+        return _read_subject(value, name) if short_name == "subject" else value
     if kind not in ("str", "path"):
         return value
     if "choices" in option:
@@ -163,7 +165,7 @@ def _fold(text: str) -> str:
 
 
 def _convert_to_string(value: Any, name: str, short_name: str, warn: typed_times.Warn) -> str:
-    """Convert a value to a string, with a warning if YAML may have changed what the user typed."""
+    """Convert a value to a string. If YAML may have changed what the user typed, refuse it, unless it is a comment."""
     if isinstance(value, str):
         return value
     if isinstance(value, (list, tuple)) and short_name == "to":
@@ -177,11 +179,18 @@ def _convert_to_string(value: Any, name: str, short_name: str, warn: typed_times
     if short_name == "mode" and isinstance(value, int):
         return _read_mode(value, name)
     if isinstance(value, (bool, int, float)) and short_name not in (*_NUMBERS, *typed_times.PERIODS):
-        warn(
-            f"{name}: it was given without quotes, and is read as {str(value)!r}. Put it in quotes: YAML reads 007 as "
-            "7, 12:30 as 750 and yes as True"
-        )
+        if short_name not in _COMMENTS:
+            raise OptionError(explain_unquoted(name, value))
+        warn(explain_unquoted(name, value))
     return str(value)
+
+
+def explain_unquoted(name: str, value: object) -> str:
+    """Return the message for text that YAML has read as a number or a boolean."""
+    return (
+        f"{name}: it has no quotes, so YAML has read it as {value}, as it reads 007 as 7 and yes as True. Write it in "
+        f"quotes, like {str(value)!r}"
+    )
 
 
 def _read_mode(value: int, name: str) -> str:
@@ -205,7 +214,7 @@ def _read_text(kind: str, text: str, name: str, short_name: str, warn: typed_tim
     timestamps or hexadecimal IDs. ``kind`` is ``str`` or ``path``.
     """
     if short_name in typed_times.PERIODS:
-        return typed_times.read_period(text, name, short_name, warn)
+        return typed_times.read_period(text, name, short_name)
     if short_name in ("before", "renew_before"):
         return typed_times.read_timestamp(text, name)
     if short_name in _DIGESTS:
@@ -231,10 +240,10 @@ def _read_text(kind: str, text: str, name: str, short_name: str, warn: typed_tim
     return text
 
 
-def _read_subject(value: Any, name: str, warn: typed_times.Warn) -> Any:
+def _read_subject(value: Any, name: str) -> Any:
     """Return the distinguished name in the option ``name`` unchanged, after checking it for typing mistakes.
 
-    Raise OptionError for leading or trailing whitespace, and call ``warn`` if YAML may have changed an unquoted number.
+    Raise OptionError for leading or trailing whitespace, and for an unquoted number, which YAML may have changed.
     """
     parts = value if isinstance(value, Mapping) else {"": value}
     for attribute, texts in parts.items():
@@ -242,7 +251,7 @@ def _read_subject(value: Any, name: str, warn: typed_times.Warn) -> Any:
         for text in texts if isinstance(texts, list) else [texts]:
             refuse_surrounding_whitespace([text], full_name)
             if isinstance(text, (int, float)) and not isinstance(text, bool):
-                _convert_to_string(text, full_name, "subject", warn)
+                raise OptionError(explain_unquoted(full_name, text))
     return value
 
 

@@ -26,7 +26,7 @@ from ...module_utils._base.locations.location import KeyLocation
 from ...module_utils._base.option_specs import KEYS_OPTION_BY_MODULE
 from ...module_utils._base.playbook_names import PROVISION, ROTATE
 from ...module_utils._protocol import disk_keys, key_archive
-from ...module_utils._protocol.common import TaskResult
+from ...module_utils._protocol.common import ErrorRow, TaskResult
 from ...module_utils._protocol.provisioned_keys import ApplyOptions, Options
 from .._ansible.controller_task import ControllerTask
 from .._ansible.declared_cas import DeclaredCas
@@ -39,6 +39,7 @@ from .._custody.archive.archive_results import Archived
 from .._custody.archive.sealer import Sealer
 from .._custody.disks import disk_results
 from .._custody.owners import declared_owners, former_owners
+from .._items import refused_items
 from .._items.declarations import Declaration
 from .._lifecycle.operations import archiving, disk_enrolment, passphrase_changes
 from .._lifecycle.operations.isolation import HOST_WIDE
@@ -166,9 +167,16 @@ def _provision(
     provisioned = first_pass.provision(_build_job(task, connection, cas))
     provisioned.outcome.further.append(passphrases.outcome)
     provisioned.outcome.new_passphrases = passphrases.keys
-    if passphrases.errors:
-        provisioned.outcome.fail_keys(passphrases.errors, Failure.of_keys(passphrases.errors))
+    if errors := {**_find_refused(task, declared), **passphrases.errors}:
+        provisioned.outcome.fail_keys(errors, Failure.of_keys(errors))
     return task, provisioned
+
+
+def _find_refused(task: _Task, declared: Sequence[Declaration]) -> dict[str, ErrorRow]:
+    """Return the errors of the items that the task's lists lack, except those that the role apply has left out."""
+    limits = task.params["_apply"]
+    left_out = limits["left_out"] if limits else ()
+    return refused_items.find(item for item in declared if item.key not in left_out)
 
 
 def _build_job(task: _Task, connection: ProvisioningConnection, cas: DeclaredCas | None) -> Provisioning:

@@ -30,6 +30,7 @@ from dataclasses import replace
 from functools import partial
 
 from ...module_utils._base.errors import KeyLost, KeyopsError, PolicyRefused
+from ...module_utils._base.formats.names import escape_controls
 from ...module_utils._base.formats.record import check_id
 from ...module_utils._base.locations.location import KeyLocation
 from ...module_utils._base.playbook_names import PROVISION
@@ -46,7 +47,7 @@ from .._custody.archive import lost_keys
 from .._custody.disks import declared_disks, undeclared_disks
 from .._custody.disks.disk_plans import Rotation
 from .._custody.owners import declared_owners
-from .._items import declarations
+from .._items import declarations, refused_items
 from .._items.declarations import Declaration
 from .._lifecycle.declaration import required_archives
 from .._lifecycle.operations import disk_enrolment, hsm_sharers, passphrase_changes, undeclared_warnings
@@ -165,6 +166,7 @@ def _start(task: _Task, peers: Peers, declared: Sequence[Declaration]) -> Rotati
     for key in _list_skipped(task):
         if key in items.rotated:
             progress.of(key).is_stopped = True
+    _stop_refused(task, items, progress)
 
     connection = RotationConnection(task.send, _select_disks(task), lambda: items.archive_settings)
     return RotationState(
@@ -177,6 +179,16 @@ def _start(task: _Task, peers: Peers, declared: Sequence[Declaration]) -> Rotati
         connection=connection,
         inspections=Inspections(task.policy),
     )
+
+
+def _stop_refused(task: _Task, items: RotationItems, progress: Progress) -> None:
+    """Fail the keys whose items are refused. An incident only warns of them: its own search reports a stolen one."""
+    for key, error in refused_items.find(map(items.get_declaration, items.rotated)).items():
+        if task.params["compromised"]:
+            task.warn(escape_controls(f"{task.host}: {key} is skipped: {error['message']}"))
+            progress.of(key).is_stopped = True
+        else:
+            progress.fail(key, error)
 
 
 def _advance(task: _Task, state: RotationState, peers: Peers) -> None:

@@ -148,7 +148,7 @@ OPTIONS = [
     Row("request: unknown key ID", "ObjectNotFound", ("keyops_find",), lambda b: b.ask(key_id="0" * 64)),
     Row("request: other owner", "RecordMismatch", ("mail1",), lambda b: b.ask(key_owner="mallory")),
     Row("request: nonsense time", "OptionError", ("expires_in", "24h"), lambda b: b.ask(expires_in="tomorrow")),
-    Row("request: no time", "OptionError", ("expires_in", "24h"), lambda b: b.ask(expires_in="0m")),
+    Row("request: no time", "OptionError", ("expires_in", "24h"), lambda b: b.ask(expires_in="0min")),
     Row("request: too long", "OptionError", ("expires_in", "90"), lambda b: b.ask(expires_in="91d")),
     Row("request: empty reason", "OptionError", ("reason",), lambda b: b.ask(reason="")),
     Row(

@@ -21,6 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._base import opti
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import duty_logins
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import key_schema
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.refused_items import KEY_OPTIONS
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.declaration import declared_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._workflows.people import key_entries
 
@@ -129,7 +130,8 @@ def _build_key(get_key_spec: Callable[[str], Option]) -> Schema:
 
     properties["issuer"] = {"description": properties["issuer"]["description"], "allOf": [_ISSUER]}
     properties["archive"]["anyOf"].insert(0, {"type": "boolean"})
-    request = {"type": "dict", "options": declared_keys.get_suboptions("csr")}
+    of_csr = declared_keys.get_suboptions("csr")
+    request = {"type": "dict", "options": {name: of_csr[name] for name in of_csr if name not in KEY_OPTIONS}}
     csr_documentation = {
         "description": properties["request"]["description"],
         "suboptions": _read_fragment("csr")["keys"]["suboptions"],

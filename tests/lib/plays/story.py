@@ -127,7 +127,7 @@ class Machine:
             options.setdefault("state_dir", str(self.folder / "state"))
         if module == "provisioned_keys":
             declared = declarations.read_leniently(options.get("keys"))
-            options = declared_keys.expand(options, declared, lambda _warning: None)
+            options = declared_keys.expand(options, declared, lambda _warning: None, skips_refused=True)
         vault_options = options.pop("vault", {"backend": "sqlite", "path": str(self.vault_path)})
         values, warnings = typed.read(spec, {"vault": vault_options, **options})
         validated = ArgumentSpecValidator(spec).validate(values)

@@ -26,7 +26,7 @@ from ..._ansible import validation
 from ..._certificates import issuers
 from ..._certificates.issuer_kinds import registry
 from ..._custody.archive import key_locations
-from ..._items import declarations, key_schema, typed
+from ..._items import declarations, key_schema, refused_items, typed
 from ..._items.declarations import Declaration
 from . import option_hints
 
@@ -49,8 +49,6 @@ _MODULES: dict[str, ArgumentSpec] = {
 MODULES = (*_MODULES, "key_certificate")
 #: An item with one of these options has a service to reload or a file to maintain.
 _SERVICE_OPTIONS = {"leaf", "chain", "fullchain", "ca_file", "crl_file", "reload", "restart", "verify"}
-#: Options of the module csr that describe the key. In ``request``, they override the item's for the CSR alone.
-_KEY_OPTIONS_OF_CSR = ("key", "usage", "passphrase", "pin")
 #: The options of an item with ``match``. The last six also apply to a recovered key.
 _PATTERN_OPTIONS = {
     *("key", "match", "usage", "accept_declared_usage", "certificates", "key_owner", declarations.ROLE),
@@ -66,11 +64,14 @@ def read(keys: Sequence[Any]) -> list[Declaration]:
         return declarations.read(keys)
 
 
-def expand(options: Mapping[str, Any], declared: Sequence[Declaration], warn: Warn) -> dict[str, Any]:
+def expand(
+    options: Mapping[str, Any], declared: Sequence[Declaration], warn: Warn, skips_refused: bool = False
+) -> dict[str, Any]:
     """Split the user's list of keys into one list for each step of provisioning, such as generating or archiving.
 
     ``options`` are those of the Ansible module provisioned_keys, which runs another module for each step.
-    ``declared`` has the items of its option ``keys``.
+    ``declared`` has the items of its option ``keys``. With ``skips_refused``, the lists lack the items of
+    refused_items.py, which the caller must report.
 
     Returns:
         A copy of the options in which these lists replace ``keys`` and the default certificate ``issuer``.
@@ -90,10 +91,11 @@ def expand(options: Mapping[str, Any], declared: Sequence[Declaration], warn: Wa
     validated, _warnings = validation.read(option_specs.DECLARED_KEYS, {"notifies": expanded.get("notifies") or False})
     with _name_variable_in_errors():
         declarations.require_list(keys)
+    accepted = [item for item in declared if not (skips_refused and refused_items.explain(item))]
     for module, name in option_specs.KEYS_OPTION_BY_MODULE.items():
         if module == "key_archive" and not expanded.get("recovery_groups"):
             continue
-        expanded[name] = select(declared, module, issuer, validated["notifies"], warn)
+        expanded[name] = select(accepted, module, issuer, validated["notifies"], warn)
     if expanded.get("archive"):
         expanded.setdefault("other_keys", key_locations.list_locations(declared))
     return expanded
@@ -115,6 +117,8 @@ def select(keys: Sequence[Declaration], module: str, issuer: object, notifies: b
     with _name_variable_in_errors():
         if module == "key_certificate":
             require_valid(keys)
+            for item in keys:
+                _require_accepted(item)
             return issuers.list_certificate_items(keys, issuer)
         try:
             return _select_items(keys, module, issuer, notifies, warn)
@@ -180,8 +184,8 @@ def _select_items(
     selected = []
     for item in keys:
         _check_values(item)
-        if module == "csr":
-            _warn_of_misplaced_options(item, issuer, warn)
+        if module in ("private_key", "csr"):
+            _require_accepted(item)
         if _applies_to_module(item, module, warn):
             selected.append(_build_module_item(item, module, consumed, issuer))
     return selected
@@ -195,7 +199,7 @@ def check_option_names(item: Mapping[str, Any]) -> None:
     _refuse_unknown_options(item, set(item) - {declarations.ROLE}, set(key_schema.OPTIONS), "")
     if _has_path_for_key(item):
         raise OptionError(f"{item['path']}: key is missing; {option_hints.PATH_HINT}")
-    if "key" not in item and "key" not in request:
+    if "key" not in item:
         raise OptionError("an item has no option key; set it to the path of the key file, or to a PKCS#11 URI")
     _refuse_unknown_options(item, set(request), set(get_suboptions("csr")), "request: ")
     verify = item.get("verify")
@@ -221,38 +225,13 @@ def _refuse_unknown_options(item: Mapping[str, Any], names: set[str], known: set
 
 def _has_path_for_key(item: Mapping[str, Any]) -> bool:
     """Return whether an item names its key file as community.crypto does. Here, ``path`` is that of a CSR."""
-    return "path" in item and "key" not in item and "key" not in item.get("request", {})
+    return "path" in item and "key" not in item
 
 
-def _warn_of_misplaced_options(item: Declaration, default_issuer: object, warn: Warn) -> None:
-    """Warn of options that released plays may put on the wrong side of ``request``, where they lose their effect."""
-    if item.is_absent:
-        return
-    options: Mapping[str, object] = item.options
-    request = item.request
-    prefix = f"keyops_keys: {item.key}:"
-
-    for name in _KEY_OPTIONS_OF_CSR:
-        if name in request and request[name] != options.get(name):
-            warn(f"{prefix} request.{name} applies only to the CSR, and not to the key; move it out of request")
-
-    for name in options:
-        if name == declarations.ROLE or key_schema.OPTIONS[name].consumers != ["csr"]:
-            continue
-        if not item.has_request:
-            warn(f"{prefix} {name} is ignored, because there is no request; move it into request, and set request.path")
-        elif name in option_specs.SIGNING_CSR_CONTENT and name not in request and item.choose_issuer(default_issuer):
-            warn(f"{prefix} the issuer does not see {name}, and will refuse the CSR; move it into request")
-
-
-def list_without_request(keys: Sequence[Declaration], default_issuer: object) -> list[str]:
-    """Return the keys that have names and an issuer, but get no certificate because they have no ``request``."""
-    locations = []
-    for item in keys:
-        has_names = bool(item.options.get("subject") or item.options.get("subject_alt_name"))
-        if has_names and item.is_present and not item.has_request and item.choose_issuer(default_issuer):
-            locations.append(item.key)
-    return locations
+def _require_accepted(item: Declaration) -> None:
+    """Raise OptionError for a refused item. A caller that continues with the other keys leaves it out."""
+    if reasons := refused_items.explain(item):
+        raise OptionError(f"{item.key}: {reasons}")
 
 
 def get_suboptions(module: str) -> ArgumentSpec:
@@ -343,7 +322,7 @@ def _build_module_item(item: Declaration, module: str, consumed: set[str], defau
         options.update(_derive_csr_options(item, issuer))
     elif module == "private_key":
         options.update(_derive_generation_options(item))
-        if is_ca(item, issuer) and "place" not in item.options:  # a successor has certified nothing yet
+        if item.usage == "certificate_signing" and "place" not in item.options:  # a successor has certified nothing yet
             options["certificate_authority"] = True
     elif module == "key_services" and "path" in item.request:
         options["request"] = item.request["path"]
@@ -352,15 +331,6 @@ def _build_module_item(item: Declaration, module: str, consumed: set[str], defau
         if issuer is not None:
             options.update(registry.load(issuer).describe_for_rotation())
     return options
-
-
-def is_ca(item: Declaration, issuer: Mapping[str, Any] | None) -> bool:
-    """Return whether an item is a CA whose missing key is lost: it has that purpose, or signs its own certificate.
-
-    Released plays rely on a new key for any other missing key file.
-    """
-    is_self_signed = registry.signs_with_subject_key(issuer)
-    return item.usage == "certificate_signing" and (item.has_purpose or is_self_signed)
 
 
 def _derive_csr_options(item: Declaration, issuer: Mapping[str, Any] | None) -> ModuleItem:

@@ -57,7 +57,6 @@ class ProvisionedValues(TypedDict, total=False):
     disks: list[disk_keys.Row]
     failed_keys: list[str]
     key_errors: dict[str, ErrorRow]
-    without_request: list[str]
     unchecked_cas: list[UncheckedCa]
     staged: list[str]
     services_outdated: bool

@@ -147,8 +147,10 @@ class RotationItems:
         return self._considered[key].has_purpose
 
     def is_ca(self, key: str) -> bool:
-        """Return whether a key is a CA's that is never generated again unasked."""
-        return declared_keys.is_ca(self._considered[key], self.get_issuer(key))
+        """Return whether a key is a CA's that no rotation replaces unasked: it has that purpose, or is a root."""
+        item = self._considered[key]
+        is_self_signed = registry.signs_with_subject_key(self.get_issuer(key))
+        return item.usage == "certificate_signing" and (item.has_purpose or is_self_signed)
 
     def list_changed_limits(self, key: str, leaf: str | None) -> tuple[str, ...]:
         """Return the limits of a CA that a renewal would change. ``leaf`` is its certificate as hexadecimal DER."""

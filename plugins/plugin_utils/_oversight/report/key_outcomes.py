@@ -327,8 +327,6 @@ def _read_provision_steps(result: ProvisionResult) -> Iterator[KeyOutcome]:
     yield from _read_archived(result.get("archived", {}), only_certified)
     yield from _read_changes(result.get("requested", {}), "given a CSR")
     yield from _read_disks(result.get("disks", ()))
-    for key in result.get("without_request", ()):
-        yield KeyOutcome(Subject(key), "NOT certified (it has no request; move subject into request)", True)
     for row in certificate_rows:
         subject = Subject.of_row(row)
         pending = _describe_pending(row.get("held"))

@@ -148,7 +148,8 @@ class HostChecks:
                 return None if has_gaps(value) else value
 
             # The items are evaluated already, but a role's defaults for them are not.
-            items = key_lists.concatenate(lists, read_list, read_option)
+            items, conflicts = key_lists.concatenate(lists, read_list, read_option)
+            findings.mistakes += conflicts
             return [self._without_lookups.evaluate(item, lists.variables) for item in items]
         except OptionError as error:
             findings.mistakes.append(str(error))

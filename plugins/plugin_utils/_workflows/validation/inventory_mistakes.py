@@ -6,8 +6,8 @@
 
 - A name with this collection's prefix that the collection does not know, or that it sets itself.
 - An encryption key that would not be archived, although it does not set ``archive: false``.
-- A key owner's name that YAML has read as a number, a value of ``-e`` that was cut at a space, and a list of keys
-  that another hides. These three are only warnings.
+- A key owner's name that YAML has read as a number.
+- A value of ``-e`` that was cut at a space, and a list of keys that another hides. These two are only warnings.
 
 Only the variables that decide whether a key is archived or fits its card are evaluated, and no secret is shown.
 """
@@ -25,7 +25,7 @@ from ....module_utils._pki.keys import post_quantum
 from ....module_utils._protocol.common import TaskResult
 from ..._ansible import stray_secrets, variable_names
 from ..._ansible.wrapper_variables import VarsFile
-from ..._items import declarations, typed
+from ..._items import declarations, typed_values
 from ..._items.list_advice import ROLE_LINE
 from . import hidden_lists
 
@@ -95,11 +95,11 @@ def check(hosts: Sequence[Host], strict: bool = False, only_if_strict: bool = Fa
     messages = [variable_names.describe_unknown(mistake.name, _join_first_names(mistake.hosts)) for mistake in unknown]
     if unarchived:
         messages.append(_report_unarchived(unarchived))
+    for message, host_names in unquoted.items():
+        messages.append(f"{message} ({_join_first_names(host_names)}).")
     if messages and is_strict:
         raise InventoryMistake(f"{' '.join(messages)} With keyops_strict this is an error.")
 
-    for message, host_names in unquoted.items():
-        messages.append(f"{message} ({_join_first_names(host_names)})")
     messages += _report_hidden_lists(hosts)
     if any(_STRAY_WORDS in host.variables for host in hosts):
         messages.append(_report_cut_value(hosts))
@@ -215,7 +215,7 @@ def _find_mistakes(hosts: Iterable[Host]) -> tuple[list[Mistake], list[Mistake],
 
     Returns:
         The variables with unknown names; the encryption keys that would not be archived for lack of configuration; and
-        a map from warning text to host names, for key owners' names that YAML has read as a number.
+        a map from message to host names, for key owners' names that YAML has read as a number.
     """
     unknown: dict[str, list[str]] = {}
     unarchived: dict[str, list[str]] = {}
@@ -225,7 +225,7 @@ def _find_mistakes(hosts: Iterable[Host]) -> tuple[list[Mistake], list[Mistake],
             unknown.setdefault(name, []).append(host.name)
         for key in find_unarchived(host):
             unarchived.setdefault(key, []).append(host.name)
-        for text in _report_unquoted(host):
+        for text in report_unquoted(host):
             unquoted.setdefault(text, []).append(host.name)
     return (
         [Mistake("unknown_variable", name, variable_names.find_nearest(name), on) for name, on in unknown.items()],
@@ -251,16 +251,15 @@ def _report_cut_value(hosts: Iterable[Host]) -> str:
     return _CUT_VALUE_WARNING
 
 
-def _report_unquoted(host: Host) -> list[str]:
-    """Return a warning if YAML has read the host's ``keyops_key_owner`` as a number, because it lacks quotes.
+def report_unquoted(host: Host) -> list[str]:
+    """Return a message if YAML has read the host's ``keyops_key_owner`` as a number, because it lacks quotes.
 
     A module cannot detect this before ansible-core 2.19, where a template converts the number to a string.
     """
     owner = host.variables.get(_OWNER)
     if not isinstance(owner, (int, float)):
         return []
-    _options, warnings = typed.read({_OWNER: {"type": "str"}}, {_OWNER: owner})
-    return warnings
+    return [typed_values.explain_unquoted(_OWNER, owner)]
 
 
 def find_unarchived(host: Host) -> Iterator[str]:

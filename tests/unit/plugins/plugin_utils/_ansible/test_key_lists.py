@@ -208,11 +208,12 @@ def test_a_list_from_a_fact_is_refused(project):
         run.select()
 
 
-def test_a_list_that_gathers_variables_by_a_shorter_prefix_has_each_key_once(project):
+def test_a_list_that_gathers_variables_by_a_shorter_prefix_conflicts_with_them(project):
     gathered = "{{ query('vars', *query('varnames', '^keyops_keys_.')) | flatten }}"
     project.hosts["web1"] = {"keyops_keys": gathered, "keyops_keys__www": [WWW]}
 
-    assert Run(project).select() == [WWW]
+    with pytest.raises(OptionError, match="is in both keyops_keys and keyops_keys__www"):
+        read_readable(project)
 
 
 HELPERS = {
@@ -478,11 +479,23 @@ def test_a_pattern_is_skipped_because_it_may_cover_the_keys_of_an_unreadable_lis
     assert read_readable(project)[0] == [TLS["key"], ORDERS["key"]]
 
 
-def test_a_conflict_between_lists_still_fails_the_host(project):
+def test_a_key_in_two_lists_fails_only_itself(project):
     add_wiki(project, ORDERS)
 
-    with pytest.raises(OptionError, match="is in both"):
-        read_readable(project)
+    paths, message = read_readable(project)
+
+    assert paths == [TLS["key"]]
+    assert f"{ORDERS['key']} is in both keyops_keys__shop and keyops_keys__wiki" in message
+    assert any("is in both" in line for line in Run(project).validate()["mistakes"])
+
+
+def test_validate_reports_misplaced_options_and_unquoted_names(project):
+    project.hosts["web1"].update(keyops_keys=[{**WWW, "subject": "CN=www"}], keyops_key_owner=83)
+
+    mistakes = " ".join(Run(project).validate()["mistakes"])
+
+    assert "subject: it is an option of the CSR" in mistakes
+    assert "keyops_key_owner: it has no quotes" in mistakes
 
 
 def test_a_reader_that_needs_all_keys_never_gets_a_part(project):

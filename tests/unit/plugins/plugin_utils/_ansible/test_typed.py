@@ -84,17 +84,15 @@ TABLE: dict[str, list[tuple[str, Taken | Warned | Refused]]] = {
     ],
     "recovery_request expires_in": [
         *((text, Taken(meant)) for text, meant in [("24 h", "24h"), ("1 day", "1d"), ("2 weeks", "2w")]),
-        *(
-            (text, Taken(meant))
-            for text, meant in [("30m", "30min"), ("3mo", "3mo"), ("90 Min", "90min"), ("1Y", "1y")]
-        ),
-        ("1m", Warned("1min", "1mo")),
+        *((text, Taken(meant)) for text, meant in [("3mo", "3mo"), ("90 Min", "90min"), ("1Y", "1y")]),
+        ("6m", Refused("6mo")),
+        ("30m", Refused("30min")),
     ],
     "an open request expires_in": [
         ("12 h", Warned("the same request", "another reason")),
         ("90d", Warned("the same request", "another reason")),
     ],
-    "fleet_audit expiring_within": [("3m", Warned("3min", "3mo"))],
+    "fleet_audit expiring_within": [("3m", Refused("3mo"))],
     "key_rotation_info ahead": [
         *((text, Taken(meant)) for text, meant in [("30d", "30d"), ("1 month", "1mo"), ("0d", "0d")]),
         *((text, Refused("30d")) for text in ('""', "30", "soon", "1M", "P30D")),
@@ -111,6 +109,7 @@ TABLE: dict[str, list[tuple[str, Taken | Warned | Refused]]] = {
         ("{token_ttl: 90 min, ttl: 2w}", Taken({"token_ttl": "90m", "ttl": "14d"})),
         ("{token_ttl: 1h30m, ttl: 60}", Taken({"token_ttl": "1h30m", "ttl": 60})),
         ("{secret_id_ttl: 3mo}", Refused("90d")),
+        ("{secret_id_ttl: 6m}", Refused("180d")),
     ],
     "signed_certificates days": [
         *(
@@ -122,9 +121,9 @@ TABLE: dict[str, list[tuple[str, Taken | Warned | Refused]]] = {
     "key_rotation_info key_ids": [(ID.upper(), Taken([ID]))],
     "key_recovery request_id": [(text, Taken(ID)) for text in (ID.upper(), f"'{ID[:8]} {ID[8:]}'")],
     "key_archive key_owner": [
-        ("007", Warned("7", "'7'")),
-        ("12:30", Warned("750", "'750'")),
-        ("no", Warned("False", "'False'")),
+        ("007", Refused("'7'")),
+        ("12:30", Refused("'750'")),
+        ("no", Refused("'False'")),
         ("[anna]", Refused("must be a string")),
     ],
     "recovery_request key_owner": [('"anna "', Warned("anna ", "'anna '")), (NFD, Warned(NFD, "NFD"))],
@@ -151,9 +150,12 @@ TABLE: dict[str, list[tuple[str, Taken | Warned | Refused]]] = {
     "fleet_audit trust_anchors": [(yaml.safe_dump(PEM), Taken([PEM]))],
     "fleet_audit gathered": [("[]", Refused("dictionary"))],
     "key_export exports.encrypt_to.to": [("[a@example.com, b@example.com]", Taken("a@example.com, b@example.com"))],
-    "recovery_request reason": [("|\n  the disk failed\n", Taken("the disk failed\n"))],
+    "recovery_request reason": [
+        ("4711", Warned("4711", "'4711'")),
+        ("|\n  the disk failed\n", Taken("the disk failed\n")),
+    ],
     "csr keys.subject": [
-        ("{CN: 0815, O: 12:30}", Warned({"CN": "0815", "O": 750}, "750")),
+        ("{CN: 0815, O: 12:30}", Refused("'750'")),
         ("CN=mail, C=DE", Taken("CN=mail, C=DE")),
         ("'CN=M\u00fcller, J\u00f6rg'", Refused("{CN: 'M\u00fcller, J\u00f6rg'}")),
         ("C=Germany", Refused("DE")),

@@ -10,27 +10,6 @@ from pathlib import Path
 
 import pytest
 from plays import story
-from plays.summaries import summarize
-
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.declaration import declared_keys
-
-
-def test_items_with_names_and_an_issuer_but_no_request_are_listed() -> None:
-    keys = [
-        {"key": "/k/a.key", "subject": "CN=a"},
-        {"key": "/k/b.key", "subject": "CN=b", "issuer": False},
-        {"key": "/k/c.key", "subject": "CN=c", "purpose": "tls_client"},
-        {"key": "/k/d.key", "subject": "CN=d", "state": "absent"},
-        {"key": "/k/e.key"},
-    ]
-    assert declared_keys.list_without_request(declared_keys.read(keys), {"tasks": "/t.yml"}) == ["/k/a.key"]
-    assert not declared_keys.list_without_request(declared_keys.read(keys), {})
-
-
-def test_the_summary_names_them_with_the_remedy() -> None:
-    hostvars = {"web": {"keyops_provisioned": {"without_request": ["/k/a.key"]}}}
-    summary = " ".join(summarize(hostvars, ["provision"]))
-    assert "/k/a.key: NOT certified" in summary and "into request" in summary
 
 
 @pytest.mark.parametrize(

@@ -184,8 +184,8 @@ def test_a_request_ends(scene: story.Scene, monkeypatch: pytest.MonkeyPatch) -> 
     key_id = scene.generate(host)
     scene.archive(host)
     lose(host)
-    request_id = scene.ask(host, [key_id], expires_in="30m")
-    later = times.now() + periods.parse_duration("31m", "test")
+    request_id = scene.ask(host, [key_id], expires_in="30min")
+    later = times.now() + periods.parse_duration("31min", "test")
     monkeypatch.setattr(times, "now", lambda: later)
     with pytest.raises(RequestExpired):
         scene.agents[0].approve(scene.vault_path, request_id, "mail1")

@@ -9,7 +9,7 @@ from __future__ import annotations
 import pytest
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations, refused_items
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.declaration import declared_keys
 
 KEYS = [
@@ -62,27 +62,40 @@ def test_mistakes(options, message):
         expand(options, pytest.fail)
 
 
+REQUEST = {"path": "/a.csr", "subject": "CN=a"}
+
+
 @pytest.mark.parametrize(
     ("options", "message"),
     [
-        ({"request": {"path": "/a.csr", "passphrase": "secret"}}, "request.passphrase applies only to the CSR"),
-        ({"request": {"path": "/a.csr", "key": "/other.key"}}, "request.key applies only to the CSR"),
-        ({"subject": "CN=a"}, "subject is ignored, because there is no request"),
-        ({"subject": "CN=a", "request": {"path": "/a.csr"}}, "the issuer does not see subject"),
+        ({"request": {**REQUEST, "passphrase": "secret"}}, "request.passphrase: it is an option of the key itself"),
+        ({"request": {**REQUEST, "key": "/a.key"}}, "request.key: it is an option of the key itself"),
+        ({"subject": "CN=a"}, "move it into request, as in request: {path: ..., subject: ...}"),
+        ({"subject": "CN=a", "request": {"path": "/a.csr"}}, "move it into request, as in request: {subject: ...}"),
+        ({"purpose": "code_signing", "names": ["A"], "path": "/a.csr"}, "path: it is an option of the CSR"),
+        ({"purpose": "code_signing", "subject": {"CN": 7}}, "subject.CN: it has no quotes"),
+        ({"request": {**REQUEST, "subject": {"CN": "a", "OU": ["b", 750]}}}, "Write it in quotes, like '750'"),
+        ({"key_owner": 83}, "key_owner: it has no quotes"),
     ],
 )
-def test_an_option_on_the_wrong_side_of_request_gets_a_warning(options, message):
-    warnings = []
-    keys = [{"key": "/a.key", "usage": "signature", **options}]
-    expand({"keys": keys, "issuer": {"pki": {"role": "mail"}}}, warnings.append)
-    (warning,) = warnings
-    assert message in warning
-    assert "secret" not in warning
+def test_a_refused_item_is_left_out_only_for_a_caller_that_reports_it(options, message):
+    keys = [{"key": "/a.key", "usage": "signature", **options}, {"key": "/b.key", "usage": "signature"}]
+    declared = declared_keys.read(keys)
+
+    with pytest.raises(OptionError, match=r"^keyops_keys: /a\.key: ") as raised:
+        declared_keys.expand({"keys": keys}, declared, pytest.fail)
+    expanded = declared_keys.expand({"keys": keys}, declared, pytest.fail, skips_refused=True)
+
+    assert message in str(raised.value)
+    assert "secret" not in str(raised.value)
+    assert [item["key"] for item in expanded["generate"]] == ["/b.key"]
+    assert list(refused_items.find(declared)) == ["/a.key"]
 
 
-def test_a_default_for_the_request_gets_no_warning_without_an_issuer():
-    item = {"key": "/a.key", "usage": "signature", "subject": "CN=a", "request": {"path": "/a.csr", "key": "/a.key"}}
-    assert expand({"keys": [item]}, pytest.fail)["request"][0]["subject"] == "CN=a"
+def test_the_short_form_and_an_absent_item_may_have_options_of_the_csr_at_their_top_level():
+    short = {"key": "/ca.key", "purpose": "ca", "names": ["CA"], "path_length": 0}
+    absent = {"key": "/old.key", "state": "absent", "subject": "CN=old"}
+    assert expand({"keys": [short, absent]}, pytest.fail)["request"][0]["path_length"] == 0
 
 
 def test_an_option_of_the_key_in_request_is_refused_with_a_remedy():

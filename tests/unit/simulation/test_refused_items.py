@@ -1,0 +1,89 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""An item that would give a wrong key or certificate fails its own key, and no other (docs/reference/keys.md)."""
+
+from pathlib import Path
+
+import pytest
+from issuers.new_fleet import build_issuer
+from plays.counted_fleet import CountedFleet
+from simulation.clock import Clock
+from simulation.player.runs import Run
+
+pytestmark = pytest.mark.system
+
+
+class Fleet(CountedFleet):
+    """The host ``host0``, and a root on the host ``ca``."""
+
+    def __init__(self, directory, clock):
+        super().__init__(directory, 1)
+        self.clock = clock
+
+    def add(self, name, purpose="tls_server"):
+        return self.declare("host0", name, purpose, build_issuer(self.root, "ca"))
+
+    def run(self, playbook, succeeds=True, **variables):
+        outcome = self.play(Run(playbook, variables), **self.shared)
+        assert outcome.succeeded == succeeds, outcome.message
+        return outcome
+
+
+@pytest.fixture
+def fleet(tmp_path):
+    clock = Clock()
+    with clock.install():
+        yield Fleet(tmp_path / "fleet", clock)
+
+
+@pytest.mark.parametrize("playbook", ["provision", "apply"])
+def test_a_refused_item_gets_no_key_until_it_is_corrected(fleet, playbook):
+    wrong, other = fleet.add("wrong"), fleet.add("other")
+    wrong["key_owner"] = 83
+
+    outcome = fleet.run(playbook, succeeds=False)
+
+    assert outcome.message.count("key_owner: it has no quotes") == 1
+    assert not Path(wrong["key"]).exists()
+    assert Path(other["certificate"]).exists()
+
+    wrong["key_owner"] = "0123"
+    fleet.run(playbook)
+    assert Path(wrong["certificate"]).exists()
+
+
+@pytest.mark.parametrize("playbook", ["rotate", "apply"])
+def test_a_refused_item_keeps_its_key_while_the_others_are_rotated(fleet, playbook):
+    wrong, other = fleet.add("wrong"), fleet.add("other")
+    fleet.run("provision")
+    before = [Path(item["key"]).read_bytes() for item in (wrong, other)]
+    wrong["request"] = {"key": wrong["key"]}
+    fleet.clock.advance(minutes=10)
+
+    outcome = fleet.run(playbook, succeeds=False, keyops_rotate_before=fleet.clock.now().isoformat())
+
+    assert "request.key: it is an option of the key itself" in outcome.message
+    assert Path(wrong["key"]).read_bytes() == before[0]
+    assert Path(other["key"]).read_bytes() != before[1]
+
+
+def test_a_missing_key_of_an_intermediate_in_the_long_form_is_lost(fleet):
+    item = fleet.add("issuing", "ca")
+    del item["purpose"], item["names"]
+    request = {"path": f"{item['key']}.csr", "subject": "CN=Issuing", "certificate_authority": True}
+    item.update(usage="certificate_signing", request=request)
+    fleet.run("provision")
+    Path(item["key"]).unlink()
+    other = fleet.add("other")
+
+    outcome = fleet.run("provision", succeeds=False)
+
+    assert "lost: replace" in outcome.message
+    assert not Path(item["key"]).exists()
+    assert Path(other["certificate"]).exists()
+
+    item["lost"] = "replace"
+    fleet.run("provision")
+    assert Path(item["key"]).exists()
