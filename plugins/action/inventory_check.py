@@ -9,7 +9,7 @@ from __future__ import annotations
 from ..module_utils._protocol.common import TaskResult
 from ..module_utils._protocol.inventory_check import Options
 from ..modules.inventory_check import ARGUMENT_SPEC
-from ..plugin_utils._ansible import guards, host_patterns
+from ..plugin_utils._ansible import guards
 from ..plugin_utils._ansible.audit_variables import AuditVariables
 from ..plugin_utils._ansible.controller_task import ControllerTask
 from ..plugin_utils._workflows.validation import hidden_lists, inventory_mistakes
@@ -28,16 +28,8 @@ class ActionModule(InventoryAction):
             AuditVariables(self._templar, self._variables).validate_fleet_settings()
         if any(name.startswith("keyops.lifecycle.") for name in self._variables.get("ansible_parent_role_names", ())):
             return {"changed": False, "results": []}
-        if task.params["runs_on"] is not None:
-            warnings = self._require_hosts(task.params["runs_on"], task.params["variables"], task.hosts)
-            return {"changed": False, "results": [], "warnings": warnings}
-        if task.params["pattern"] is None:
-            hosts = list(self._read_hosts(task.params["hosts"] or self._variables["ansible_play_hosts_all"]))
-            hidden = hidden_lists.warn_of_role(self._variables, [host.name for host in hosts])
-            for warning in [*hidden, *hidden_lists.warn_of_unpassed_list(self._variables)]:
-                self._warn(warning)
-            return inventory_mistakes.check(hosts, task.params["strict"], task.params["only_if_strict"])
-        if task.params["variables"]:
-            inventory_mistakes.require_variables(task.params["variables"], self._read_hosts(task.hosts))
-        host_patterns.require_match(task.params["pattern"], self._variables["groups"], self._loader)
-        return {"changed": False, "results": []}
+        hosts = self._read_play_hosts()
+        hidden = hidden_lists.warn_of_role(self._variables, [host.name for host in hosts])
+        for warning in [*hidden, *hidden_lists.warn_of_unpassed_list(self._variables)]:
+            self._warn(warning)
+        return inventory_mistakes.check(hosts, task.params["strict"], task.params["only_if_strict"])

@@ -13,7 +13,7 @@ version_added: 1.0.0
 description:
   - Returns an item with C(state=absent) for each old key that is due for removal.
 author: keyops.lifecycle maintainers (@keyops)
-positional: keys, key_ids
+positional: keys
 options:
   _input:
     description: The results of M(keyops.lifecycle.key_rotation_info).
@@ -27,10 +27,6 @@ options:
     type: list
     elements: dict
     required: true
-  key_ids:
-    description: Return the old keys with these IDs instead, if their rotation is complete.
-    type: list
-    elements: str
 """
 
 EXAMPLES = r"""
@@ -54,16 +50,12 @@ from ..plugin_utils._items.declarations import Declaration
 from ..plugin_utils._lifecycle.declaration.derived_items import build_removal_item
 
 
-def retired_keys(
-    rows: Sequence[Mapping[str, Any]], keys: Sequence[Mapping[str, Any]], key_ids: Sequence[str] | None = None
-) -> list[dict[str, object]]:
+def retired_keys(rows: Sequence[Mapping[str, Any]], keys: Sequence[Mapping[str, Any]]) -> list[dict[str, object]]:
     """Return the option ``keys`` with which the module private_key deletes old keys that a rotation has replaced.
 
     Args:
         rows: The results of the module key_rotation_info.
         keys: The inventory entries of the rotated keys. Entries for one key are merged, and the later options apply.
-        key_ids: Select these old keys, if their rotation is complete. By default, those whose retention period has
-            passed are selected.
     """
     items: dict[str, dict[str, Any]] = {}
     for item in map(Declaration, keys):
@@ -71,11 +63,7 @@ def retired_keys(
     removed = []
     for row in rows:
         for old in row["old"]:
-            if key_ids is None:
-                is_chosen = old["retire"]
-            else:
-                is_chosen = old["key_id"] in key_ids and row["state"] == "current"
-            if is_chosen:
+            if old["retire"]:
                 options = items.get(row["key"]) or key_patterns.find_item(row["key"], keys) or {"key": row["key"]}
                 removed.append(build_removal_item(old, options))
     return removed

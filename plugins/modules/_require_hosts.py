@@ -13,16 +13,27 @@ short_description: "Private: Check that a playbook has hosts to work on"
 version_added: 1.4.0
 description:
   - Only the collection's roles and playbooks use this module. Its options and return values may change in any release.
-  - It does what M(keyops.lifecycle.inventory_check) does with C(runs_on). If the limit leaves the playbook no work, it
-    also sets C(keyops_result), since no later task will.
+  - It fails unless the hosts that the later plays need exist, and C(--limit) includes them. Run it once, in a play over
+    C(localhost:all). If the limit leaves the playbook no work, it also sets C(keyops_result), since no later task will.
+  - Like the keyword C(hosts), it reads C(keyops_host) and C(keyops_hosts) from extra variables and the variables of the
+    play, and not from the inventory.
 options:
   runs_on:
-    description: The hosts that the later plays need.
+    description:
+      - The hosts that the later plays need. V(controller) needs C(localhost).
+      - V(hosts) needs a host of C(keyops_hosts), which defaults to all hosts except C(localhost), and only warns if
+        the limit excludes them all. It also fails if C(keyops_serial) is not a valid batch size.
+      - V(controller_and_hosts) needs C(localhost). C(keyops_hosts) must match a host, which the limit may exclude.
+      - V(host) needs the one host in C(keyops_host), and V(named_hosts) all that it lists. V(former_hosts) is like
+        V(named_hosts), but needs C(localhost) instead of those that the inventory no longer has.
     type: str
     required: true
-    choices: [any, controller, controller_and_hosts, hosts, host, named_hosts, former_hosts]
+    choices: [controller, controller_and_hosts, hosts, host, named_hosts, former_hosts]
   variables:
-    description: The variables that one of those hosts must have.
+    description:
+      - The variables that a host of the inventory must have.
+      - With O(runs_on=hosts), it warns if the limit includes no such host of C(keyops_hosts). If the limit excludes
+        some hosts, it then fails only if no host has the variables and a variable's name is mistyped.
     type: list
     elements: str
     default: []
@@ -74,7 +85,7 @@ ARGUMENT_SPEC = {
     "runs_on": {
         "type": "str",
         "required": True,
-        "choices": ["any", "controller", "controller_and_hosts", "hosts", "host", "named_hosts", "former_hosts"],
+        "choices": ["controller", "controller_and_hosts", "hosts", "host", "named_hosts", "former_hosts"],
     },
     "variables": {"type": "list", "elements": "str", "default": []},
     "needs_policy": {"type": "bool", "default": False},

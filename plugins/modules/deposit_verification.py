@@ -77,11 +77,6 @@ key_owners:
   returned: success
   type: list
   elements: str
-left_out:
-  description: What the owner's vault contains that is not included in the deposit.
-  returned: success
-  type: list
-  elements: str
 error_class:
   description: Class of the error, stable across releases.
   returned: on failure

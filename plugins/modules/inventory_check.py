@@ -33,43 +33,6 @@ options:
     type: bool
     default: false
     version_added: 1.0.0
-  hosts:
-    description: Names of the hosts to check. The default is all hosts of the play.
-    type: list
-    elements: str
-    default: []
-  pattern:
-    description:
-      - A host pattern. Instead of looking for other mistakes, the module then checks that a later play over this
-        pattern has something to do. It fails if no host matches, or if a name in the pattern is not a host or a group.
-    type: str
-    version_added: 1.0.0
-  runs_on:
-    description:
-      - The hosts that the later plays need. Instead of looking for other mistakes, the module then fails unless these
-        hosts exist and C(--limit) includes them. The collection's playbooks run this check first.
-      - Run it once, in a play over C(localhost:all). The hosts of that play are those that the limit includes.
-      - Like the keyword C(hosts), it reads C(keyops_host) and C(keyops_hosts) from extra variables and the variables of
-        the play, and not from the inventory. O(pattern) is ignored.
-      - V(controller) needs C(localhost), and V(any) needs any host.
-      - V(hosts) needs a host of C(keyops_hosts), which defaults to all hosts except C(localhost), and only warns if
-        the limit excludes them all. It also fails if C(keyops_serial) is not a valid batch size.
-      - V(controller_and_hosts) needs C(localhost). C(keyops_hosts) must match a host, which the limit may exclude.
-      - V(host) needs the one host in C(keyops_host), and V(named_hosts) all that it lists. V(former_hosts) is like
-        V(named_hosts), but needs C(localhost) instead of those that the inventory no longer has.
-    type: str
-    choices: [any, controller, controller_and_hosts, hosts, host, named_hosts, former_hosts]
-    version_added: 1.1.0
-  variables:
-    description:
-      - With O(pattern) or O(runs_on), the module also fails unless a host of the inventory has all these
-        variables.
-      - With O(runs_on=hosts), it warns if the limit includes no such host of C(keyops_hosts). If the limit excludes
-        some hosts, it then fails only if no host has the variables and a variable's name is mistyped.
-    type: list
-    elements: str
-    default: []
-    version_added: 1.0.0
 extends_documentation_fragment:
   - keyops.lifecycle.attributes.info
   - keyops.lifecycle.attributes
@@ -122,13 +85,6 @@ ARGUMENT_SPEC = {
     "strict": {"type": "bool", "default": False},
     "_for_audit": {"type": "bool", "default": False},
     "only_if_strict": {"type": "bool", "default": False},
-    "hosts": {"type": "list", "elements": "str", "default": []},
-    "pattern": {"type": "str"},
-    "runs_on": {
-        "type": "str",
-        "choices": ["any", "controller", "controller_and_hosts", "hosts", "host", "named_hosts", "former_hosts"],
-    },
-    "variables": {"type": "list", "elements": "str", "default": []},
 }
 
 

@@ -13,19 +13,13 @@ short_description: "Internal: Update copies of certificates, and report which se
 version_added: 1.0.0
 description:
   - A key becomes pending when it or its certificate changes, by any means. It remains pending until its services are
-    observed with it, or a task lists its version in O(notified). It is never pending while its certificate is missing
-    or belongs to another key.
+    observed with it. It is never pending while its certificate is missing or belongs to another key.
   - If a key's files have a problem, the other keys are processed before the task fails.
   - A key that this module sees for the first time is pending if this collection installed its certificate.
   - To reload and verify services, use the role P(keyops.lifecycle.services#role).
 options:
   changed_keys:
     description: References of keys that are pending even if the module sees no change.
-    type: list
-    elements: str
-    default: []
-  notified:
-    description: The values of RV(results[].version) that the services have loaded.
     type: list
     elements: str
     default: []
@@ -124,7 +118,6 @@ ARGUMENT_SPEC = {
     **option_specs.STATE_DIR,
     **option_specs.SERVED_KEYS,
     "changed_keys": {"type": "list", "elements": "str", "default": [], "no_log": False},
-    "notified": {"type": "list", "elements": "str", "default": []},
     "manage_services": {"type": "bool", "default": False},
     **option_specs.SETTLING_TIME,
     "observed": {"type": "dict"},

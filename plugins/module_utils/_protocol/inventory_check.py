@@ -14,7 +14,3 @@ class Options(TypedDict):
     strict: bool
     _for_audit: bool
     only_if_strict: bool
-    hosts: list[str]
-    pattern: str | None
-    runs_on: str | None
-    variables: list[str]

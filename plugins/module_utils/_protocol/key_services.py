@@ -53,7 +53,6 @@ class Options(StateDirOptions):
 
     keys: list[KeyItem]
     changed_keys: list[str]
-    notified: list[str]
     manage_services: bool
     settling_time: float
     #: Hosts never receive it.

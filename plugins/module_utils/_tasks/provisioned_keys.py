@@ -146,8 +146,8 @@ def read_certificates(paths: Mapping[str, str], passphrases: Mapping[str, str | 
 
 def run_step(task: HostTask[Any], step: BatchStep, flow: Flow) -> StepReply:
     """Run one step of another module with its options added to the task's, and return its result or failure."""
-    # changed_keys and notified are for key_services.
-    params = {**task.params, "changed_keys": [], "notified": [], **step["options"]}
+    # changed_keys is for key_services.
+    params = {**task.params, "changed_keys": [], **step["options"]}
     module_task = HostTask(params, task.check_mode or step["predict"], step["step"], step["relay"])
     try:
         result = flow(module_task)

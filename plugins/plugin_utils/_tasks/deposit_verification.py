@@ -55,7 +55,6 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         "key_count": manifest.keys,
         "digest": manifest.digest,
         "key_owners": sorted(owners),
-        "left_out": list(manifest.left_out),
     }
 
 

@@ -21,6 +21,7 @@ from plays import story
 from plays.local_play import Controller, parse_changed_counts
 from plays.story import openssl
 from rotation.estate import PASSWORD, TLS, Estate, keytool
+from rotation.renewing import Roles
 from rotation.rotating import EFFECTS
 
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
@@ -447,7 +448,7 @@ def test_a_key_is_pending_until_the_services_know(estate):
     Path(item["certificate"]).write_bytes(new)
     rows = [estate.serve(item).results[0] for dummy in range(2)]
     assert [(row["pending"], row["old_key_id"]) for row in rows] == [(True, first)] * 2
-    estate.serve(item, notified=[rows[0]["version"]])
+    Roles(estate.host, notify=lambda _switched: None).serve([item])
     assert not estate.serve(item).results[0]["pending"]
 
 

@@ -7,8 +7,7 @@
    that they could not load.
 2. ``leaf``, ``chain`` and ``fullchain`` of ready keys are updated from ``certificate``.
 3. The *version* of a key is a digest of its key ID and certificates. It is *pending* until the services are observed
-   with it, or the task lists it in ``notified``, so a run that is killed or whose reload fails leaves the work to the
-   next one.
+   with it, so a run that is killed or whose reload fails leaves the work to the next one.
 4. A key that is seen for the first time is pending only if this collection installed its certificate or has just
    switched it, or the task lists it as changed. Adopting a host restarts nothing.
 
@@ -108,8 +107,6 @@ def _plan_note(
     loaded = ServedNote(key.key_id, key.version)
     if not key.version:  # the services need it as soon as it is ready
         return replace(old_note or loaded, pending=True)
-    if key.version in task.params["notified"]:
-        return loaded
 
     is_listed_as_changed = key.item["key"] in task.params["changed_keys"]
     if old_note:

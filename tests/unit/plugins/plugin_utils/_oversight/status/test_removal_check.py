@@ -65,7 +65,8 @@ def _prepare_predecessor(site: Site, key_id: str) -> Removal:
     def remove() -> None:
         rotated = key_options(site.keys, "key_rotation")
         rows = site.host.run("key_rotation_info", keys=rotated)["results"]
-        site.host.run("private_key", keys=retired_keys(rows, rotated, [key_id]), recovery_groups=site.firm.groups())
+        due = [{**row, "old": [{**old, "retire": old["key_id"] == key_id} for old in row["old"]]} for row in rows]
+        site.host.run("private_key", keys=retired_keys(due, rotated), recovery_groups=site.firm.groups())
 
     return remove
 
