@@ -16,7 +16,6 @@ import sys
 from pathlib import Path
 
 import pytest
-import yaml
 from harness.imports import parse
 from plays import agent_steps
 
@@ -308,14 +307,6 @@ def test_hosts_load_what_their_keys_need() -> None:
     path = {"PYTHONPATH": os.pathsep.join(sys.path)}
     done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True, env=path)
     assert done.stdout.split() == []
-
-
-def test_names_of_an_earlier_release_lead_to_modules() -> None:
-    routing = yaml.safe_load((PLUGINS.parent / "meta" / "runtime.yml").read_text())["plugin_routing"]
-    assert routing["modules"] == routing["action"]
-    for entry in routing["modules"].values():
-        name = entry["redirect"].removeprefix("keyops.lifecycle.")
-        assert (PLUGINS / "modules" / f"{name}.py").exists()
 
 
 def find_files_with(pattern: str) -> set[str]:

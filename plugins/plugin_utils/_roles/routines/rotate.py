@@ -118,7 +118,7 @@ class Rotate(Routine[Inputs]):
             self._switch_shared_keys()  # 4
 
     def _ignore_renewal_period(self) -> None:
-        """Warn of a period in ``keyops_renew_before``. Inventories had that name for their own use before 1.7.0."""
+        """Warn of a period in ``keyops_renew_before``, which is easily mistaken for ``keyops_rotate_ahead``."""
         if not typed_times.resembles_period(str(self._options.get("renew_before"))):
             return
         self._options = self._options.copy()

@@ -59,8 +59,11 @@ def test_every_option_reaches_each_of_its_consumers(name, module):
     if name == "alias":
         base = {**DIRECTORY_ITEM, "match": "enc-*.p12", "format": "pkcs12"}
         module = "key_archive"  # a pattern reaches key_recovery through its matches (test_match_formats.py)
-    selected = select({**base, name: VALUES.get(name, "other")}, module)
-    is_overridden = name in ("path", "issuer_id")  # by the request and by the issuer
+    option = {name: VALUES.get(name, "other")}
+    if key_schema.OPTIONS[name].consumers == ["csr"]:
+        option = {"request": {**base["request"], **option}}
+    selected = select({**base, **option}, module)
+    is_overridden = name == "issuer_id"  # by the issuer
     assert (selected == select(base, module)) == is_overridden
     for item in selected:
         assert set(item) <= read_suboptions(module)
