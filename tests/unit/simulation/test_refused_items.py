@@ -87,3 +87,15 @@ def test_a_missing_key_of_an_intermediate_in_the_long_form_is_lost(fleet):
     item["lost"] = "replace"
     fleet.run("provision")
     assert Path(item["key"]).exists()
+
+
+@pytest.mark.parametrize("playbook", ["provision", "apply"])
+def test_a_key_in_two_lists_is_not_generated(fleet, playbook):
+    twice, other = fleet.add("twice"), fleet.add("other")
+    fleet.hosts["host0"]["keyops_keys__shop"] = [twice]
+
+    outcome = fleet.run(playbook, succeeds=False)
+
+    assert "is in both keyops_keys and keyops_keys__shop" in outcome.message
+    assert not Path(twice["key"]).exists()
+    assert Path(other["certificate"]).exists()
