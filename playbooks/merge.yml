@@ -28,7 +28,7 @@
         that:
           - keyops_vault_copy | default('') != '' or keyops_accept_rollback | default('') != ''
             or keyops_accept_new_vault | default('') != '' or keyops_dismiss_bans | default('') != ''
-        fail_msg: Set keyops_vault_copy (the file that an agent has sent back), keyops_accept_rollback or keyops_accept_new_vault.
+        fail_msg: Set keyops_vault_copy (a newer copy of the vault, or a deposit), keyops_accept_rollback or keyops_accept_new_vault.
         quiet: true
 
     - name: Merge the signed statements from the copy

@@ -245,7 +245,6 @@ def certify(
             passphrase=options["post_quantum_key_passphrase"],
             certificate=agent_dir.get_file_path("post_quantum", extension),
             algorithm=kem,
-            required=True,
             signing_key=options["signing_key"],
             signing_key_passphrase=options["signing_key_passphrase"],
             signing_key_pin=options["signing_key_pin"],

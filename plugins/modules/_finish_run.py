@@ -20,7 +20,7 @@ options:
     description: The work to summarize. Without any, there is no summary.
     type: list
     elements: str
-    choices: [prepare, apply, provision, archive, rotate, deliver, request, approve, recover, decrypt]
+    choices: [prepare, apply, provision, archive, rotate, deliver, request, recover, decrypt]
     default: []
   result_of:
     description: The name of the playbook, if it sets C(keyops_result).
@@ -103,7 +103,6 @@ ARGUMENT_SPEC = {
             "rotate",
             "deliver",
             "request",
-            "approve",
             "recover",
             "decrypt",
         ],

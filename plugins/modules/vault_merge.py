@@ -12,9 +12,8 @@ module: vault_merge
 short_description: "Internal: Merge agents' signed statements from a copy of the vault"
 version_added: 1.0.0
 description:
-  - Agents whose machines cannot reach the vault work with a copy of its file. This module adds the statements that they
-    signed there, such as handovers, approvals and proofs, to the vault. The vault can remain in use in the meantime.
-  - The copy may also be a deposit from which an escrow agency has released keys.
+  - Adds the statements that agents have signed in a copy of the vault, such as handovers, approvals and proofs. The
+    copy may be a deposit from which an escrow agency has released keys. The vault can remain in use meanwhile.
   - After a restore from backup, merging a newer copy restores holds and destruction marks. Its archives, bans and other
     notes cannot be verified. They are restored only together with O(accept_rollback), or with O(accept_new_vault) if
     the copy has another event log. RV(not_restored) names every object that stays in the copy.

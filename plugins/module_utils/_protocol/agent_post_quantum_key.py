@@ -1,7 +1,7 @@
 # Copyright: keyops.lifecycle contributors
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Declare the options, step and rows of the module agent_post_quantum_key."""
+"""Declare the options, step and rows of the step agent_post_quantum_key."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from .step import Step
 
 
 class Options(ExistingKeyItem):
-    """The module's options."""
+    """The step's options."""
 
     certificate: str
     algorithm: str
@@ -21,7 +21,6 @@ class Options(ExistingKeyItem):
     signing_key_pin: str | None
     signing_certificate: str
     days: int
-    required: bool
 
 
 class _OptionalRow(TypedDict, total=False):

@@ -19,7 +19,7 @@ class SampleOptions(TypedDict):
 
 
 class Options(AgentKeyOptions, SampleOptions):
-    """The module's options."""
+    """The step's options."""
 
 
 class FailRequest(TypedDict):

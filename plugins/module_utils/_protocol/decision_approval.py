@@ -13,7 +13,7 @@ from .step import Step
 
 
 class Options(PostQuantumKeyOptions):
-    """The module's options: those of ``AgentKeyOptions``, except that ``encryption_key`` is optional."""
+    """The step's options: those of ``AgentKeyOptions``, except that ``encryption_key`` is optional."""
 
     decision_id: str
     agent: str
@@ -84,15 +84,6 @@ class DecisionScope(TypedDict):
     key_owners: list[OwnerCount]
     holds: list[HoldCount]
     former_agents: list[AgentCount]
-
-
-class CoveredKey(TypedDict):
-    """An item of ``covered_keys``."""
-
-    key_id: str
-    key_owner: str
-    host: str
-    key: str
 
 
 CHECK: Step[CheckRequest, None, None] = Step("check")

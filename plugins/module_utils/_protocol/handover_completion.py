@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import Literal, TypedDict
 
-from .common import PolicyOptions, RecoveryGroupOptions
+from .common import RecoveryGroupOptions
 
 
 class CompletionOptions(TypedDict):
@@ -17,8 +17,8 @@ class CompletionOptions(TypedDict):
     group: str | None
 
 
-class Options(RecoveryGroupOptions, PolicyOptions, CompletionOptions):
-    """The module's options."""
+class Options(RecoveryGroupOptions, CompletionOptions):
+    """The step's options."""
 
 
 class Row(TypedDict):

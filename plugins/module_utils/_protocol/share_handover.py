@@ -20,7 +20,7 @@ class SuccessorOptions(TypedDict):
 
 
 class Options(AgentKeyOptions, SuccessorOptions):
-    """The module's options."""
+    """The step's options."""
 
 
 class HandOverReply(TypedDict):

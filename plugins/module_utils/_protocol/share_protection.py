@@ -11,7 +11,7 @@ from .common import RecoveryGroupOptions
 
 
 class Options(RecoveryGroupOptions):
-    """The module's options."""
+    """The step's options."""
 
 
 class Row(TypedDict):

@@ -26,7 +26,7 @@ class ChangeOptions(TypedDict):
 
 
 class Options(AgentKeyOptions, ChangeOptions):
-    """The module's options."""
+    """The step's options."""
 
 
 class LetterOptions(ChangeOptions, total=False):
@@ -62,14 +62,6 @@ class Row(TypedDict):
     key_owner: str
     changed: bool
     problem: str | None
-
-
-class GroupRow(TypedDict):
-    """An item of the return value ``groups``."""
-
-    name: str
-    threshold: int
-    agents: list[str]
 
 
 IDENTIFY: Step[None, IdentifyReply, None] = Step("identify")

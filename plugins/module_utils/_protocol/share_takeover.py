@@ -20,7 +20,7 @@ class SourceOptions(TypedDict):
 
 
 class Options(AgentKeyOptions, SourceOptions):
-    """The module's options."""
+    """The step's options."""
 
 
 class LetterOptions(SourceOptions, total=False):

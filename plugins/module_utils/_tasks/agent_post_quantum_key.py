@@ -13,7 +13,7 @@ import datetime
 from typing import Any
 
 from .._base import mistaken_secrets
-from .._base.errors import FormatError, KeyopsError, MissingLibrary, OptionError, record_missing_library
+from .._base.errors import FormatError, KeyopsError, OptionError, record_missing_library
 from .._base.formats import times, x509_loading
 from .._base.fs import safe_files
 from .._base.host_task import FlowResult, HostTask
@@ -53,28 +53,19 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
             )
 
     new_files: list[safe_files.NewFile] = []
-    try:
-        if existing_key:
-            key = _load_private_key(existing_key.content, params)
-        else:
-            key = post_quantum_keys.generate(params["algorithm"])
-            mistaken_secrets.check_new_secret("passphrase", params["passphrase"])
-            new_files.append(
-                safe_files.NewFile(params["key"], _serialize_private_key(key, params["passphrase"]), 0o600)
-            )
+    if existing_key:
+        key = _load_private_key(existing_key.content, params)
+    else:
+        key = post_quantum_keys.generate(params["algorithm"])
+        mistaken_secrets.check_new_secret("passphrase", params["passphrase"])
+        new_files.append(safe_files.NewFile(params["key"], _serialize_private_key(key, params["passphrase"]), 0o600))
 
-        if existing_certificate:
-            _require_same_key(existing_certificate.content, key)
-        elif not task.check_mode:
-            certificate = _issue_certificate(params, key)
-            new_files.append(safe_files.NewFile(params["certificate"], certificate, 0o644))
-            certificate_row["certificate"] = certificate.decode("ascii")
-    except MissingLibrary as error:
-        if params["required"]:
-            raise
-        if existing_certificate:  # it is returned unchecked
-            return FlowResult(False, rows, warnings=[f"the post-quantum key was not checked: {error}"])
-        return FlowResult(False, [], warnings=[f"the agent has no post-quantum key: {error}"])
+    if existing_certificate:
+        _require_same_key(existing_certificate.content, key)
+    elif not task.check_mode:
+        certificate = _issue_certificate(params, key)
+        new_files.append(safe_files.NewFile(params["certificate"], certificate, 0o644))
+        certificate_row["certificate"] = certificate.decode("ascii")
 
     if new_files and not task.check_mode:
         safe_files.write_new(new_files)
@@ -101,7 +92,7 @@ def _read_existing_certificate(path: str, content: bytes) -> str:
 
 
 def _load_private_key(content: bytes, params: protocol.Options) -> Any:
-    """Load an ML-KEM private key from a key file's content, with the passphrase in the module's options."""
+    """Load an ML-KEM private key from a key file's content, with the passphrase in the step's options."""
     try:
         return post_quantum_keys.read_file(content, params["passphrase"])
     except KeyopsError as error:

@@ -15,7 +15,7 @@ from __future__ import annotations
 import contextlib
 
 from .._base.errors import AgentUnknown, ApprovalMismatch, FormatError
-from .._base.formats import canonical, freeze, names, record, times
+from .._base.formats import canonical, freeze, record, times
 from .._base.host_task import FlowResult, HostTask
 from .._custody.release import revisions
 from .._lifecycle.key_access import personal_keys
@@ -24,11 +24,10 @@ from .._pki.statements import lift_statement as lifts
 from .._pki.statements.codec import Head, check_reason
 from .._pki.statements.quorum import has_voted
 from .._protocol import freeze_lift as protocol
-from .._protocol.approvals import KeyLocation
 from .._protocol.common import LogHead
 
 
-def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.UnfreezeReply, protocol.UnfreezeRow]:
+def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.UnfreezeReply, None]:
     """Sign a recovery agent's approval to unfreeze an archived key, which means to lift the block on its recovery.
 
     An agent has one ID per encryption key. An approval is signed for each of their IDs that has no valid one yet.
@@ -55,18 +54,7 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.UnfreezeReply, 
             envelope = _sign_approval(params, agent_id, relay["head"], signing_key)  # 3
             signed[agent_id] = canonical.encode_base64(envelope)
 
-    freeze_rows = []
-    for number, content in enumerate(stored_freezes, start=1):
-        freeze_rows.append(_build_freeze_row(freeze.parse(key_id, number, content)))
-    row: protocol.UnfreezeRow = {
-        "key_id": key_id,
-        "freeze_id": freeze_id,
-        "agent": params["agent"],
-        "changed": bool(signed),
-        "freezes": freeze_rows,
-        **_describe_key(records),
-    }
-    return FlowResult(bool(signed), [row], relay=protocol.UnfreezeReply(lifts=signed))
+    return FlowResult(bool(signed), [], relay=protocol.UnfreezeReply(lifts=signed))
 
 
 def _require_expected_freezes(key_id: str, freeze_id: str, contents: list[bytes]) -> None:
@@ -123,30 +111,3 @@ def _sign_approval(params: protocol.Options, agent_id: str, head: LogHead, signi
         log_head=Head(**head),
     )
     return approval.sign(signing_key)
-
-
-def _build_freeze_row(entry: freeze.Freeze) -> protocol.FreezeRow:
-    """Describe one freeze (a block on an archived key's recovery) for the module's result.
-
-    Its texts are untrusted, so they are sanitized for display.
-    """
-    return {
-        "number": entry.number,
-        "reason": names.escape_controls(entry.reason),
-        "created": entry.created,
-        "evidence": [names.escape_controls(text) for text in entry.evidence],
-    }
-
-
-def _describe_key(records: list[record.Record]) -> protocol.KeyDescription:
-    """Return a key's owners, usages and original locations, as its unauthenticated archive records state them."""
-    locations = []
-    for revision in records:
-        location = KeyLocation(host=names.escape_controls(revision.host), place=names.escape_controls(revision.place))
-        if location not in locations:
-            locations.append(location)
-    return {
-        "key_owners": sorted({names.escape_controls(revision.key_owner) for revision in records}),
-        "usages": sorted({revision.usage for revision in records}),
-        "places": locations,
-    }

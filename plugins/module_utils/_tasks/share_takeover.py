@@ -144,7 +144,7 @@ def _require_own_identity(successor: Successor, keys: release.AgentKeys) -> None
 
 
 def _build_row(share: HandedShare, problem: str | None) -> protocol.Row:
-    """Return the entry of the module's ``results`` for a transferred secret share, which is accepted or rejected.
+    """Return the entry of the step's ``results`` for a transferred secret share, which is accepted or rejected.
 
     ``problem`` is the reason for a rejection, or None.
     """

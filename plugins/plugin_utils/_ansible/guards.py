@@ -168,16 +168,10 @@ REQUESTER = PolicyExemption(
     "A host's key for signing recovery requests is certified", "A policy never stands between a quorum and its data."
 )
 AGENT_KEY = PolicyExemption(
-    "An agent's keys are generated or certified",
-    "The agent's machine has no inventory. The post-quantum key is checked when a group uses it.",
+    "An agent's keys are certified",
+    "An agent's keys are checked when a group uses them.",
 )
-AGENT_SHARES = PolicyExemption(
-    "An agent passes on or accepts shares",
-    "The agent's machine has no inventory. The change is checked when it is completed.",
-)
-COPIED_SHARES = PolicyExemption(
-    "Archives are copied, or get the post-quantum layer", "No key becomes readable to anyone else."
-)
+COPIED_SHARES = PolicyExemption("Archives are copied", "No key becomes readable to anyone else.")
 DESTRUCTION = PolicyExemption(
     "An archive is destroyed",
     "A quorum decides. `archive_retention` tells the audit when a key is due; a hold keeps it.",

@@ -19,7 +19,6 @@ from ...module_utils._base.formats.names import escape_controls
 from ...module_utils._base.formats.record import Record, RecordedAgent, check_id
 from ...module_utils._pki.keys.identity import key_id_of_certificate
 from ...module_utils._pki.statements.decision_statement import RETIRE_REVISION, SHARE_PURPOSES, Target
-from ...module_utils._pki.statements.request_statement import describe_requester
 from ...module_utils._protocol import decision_approval as protocol
 from ...module_utils._protocol.agent_keys import SharesRequest
 from ...module_utils._protocol.common import TaskResult
@@ -108,12 +107,9 @@ def _approve(task: ControllerTask[protocol.Options], decision_id: str) -> TaskRe
     decision = decisions.read(task.vault, decision_id)
 
     summary = DecisionSummary(task.params["agent"])
-    covered_keys: list[protocol.CoveredKey] = []
     unverified_ids: set[str] = set()
     for page in decisions.read_targets(task.vault, decision):
         current = summary.add_targets(task.vault, page, decision.purpose)
-        for target in page:
-            covered_keys.append(_describe_key(target, current[target.key_id][-1]))
         if decision.purpose in SHARE_PURPOSES:
             _check_layers(task, current, _collect_digests(page), decision.purpose)
         if decision.purpose == RETIRE_REVISION:
@@ -134,15 +130,7 @@ def _approve(task: ControllerTask[protocol.Options], decision_id: str) -> TaskRe
         for agent_id, encoded_approval in reply.relay["approvals"].items():
             decisions.add_approval(task.vault, decision_id, agent_id, canonical.decode_base64(encoded_approval))
 
-    return {
-        "changed": reply.changed,
-        "decision_id": decision_id,
-        "purpose": decision.purpose,
-        "reason": decision.reason,
-        **summary.describe_scope(),
-        "covered_keys": covered_keys,
-        "requester": describe_requester(decision.requester_certificate),
-    }
+    return {"changed": reply.changed, **summary.describe_scope()}
 
 
 def _collect_digests(page: Iterable[Target]) -> set[str]:
@@ -151,16 +139,6 @@ def _collect_digests(page: Iterable[Target]) -> set[str]:
     for target in page:
         digests.update(target.sealed_keys)
     return digests
-
-
-def _describe_key(target: Target, revision: Record) -> protocol.CoveredKey:
-    """Return the ID, owner, host and location of a key that a decision affects, sanitized for display."""
-    return {
-        "key_id": target.key_id,
-        "key_owner": escape_controls(target.key_owner),
-        "host": escape_controls(revision.host),
-        "key": escape_controls(revision.place),
-    }
 
 
 def _count_keys_by_former_agent(page: Iterable[Target], valid: ValidRevisions, current: ValidRevisions) -> Counter[str]:

@@ -10,17 +10,14 @@ from collections.abc import Mapping, Sequence
 
 from ...module_utils._base.errors import ObjectNotFound, VaultForbidden
 from ...module_utils._base.formats import canonical, paths, record
-from ...module_utils._base.formats import freeze as freeze_format
 from ...module_utils._base.formats.record import Record, check_id
-from ...module_utils._pki.statements import lift_statement
-from ...module_utils._pki.statements.quorum import Poll, count_votes
 from ...module_utils._protocol import freeze_lift as protocol
 from ...module_utils._protocol.common import TaskResult
 from .._ansible.controller_task import ControllerTask
 from .._ansible.host_reply import add_warnings
 from .._custody.approvals.vault_contents import describe_problems
 from .._custody.membership.recorded_members import require_agent
-from .._state.ledger import current_revisions, freeze_standing, records
+from .._state.ledger import records
 from .._state.ledger.entries import freezes
 from .._state.log import event_log
 from .._state.vault.contract import Vault
@@ -38,11 +35,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
 
 def _approve_unfreezing(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """Have a recovery agent sign an approval to lift the block on an archived key's recovery, and store it.
-
-    The task's result reports who has approved, and for which revisions of the key's archive record the block is now
-    lifted.
-    """
+    """Have a recovery agent sign an approval to lift the block on an archived key's recovery, and store it."""
     key_id = check_id(task.params["key_id"], "key_id")
     freeze_id = check_id(task.params["freeze_id"], "freeze_id")
     with task.log.refusals_recorded("lift", [key_id]):
@@ -70,20 +63,7 @@ def _approve_unfreezing(task: ControllerTask[protocol.Options]) -> TaskResult:
         detail = f"freezes {freeze_id}: {task.params['reason']}"
         task.log.write("lift", "success", [(key_id, f"agent {task.params['agent']}")], detail)
         _store_approvals(task.vault, key_id, freeze_id, reply.relay["lifts"])
-        approvals = _read_approvals(task.vault, key_id, freeze_id, valid)
-        stored_freezes = freezes.read_contents(task.vault, [key_id])[key_id]  # a freeze may have been added meanwhile
-
-    current_freeze_id = freeze_format.compute_freeze_id(key_id, stored_freezes)
-    superseded = current_revisions.find_superseded(task.vault, {key_id: valid})[key_id]
-    poll = lift_statement.build_poll(key_id, freeze_id, approvals)
-    unfrozen: frozenset[int] = frozenset()
-    if current_freeze_id == freeze_id:
-        unfrozen = freeze_standing.find_unfrozen_revisions(valid, poll, superseded)
-
-    signers = _list_signers(valid, poll)
-    host_rows: list[protocol.UnfreezeRow] = reply.raw["results"]
-    rows: list[protocol.Row] = [{**row, "lifted_for": sorted(unfrozen), "signed_by": signers} for row in host_rows]
-    return add_warnings({**reply.raw, "results": rows}, describe_problems([revisions]))
+    return add_warnings({"changed": reply.changed}, describe_problems([revisions]))
 
 
 def _read_approvals(vault: Vault, key_id: str, freeze_id: str, valid: Sequence[Record]) -> _UnfreezeApprovals:
@@ -102,22 +82,6 @@ def _encode_approvals(approvals: _UnfreezeApprovals) -> dict[str, list[str]]:
     for agent_id, envelopes in approvals.items():
         encoded[agent_id] = [canonical.encode_base64(envelope) for envelope in envelopes]
     return encoded
-
-
-def _list_signers(valid: Sequence[Record], poll: Poll) -> list[protocol.GroupSigners]:
-    """Return the recovery agents who have validly approved lifting the block on an archived key's recovery.
-
-    There is one entry for each recovery group in each revision of the key's archive record (``valid``). ``poll`` has
-    the signed approvals.
-    """
-    signers: list[protocol.GroupSigners] = []
-    for revision in valid:
-        for group in revision.groups:
-            names = [agent.name for agent in count_votes(group, poll).votes]
-            signers.append(
-                {"record": revision.number, "group": group.name, "threshold": group.threshold, "agents": names}
-            )
-    return signers
 
 
 def _store_approvals(vault: Vault, key_id: str, freeze_id: str, signed: Mapping[str, str]) -> None:

@@ -366,11 +366,9 @@ class _Round:
             params = completion_protocol.Options(
                 recovery_groups=self._task.params["recovery_groups"],
                 minimum_threshold=self._task.params["minimum_threshold"],
-                policy=None,
                 **options,
             )
-            # The agenda has already applied the policies.
-            result = handover_completion.run(self._build_task(params), find_policy=lambda _host: None)
+            result = handover_completion.run(self._build_task(params))
             if not result["changed"]:
                 self._problems.append(f"Cannot complete {subject}: {result.get('msg') or 'a share is missing'}")
                 return

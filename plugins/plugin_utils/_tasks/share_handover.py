@@ -10,8 +10,6 @@ interrupted run resumes where it stopped.
 
 from __future__ import annotations
 
-import time
-
 from ...module_utils._base.formats import canonical, paths
 from ...module_utils._base.formats.record import Record
 from ...module_utils._custody.membership.change_options import parse_successor
@@ -30,8 +28,6 @@ from .._custody.membership.recorded_members import RecordedMembers
 from .._state.ledger import current_revisions
 from .._state.ledger.records import ValidRevisions
 
-#: The number of seconds between two progress messages.
-_PROGRESS_INTERVAL = 10.0
 _REMEDY = (
     "Correct that and answer the letter again. If a share is lost, the officer must add you to lost in "
     "recovery_groups, so that the other agents restore it"
@@ -62,8 +58,6 @@ def _hand_over(task: ControllerTask[protocol.Options], successor: Successor) -> 
 
     results: list[protocol.Row] = []
     attempted_key_ids: set[str] = set()
-    key_count = 0
-    last_report = time.monotonic()
     for _valid, in_use in current_revisions.iterate_valid_and_current(task.vault):
         pending: ValidRevisions = {}
         for key_id, revisions in in_use.items():
@@ -74,14 +68,8 @@ def _hand_over(task: ControllerTask[protocol.Options], successor: Successor) -> 
             results += _hand_over_batch(task, own_id, successor, pending)
             attempted_key_ids.update(pending)
 
-        key_count += len(in_use)
-        if time.monotonic() > last_report + _PROGRESS_INTERVAL:
-            last_report = time.monotonic()
-            task.show(f"Handing over: {key_count} keys so far")
-
     problems = _collect_problems(attempted_key_ids, already_sent, results)
-    result = key_summary.build_handover_result(results, "handed over", problems, _REMEDY, task.check_mode)
-    return {**result, "successor": successor.name, "successor_id": successor.agent_id}
+    return key_summary.build_handover_result(results, "handed over", problems, _REMEDY, task.check_mode)
 
 
 def _collect_problems(
@@ -114,7 +102,7 @@ def _hand_over_batch(
 ) -> list[protocol.Row]:
     """Have a recovery agent re-encrypt their secret shares in these archive records to their successor.
 
-    The signed transfers are logged and stored, except in check mode. Return the entries for the module's ``results``.
+    The signed transfers are logged and stored, except in check mode. Return the entries for the step's ``results``.
     """
     request = SharesRequest(keys=vault_contents.read_for_agent(task.vault, revisions, own_id))
     reply = task.call(protocol.HAND_OVER, request)

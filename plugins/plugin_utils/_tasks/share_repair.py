@@ -82,8 +82,7 @@ def _repair(task: ControllerTask[protocol.Options]) -> TaskResult:
             if unprocessed:
                 results += _repair_batch(task, unprocessed, replacement)
 
-    recipient_ids = {replacement.recipient_id for replacement in replacements if replacement.groups}
-    if is_pending and not recipient_ids:
+    if is_pending and not any(replacement.has_groups for replacement in replacements):
         raise AgentUnknown(
             f"no group that still needs this change has both {params['agent']!r} and the recipient "
             f"{params['recipient']!r}; the playbook status lists the agents of each key"
@@ -92,16 +91,8 @@ def _repair(task: ControllerTask[protocol.Options]) -> TaskResult:
     problems = {row["key_id"]: row["problem"] for row in results if row["problem"]}
     is_recipient = any(replacement.own_id == replacement.recipient_id for replacement in replacements)
     verb = "handed over" if is_recipient else "released"
-    result = key_summary.build_handover_result(
-        results, verb, problems, _describe_remedy(task, replacements), task.check_mode
-    )
-    return {
-        **result,
-        "successor": successor.name,
-        "successor_id": successor.agent_id,
-        "recipient_ids": sorted(recipient_ids),
-        "groups": _build_group_rows(replacements),
-    }
+    remedy = _describe_remedy(task, replacements)
+    return key_summary.build_handover_result(results, verb, problems, remedy, task.check_mode)
 
 
 def _require_layers(
@@ -132,18 +123,6 @@ def _describe_remedy(task: ControllerTask[protocol.Options], replacements: list[
         return "Another agent of the group must take part instead"
     names = " or ".join(sorted(awaited))
     return f"{names} must release their shares first; then {task.params['agent']} answers a new letter"
-
-
-def _build_group_rows(replacements: list[_Replacement]) -> list[protocol.GroupRow]:
-    """Return the name, threshold and agents of each recovery group that is to change, for the task's result."""
-    groups: set[tuple[str, int, tuple[str, ...]]] = set()
-    for replacement in replacements:
-        groups |= replacement.groups
-
-    rows = []
-    for name, threshold, agent_names in sorted(groups):
-        rows.append(protocol.GroupRow(name=name, threshold=threshold, agents=list(agent_names)))
-    return rows
 
 
 def _select_revisions_with_group(revisions: list[record.Record], group_id: str) -> list[record.Record]:
@@ -192,7 +171,7 @@ class _Replacement:
     Attributes:
         lost_id: The lost agent's ID, or the group ID of the new group.
         last_id: The new agent whose handovers are stored last. Once that agent has a share, all others have theirs.
-        groups: The name, threshold and agent names of each changing group in use that has this agent and the recipient.
+        has_groups: Whether a changing group in use has this agent and the recipient.
         awaited: The names of the agents who have not released a share that the recipient lacks.
     """
 
@@ -212,7 +191,7 @@ class _Replacement:
         self.successor = successor
         self.lost_id = lost_id
         self.recipient_id = recipient_id
-        self.groups: set[tuple[str, int, tuple[str, ...]]] = set()
+        self.has_groups = False
         self.own_id = own_id
         self.awaited: set[str] = set()
         self._released = HandoverIndex(vault, paths.replacement, recipient_id)
@@ -268,15 +247,13 @@ class _Replacement:
     def find_unprocessed(self, in_use: ValidRevisions) -> ValidRevisions:
         """Return the archive records for which this recovery agent has yet to send or compute secret shares.
 
-        The recovery groups that are to change are also added to ``self.groups``.
+        This also sets ``self.has_groups``.
         """
         unprocessed: ValidRevisions = {}
         for key_id, revisions in in_use.items():
             for revision in revisions:
                 groups = self._list_affected_groups(revision)
-                for group in groups:
-                    agent_names = tuple(sorted(agent.name for agent in group.agents))
-                    self.groups.add((group.name, group.threshold, agent_names))
+                self.has_groups |= bool(groups)
                 if any((revision.key_id, revision.number, group.name) not in self._already_sent for group in groups):
                     unprocessed.setdefault(key_id, []).append(revision)
         return unprocessed

@@ -12,7 +12,6 @@ from __future__ import annotations
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.option_specs import (
     AGENT_KEYS,
-    POLICY,
     RECOVERY_GROUPS,
     VAULT,
 )
@@ -39,7 +38,7 @@ SPECS = {
         "prover": _TEXT,
         "minimum_threshold": RECOVERY_GROUPS["minimum_threshold"],
     },
-    "handover_completion": {**VAULT, **RECOVERY_GROUPS, **POLICY, "agent": _TEXT, "group": _TEXT},
+    "handover_completion": {**VAULT, **RECOVERY_GROUPS, "agent": _TEXT, "group": _TEXT},
     "share_protection": {**VAULT, **RECOVERY_GROUPS},
 }
 
@@ -54,5 +53,4 @@ POST_QUANTUM_KEY = {
     "signing_key_pin": _TEXT,
     "signing_certificate": _TEXT,
     "days": {"type": "int", "default": 1095},
-    "required": {"type": "bool", "default": True},
 }

@@ -17,89 +17,12 @@ from ....module_utils._base.formats import paths
 from ....module_utils._custody.membership.successions import GroupRef, StatementKey
 from ....module_utils._pki.statements.handover_statement import Handover
 from ....module_utils._pki.statements.successors import NewGroup, Successor
-from ....module_utils._protocol.handover_completion import Row
 from ..._state.ledger import current_revisions
-from ..._state.vault import paging
 from ..._state.vault.contract import Vault
 from . import handovers
 
 #: The remedy for every step that an agent has yet to take.
 LETTERS_ADVICE = "Run the playbook agents, which writes the letters"
-_REPEAT_ADVICE = f"Some shares have not been handed over and accepted. {LETTERS_ADVICE}"
-
-
-def explain_group(vault: Vault, names: Mapping[str, str], group: str, group_id: str, missing: Iterable[Row]) -> str:
-    """Return a message about what must happen before a new recovery group can replace the old one.
-
-    Args:
-        names: The agents' names by ID.
-        group, group_id: The new group's name and ID.
-        missing: The module's results for the archive records that still have the old group.
-    """
-    group_refs = {(row["key_id"], row["record"], group) for row in missing}
-    statements = read_statements_about(vault, names, group_id)
-    latest = find_latest_resharing(statements)
-    if latest:
-        dealer_id, new_group = latest
-        awaited = list_pending_agents(vault, new_group, dealer_id, group_refs)
-        if awaited:
-            return f"New shares exist; {describe_pending_agents(new_group, awaited)}. {LETTERS_ADVICE}"
-        return _REPEAT_ADVICE
-
-    released = _describe_released(_parse_handovers(statements), names)
-    if released:
-        return f"{released} must create the new shares, as the last of a quorum. {LETTERS_ADVICE}"
-    return f"No old agent has released shares for the group with the ID {group_id}. {LETTERS_ADVICE}"
-
-
-def explain_agent(
-    vault: Vault,
-    names: Mapping[str, str],
-    name: str,
-    departing_ids: Collection[str],
-    successor_ids: Collection[str],
-    missing: Iterable[Row],
-) -> str:
-    """Return a message about what must happen before a successor can replace the departing recovery agent ``name``.
-
-    Args:
-        names: The agents' names by ID.
-        successor_ids: The IDs of all agents in ``recovery_groups``.
-        missing: The module's results for the archive records that still have the departing agent.
-    """
-    statements = _select_by_departing_agent(_walk_statements(vault), departing_ids)
-
-    key_ids = {row["key_id"] for row in missing}
-    has_known_successor = False
-    waiting_names = set()
-    unknown_names = set()
-    for signer_id, handover in statements:
-        if handover.recipient_id:  # shares that were only released to another agent
-            continue
-        if handover.successor.agent_id not in successor_ids:
-            unknown_names.add(handover.successor.name)
-            continue
-        has_known_successor = True
-        if _has_unaccepted_shares(vault, signer_id, handover, key_ids):
-            waiting_names.add(handover.successor.name)
-
-    if waiting_names:
-        return f"{', '.join(sorted(waiting_names))} must take over the shares of {name}. {LETTERS_ADVICE}"
-    if has_known_successor:
-        return _REPEAT_ADVICE
-    if unknown_names:
-        successors = ", ".join(sorted(unknown_names))
-        return (
-            f"The successor is {successors}, who is not in recovery_groups with these certificates. "
-            f"Replace {name} there with the successor, and run the playbook agents again"
-        )
-    released = _describe_released(statements, names)
-    if released:
-        return f"{released} must restore the lost shares, as the last of a quorum. {LETTERS_ADVICE}"
-    return (
-        f"{name} has not handed over their shares; if the keys of {name} are lost, add the name to the group's lost. "
-        f"{LETTERS_ADVICE}"
-    )
 
 
 def explain_missing_handover(
@@ -143,17 +66,6 @@ def read_signed_statements(vault: Vault, statement_keys: Iterable[StatementKey])
     return statements
 
 
-def has_successor(vault: Vault, agent_ids: Collection[str]) -> bool:
-    """Return whether any signed statement in the vault names a replacement for one of these recovery agents."""
-    return any(handover.agent_id in agent_ids for _signer_id, handover in _walk_statements(vault))
-
-
-def _walk_statements(vault: Vault) -> Iterator[tuple[str, Handover]]:
-    """Yield (signer ID, unverified content) for each statement in the vault that names a recovery agent's successor."""
-    objects = paging.walk_objects(vault, paths.SUCCESSIONS)
-    return _parse_handovers((handovers.get_signer_id(path), envelope) for path, envelope in objects)
-
-
 def _parse_handovers(statements: Iterable[tuple[str, bytes]]) -> Iterator[tuple[str, Handover]]:
     """Parse (signer ID, signed bytes) pairs as statements that transfer secret shares, skipping any other kind.
 
@@ -181,21 +93,6 @@ def _describe_released(statements: Iterable[tuple[str, Handover]], names: Mappin
     for recipient, signers in sorted(signers_by_recipient.items()):
         clauses.append(f"{', '.join(sorted(signers))} released shares to {recipient}, and {recipient}")
     return "; or ".join(clauses)
-
-
-def _has_unaccepted_shares(vault: Vault, signer_id: str, succession: Handover, key_ids: Collection[str]) -> bool:
-    """Return whether the new agent named in ``succession`` was sent secret shares of these keys, yet to be accepted."""
-    successor_id = succession.successor.agent_id
-    accepted = {
-        share.group_ref for share in handovers.walk_unverified_accepted_shares(vault, succession.agent_id, successor_id)
-    }
-    for _path, _envelope, handover in handovers.walk_handovers(vault, paths.handover, successor_id, signer_id):
-        if handover.agent_id != succession.agent_id:
-            continue
-        for share in handover.shares:
-            if share.key_id in key_ids and share.group_ref not in accepted:
-                return True
-    return False
 
 
 def find_latest_resharing(statements: Iterable[tuple[str, bytes]]) -> tuple[str, NewGroup] | None:

@@ -36,7 +36,6 @@ if TYPE_CHECKING:
     from ..._lifecycle.provisioning.pass_results import ArchivedValues, GeneratedValues, RequestedValues
     from ..._lifecycle.rotation.rotation_results import OutcomeRow
     from .registered import (
-        ApprovalResult,
         CardsResult,
         DecryptionResult,
         ProvisionResult,
@@ -485,13 +484,6 @@ def _read_recovered_keys(rows: Iterable[key_recovery.Row]) -> Iterator[KeyOutcom
         yield _describe_error(subject, "NOT recovered", refusal) if refusal else KeyOutcome(subject, "recovered")
 
 
-def _read_approve(result: ApprovalResult) -> Iterator[KeyOutcome]:
-    """Yield for each key in a recovery request whether the agent has approved it."""
-    for row in result.get("results") or ():
-        text = "approved" if row["groups"] else "NOT approved"
-        yield KeyOutcome(Subject(key_id=row["key_id"]), text, not row["groups"])
-
-
 def _read_decrypt(result: DecryptionResult) -> Iterator[KeyOutcome]:
     """Yield for each key of a data recovery how many mails and files it has decrypted."""
     yield from _read_failure(result)
@@ -509,7 +501,6 @@ _STEPS: dict[str, Callable[[Variables], Iterator[KeyOutcome]]] = {
     "rotate": lambda variables: _read_rotate(variables.get("keyops_rotation", {})),
     "deliver": _read_deliver,
     "request": _read_request,
-    "approve": lambda variables: _read_approve(variables.get("__keyops_approval", {})),
     "recover": _read_recover,
     "decrypt": lambda variables: _read_decrypt(variables.get("__keyops_data_recovered", {})),
 }

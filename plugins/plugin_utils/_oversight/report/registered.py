@@ -23,7 +23,6 @@ from ....module_utils._protocol import (
     key_export,
     key_recovery,
     lost_key_info,
-    recovery_approval,
     recovery_request,
 )
 from ....module_utils._protocol.common import ErrorRow
@@ -119,10 +118,6 @@ class PendingResult(FailureValues, total=False):
     open_requests: list[lost_key_info.PendingRequest]
 
 
-class ApprovalResult(FailureValues, total=False):
-    results: list[recovery_approval.Row]
-
-
 class RecoveryResult(FailureValues, total=False):
     results: list[key_recovery.Row]
 
@@ -162,7 +157,6 @@ Variables = TypedDict(
         "__keyops_requester_certified": FailureValues,
         "keyops_request": RequestResult,
         "__keyops_requests_by_owner": list[RequestResult],
-        "__keyops_approval": ApprovalResult,
         "__keyops_known": FailureValues,
         "__keyops_pending": PendingResult,
         "__keyops_choice": FailureValues,

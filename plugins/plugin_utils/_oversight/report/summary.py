@@ -23,7 +23,7 @@ from .play_hosts import Host
 _SHOWN = 10
 _MAX_NAMED_ALIKE = 5
 #: The steps in which a key can be listed although it has not changed.
-_STEPS_WITHOUT_CHANGE = {"request", "approve", "decrypt"}
+_STEPS_WITHOUT_CHANGE = {"request", "decrypt"}
 #: The next step if all failures have this class. The remedies in a message may be alternatives, so none is chosen.
 _AFTER_ERROR = {
     KeyLost.__name__: "recover or replace the lost keys, as described above",

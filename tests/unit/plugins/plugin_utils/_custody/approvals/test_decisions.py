@@ -90,7 +90,7 @@ def test_a_quorum_destroys_and_nothing_less(archive):
     first, second, _third = archive.scene.agents
     decision_id = archive.ask("destroy")
     shown = archive.approve(decision_id, first)
-    assert shown["key_owners"] == [{"key_owner": "mail1", "key_count": 2}] and shown["purpose"] == "destroy"
+    assert shown["key_owners"] == [{"key_owner": "mail1", "key_count": 2}]
     refused = archive.office.run("key_destruction", decision_id=decision_id)
     assert [row["state"] for row in refused["results"]] == ["not approved", "not approved"]
     assert refused["results"][0]["missing"] == "1 more of office (agent-2, agent-3)"

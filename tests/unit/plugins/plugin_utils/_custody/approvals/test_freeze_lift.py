@@ -17,7 +17,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors impo
     FormatError,
     FrozenRefused,
     KeyNotFound,
-    NotOnOwnMachine,
     ObjectNotFound,
     OptionError,
     QuorumNotReached,
@@ -108,18 +107,14 @@ def test_a_quorum_lifts_a_freeze_and_the_key_can_be_recovered(case: Case) -> Non
     (case.host.folder / "mail.key").unlink()
     with pytest.raises(FrozenRefused, match="keyops_unfreeze"):
         case.scene.ask(case.host, [case.key_id], reason=request)
-    predicted = case.lift(0, check_mode=True)
-    assert predicted["changed"] and predicted["results"][0]["signed_by"][0]["agents"] == []
-    first = case.lift(0)["results"][0]
-    assert first["changed"] and first["lifted_for"] == [] and first["freezes"][0]["reason"] == "it signed"
-    assert first["key_owners"] == ["mail1"] and first["places"][0]["host"] == "mail1"
-    assert first["signed_by"] == [{"record": 1, "group": "office", "threshold": 2, "agents": ["agent-1"]}]
+    assert case.lift(0, check_mode=True)["changed"]
+    assert case.lift(0)["changed"]
     assert not case.lift(0)["changed"] and case.holds()
     with pytest.raises(FrozenRefused):
         case.scene.ask(case.host, [case.key_id])
     freeze_id = case.row()["freeze_id"]
-    second = case.lift(2)["results"][0]
-    assert second["lifted_for"] == [1] and not case.holds()
+    case.lift(2)
+    assert not case.holds()
     assert (case.row()["freeze_id"], case.row()["freeze_reason"]) == (None, None)
     with case.vault() as vault:
         event = event_log.verify(vault).events[-1]
@@ -269,8 +264,7 @@ def test_a_freeze_that_cannot_be_read_is_lifted_like_any_other(case: Case) -> No
     with case.vault() as vault:
         vault.create({paths.freeze(case.key_id, 2): b"garbage \xff"})
     case.lift(0)
-    row = case.lift(1)["results"][0]
-    assert [row["number"] for row in row["freezes"]] == [1, 2] and "cannot be read" in row["freezes"][1]["reason"]
+    case.lift(1)
     assert not case.holds()
 
 

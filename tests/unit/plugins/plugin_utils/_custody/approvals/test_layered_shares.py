@@ -17,6 +17,7 @@ from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
     KeyUnreadable,
+    MissingLibrary,
     OpenError,
     OptionError,
     PolicyRefused,
@@ -139,10 +140,10 @@ def test_a_request_from_an_old_library_says_what_the_agents_will_release(scene, 
 
 
 @pytest.mark.usefixtures("old_library")
-def test_an_old_library_hands_over_the_certificate_that_exists(scene):
-    again = scene.agents[0].make_post_quantum_key(required=False)
-    assert len(again["results"]) == 2 and not again["changed"] and "was not checked" in again["warnings"][0]
-    assert scene.agents[2].make_post_quantum_key(required=False)["results"] == []
+def test_an_old_library_generates_no_post_quantum_key(scene):
+    with pytest.raises(MissingLibrary):
+        scene.agents[2].make_post_quantum_key()
+    assert not (scene.agents[2].folder / "post-quantum.key").exists()
 
 
 def test_the_key_and_its_certificate_are_kept(scene, monkeypatch):

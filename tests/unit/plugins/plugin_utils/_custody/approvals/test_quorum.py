@@ -120,9 +120,9 @@ def handover(firm, rule):
     anna, ben, carl, emil = (firm.people[name] for name in ("anna", "ben", "carl", "emil"))
     ben_id, carl_id = (agent.prove(firm.path)["agent_id"] for agent in (ben, carl))
     with signing_instead(Handover, recipient_id=OTHER) if rule == "purpose" else contextlib.nullcontext():
-        emil_id = ben.repair(firm.path, carl, anna, emil)["successor_id"]
+        ben.repair(firm.path, carl, anna, emil)
     anna.repair(firm.path, carl, anna, emil)
-    emil.take_over(firm.path, carl)
+    emil_id = emil.take_over(firm.path, carl)["agent_id"]
     path = paths.succession(emil_id, ben_id, 1)
     with open_vault({"path": str(firm.path)}) as vault:
         if rule == "exclusion":

@@ -264,8 +264,11 @@ def test_a_copy_with_signers_that_nobody_can_read_holds_no_freeze(world: World, 
     lost = paths.unfreeze_approval(world.key_ids[LIFTED], world.freeze_id, forged.groups[0].agents[0].agent_id, 1)
     world.exchange({path: record.dump(replace(forged, number=2)), lost: None})
     agent = world.scene.agents[0]
-    lifted = agent.lift(world.scene.vault_path, world.key_ids[LIFTED], world.freeze_id)["results"][0]
-    assert lifted["changed"] and 1 in lifted["lifted_for"]
+    lifted = agent.lift(world.scene.vault_path, world.key_ids[LIFTED], world.freeze_id)
+    assert lifted["changed"]
+    controller = world.scene.machine("controller")
+    (row,) = controller.run("key_archive_info", keys=[{"key_id": world.key_ids[LIFTED]}])["results"]
+    assert not row["frozen"]
     assert quoted(path) in run_all(world, set())
 
 

@@ -51,9 +51,6 @@ def test_an_agent_enrols_again_under_the_same_name(office, is_lost):
             assert "failed" not in result and {row["key_id"] for row in result["results"]} == expected
             assert {line[:16] for line in result["summary"]} == {key_id[:16] for key_id in expected}
     recover(office, new, third)
-    new.hand_over(path, office.enrol("berta", False))
-    with pytest.raises(OptionError):
-        complete(office, new.name)
 
 
 def test_a_renamed_agent_hands_over_the_shares_of_both_names(office):
@@ -84,20 +81,13 @@ def test_a_prover_who_is_too_early(office):
     assert not any("failed" in agent.take_new_share(path) for agent in (carl, berta, berta))
 
 
-def test_a_key_archived_after_hand_over_is_left_until_it_is_archived_again(office):
+def test_a_key_archived_after_the_handover_is_left(office):
     path, leaving, berta = office.scene.vault_path, office.scene.agents[0], office.enrol("berta", False)
     leaving.hand_over(path, berta)
     late = archive_another(office)
     office.scene.agents[0] = berta
     for result in (berta.take_over(path, leaving), complete(office, leaving.name)):
         assert result["changed"] and late[:16] in read_failure(result)
-    office.scene.archive(office.host, "c.key")
-    assert "failed" not in complete(office, leaving.name)
-
-
-def test_completion_names_keys_that_are_not_recoverable(office):
-    office.scene.agents[:2] = [office.enrol(name, False) for name in ("berta", "carl")]
-    assert read_failure(complete(office, "agent-1")).count("NOT recoverable") == 2
 
 
 def test_mistyped_names_get_the_nearest_match(office):
@@ -112,7 +102,6 @@ def test_mistyped_names_get_the_nearest_match(office):
         lambda: complete(office, typo.name),
         lambda: berta.take_new_share(path, "ofice"),
         lambda: first.reshare(path, {**groups[0], "name": "ofice"}, second, third),
-        lambda: office.controller.run("handover_completion", group="ofice", recovery_groups=groups),
     ):
         with pytest.raises((AgentUnknown, OptionError), match=r"did you mean (agent-1|office)"):
             step()

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""While a change of agents is not complete, its last step says who or what is missing."""
+"""A change of agents is not completed while one of its steps is missing."""
 
 from __future__ import annotations
 
@@ -17,34 +17,20 @@ def _office(tmp_path):
     return Office(tmp_path)
 
 
-def read_remedy(completed):
-    """The message of the failure."""
-    assert {row["state"] for row in completed["results"]} == {"missing"}
-    assert completed["failed"] and completed["error_class"] == "HandoverIncomplete"
-    return completed["msg"]
+def is_refused(completed):
+    return {row["state"] for row in completed["results"]} == {"missing"} and completed["failed"]
 
 
 @pytest.mark.system
 def test_each_state_of_a_new_group(office):
     old, (berta, carl, dora) = office.scene.agents[:3], office.enrol("berta", "carl", "dora")
     group = office.group([berta, carl, dora], 2)
-    looked = office.complete(group, check_mode=True)
-    assert f"No old agent has released shares for the group with the ID {looked['group_id']}" in looked["warnings"][0]
-    assert "failed" not in looked and office.complete(group)["failed"]
-    for agent in old[:2]:
+    for agent in old:
+        assert is_refused(office.complete(group))
         agent.reshare(office.path, group, old[2], berta)
-    remedy = read_remedy(office.complete(group))
-    assert "agent-1, agent-2 released shares to agent-3, and agent-3 must create the new shares" in remedy
-    assert office.complete(group, check_mode=True)["failed"]
-    old[2].reshare(office.path, group, old[2], berta)
-    carl.take_new_share(office.path)
-    assert "dora must take over their shares, and then berta must verify the shares" in read_remedy(
-        office.complete(group)
-    )
-    berta.take_new_share(office.path)
-    remedy = read_remedy(office.complete(group))
-    assert "dora must take over their shares" in remedy and "berta" not in remedy
-    dora.take_new_share(office.path)
+    for agent in (carl, berta, dora):
+        assert is_refused(office.complete(group))
+        agent.take_new_share(office.path)
     assert "failed" not in office.complete(group)
 
 
@@ -56,20 +42,19 @@ class Departure:
         (self.berta,) = office.enrol("berta")
         self.rest = office.scene.agents[1:]
 
-    def complete(self, successor=None, check_mode=False):
+    def complete(self, successor=None):
         groups = [self.office.group([successor or self.berta, *self.rest], 3)]
         controller = self.office.scene.machine("controller")
-        return controller.run("handover_completion", check_mode, agent=self.leaving.name, recovery_groups=groups)
+        return controller.run("handover_completion", agent=self.leaving.name, recovery_groups=groups)
 
 
 def test_each_state_of_a_handover(office):
     case = Departure(office)
     (stranger,) = office.enrol("stranger")
-    remedy = read_remedy(case.complete())
-    assert "agent-1 has not handed over" in remedy and "the group's lost" in remedy
+    assert is_refused(case.complete())
     case.leaving.hand_over(office.path, case.berta)
-    assert "berta must take over the shares of agent-1" in read_remedy(case.complete())
-    assert "The successor is berta, who is not in recovery_groups" in read_remedy(case.complete(stranger))
+    assert is_refused(case.complete())
+    assert is_refused(case.complete(stranger))
     case.berta.take_over(office.path, case.leaving)
     assert "failed" not in case.complete()
 
@@ -79,10 +64,9 @@ def test_each_state_of_a_replacement(office):
     helpers = case.rest[:3]
     for agent in helpers[:2]:
         agent.repair(office.path, case.leaving, helpers[2], case.berta)
-    remedy = read_remedy(case.complete())
-    assert "agent-2, agent-3 released shares to agent-4, and agent-4 must restore the lost shares" in remedy
+    assert is_refused(case.complete())
     helpers[2].repair(office.path, case.leaving, helpers[2], case.berta)
-    assert "berta must take over" in read_remedy(case.complete())
+    assert is_refused(case.complete())
     case.berta.take_over(office.path, case.leaving)
     assert "failed" not in case.complete()
 
@@ -95,10 +79,9 @@ def test_a_successor_whose_statements_were_not_merged(office):
     case.leaving.hand_over(copy, case.berta)
     case.berta.take_over(copy, case.leaving)
     controller = office.scene.machine("controller")
-    assert "Run the playbook agents" in read_remedy(case.complete())
+    assert is_refused(case.complete())
     controller.run("vault_merge", copy=str(copy))
-    remedy = read_remedy(case.complete())
-    assert "berta must take over" in remedy and "Run the playbook agents" in remedy
+    assert is_refused(case.complete())
     groups = [office.group([case.berta, *case.rest], 3)]
     controller.run("vault_merge", copy=str(copy), recovery_groups=groups)
     assert "failed" not in case.complete()

@@ -95,17 +95,6 @@ def test_each_step_runs_again_without_change_and_changes_nothing_in_check_mode(o
     assert office.list_objects() == before
 
 
-def test_it_says_who_could_open_the_keys_and_what_changes(office):
-    new = office.enrol("berta", "carl")
-    looked = office.scene.agents[0].reshare(
-        office.path, office.group(new, 2), office.scene.agents[1], new[0], check_mode=True
-    )
-    names = [agent.name for agent in office.scene.agents]
-    assert looked["groups"] == [{"name": "office", "threshold": 3, "agents": names}]
-    assert {row["key_owner"] for row in looked["results"]} == {"gone", "live"}
-    assert len(looked["recipient_ids"]) == 1 and looked["successor"] == "office"
-
-
 @pytest.mark.system
 def test_a_frozen_key_stays_frozen_and_the_new_agents_lift_that(office):
     with open_vault({"path": str(office.path)}, False) as vault:
@@ -116,9 +105,8 @@ def test_a_frozen_key_stays_frozen_and_the_new_agents_lift_that(office):
             office.recover(new[:2], "too-early")
         freeze_id = freeze_standing.find_frozen(vault, [office.key_id])[office.key_id].freeze_id
     for agent in new[1:]:
-        lifted = agent.lift(office.path, office.key_id, freeze_id)
-    assert lifted["results"][0]["lifted_for"] == [2], "the revision of the old group holds nothing back"
-    assert office.recover(new[1:], "replacement")["changed"]
+        agent.lift(office.path, office.key_id, freeze_id)
+    assert office.recover(new[1:], "replacement")["changed"], "the revision of the old group holds nothing back"
 
 
 @pytest.mark.system
@@ -223,13 +211,5 @@ def test_bad_options(office):
         new[0].take_new_share(office.path, "another")
     with pytest.raises(ObjectNotFound):
         new[0].take_new_share(office.path)
-    with pytest.raises(OptionError, match="no group"):
-        office.scene.machine("controller").run(
-            "handover_completion", group="another", recovery_groups=office.scene.groups()
-        )
-    with pytest.raises(AgentUnknown):
-        office.complete({**office.group(new, 2), "name": "another"})
     with pytest.raises(AgentUnknown):
         old[0]._run("share_repair", office.path, recipient="nobody", prover="berta", new_group=office.group(new, 2))
-    with pytest.raises(OptionError, match="specify either agent"):
-        office.scene.machine("controller").run("handover_completion", recovery_groups=office.scene.groups())

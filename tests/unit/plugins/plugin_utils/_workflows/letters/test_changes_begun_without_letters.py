@@ -15,6 +15,7 @@ import pytest
 from agents import company
 from agents.post import Post
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats.freeze import compute_freeze_id
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import freezes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
@@ -127,3 +128,23 @@ def test_an_approval_to_unfreeze_still_counts(firm, post):
     post.answer_all({"results": [ben]})
     assert post.run()["converged"]
     assert firm.recover(firm.path, "mail1", ["anna", "ben"])
+
+
+def test_a_key_that_was_archived_after_the_handover_is_handed_over_too(firm):
+    firm.people["carl"].hand_over(firm.path, firm.people["dora"])
+    firm.archive("late")
+    firm.replace("office", "carl", "dora")
+    assert finish(Post(firm), ["dora", "ben"], ["carl", "ben"]) == ["carl:hand_over", "dora:take_over"]
+    assert firm.recover(firm.path, "late", ["dora", "ben"])
+
+
+def test_a_change_that_has_lost_a_statement_begins_again_with_new_keys(firm):
+    post = begin_repair(firm, 3)
+    with open_vault({"path": str(firm.path)}) as vault:
+        vault.destroy(vault.list(paths.SUCCESSIONS))
+    (problem,) = post.run()["problems"]
+    assert "Cannot complete" in problem and "enrol with new keys" in problem
+
+    firm.replace("office", "dora", "emil")
+    post.extra["successors"] = {"carl": "emil"}
+    finish(post, ["emil", "ben"], ["dora", "ben"])

@@ -201,12 +201,11 @@ def test_a_later_handover_finishes_and_its_old_shares_are_destroyed(firm, office
     assert list_commands(firm.read_status()["status"]) == []
 
 
-def test_a_handover_by_playbooks_is_completed(firm, written_off):
+def test_a_handover_that_was_begun_without_letters_is_completed(firm, officer, written_off):
     firm.replace("office", "carl", "gina")
     firm.people["carl"].hand_over(firm.path, firm.people["gina"])
     firm.people["gina"].take_over(firm.path, firm.people["carl"])
-    result = firm.complete(agent="carl")
-    assert not result.get("failed"), result["msg"]
+    assert not officer.run()["problems"]
     assert firm.recover(firm.path, "mail2", ["gina", "dora"])
 
 
