@@ -211,7 +211,7 @@ def replace_keys(agent_dir: AgentDirectory, locations: Mapping[str, str]) -> Age
                 f"--key {kind}: first save that key's certificate as {agent_dir.get_file_path(kind, 'pem')}. "
                 "The officer has it"
             )
-        is_on_card = location.lower().startswith("pkcs11:")
+        is_on_card = KeyLocation.parse(location).file is None
         if is_on_card and kind == "post_quantum":
             raise OptionError("--key post_quantum: no card holds a post-quantum key; name its file")
         keys[kind] = location if is_on_card else os.path.abspath(os.path.expanduser(location))

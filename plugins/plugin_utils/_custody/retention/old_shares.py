@@ -113,12 +113,12 @@ class OldShares:
             rows += self._build_rows(page, coverage)
 
         steps = []
-        for names, playbook in (
-            (self.agents_without_approval, "approve_decision"),
-            (self.successors_without_proof, "prove"),
+        for names, action in (
+            (self.agents_without_approval, "approve the decision"),
+            (self.successors_without_proof, "prove that their keys work"),
         ):
             if names:
-                steps.append(f"{', '.join(sorted(names))} must run the playbook {playbook}")
+                steps.append(f"{', '.join(sorted(names))} must {action}")
         for row in rows:
             if row["state"] not in ("protected", "retired"):
                 row["missing"] = "; ".join(steps)

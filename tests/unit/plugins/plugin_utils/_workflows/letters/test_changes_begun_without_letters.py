@@ -138,11 +138,15 @@ def test_a_key_that_was_archived_after_the_handover_is_handed_over_too(firm):
     assert firm.recover(firm.path, "late", ["dora", "ben"])
 
 
-def test_a_change_that_has_lost_a_statement_begins_again_with_new_keys(firm):
+def test_a_change_that_has_lost_its_votes_begins_again_with_new_keys(firm):
     post = begin_repair(firm, 3)
     with open_vault({"path": str(firm.path)}) as vault:
         vault.destroy(vault.list(paths.SUCCESSIONS))
-    (problem,) = post.run()["problems"]
+    result = post.run()
+    for _round in range(3):
+        post.answer_all(result)
+        result = post.run()
+    (problem,) = result["problems"]
     assert "Cannot complete" in problem and "enrol with new keys" in problem
 
     firm.replace("office", "dora", "emil")
