@@ -122,9 +122,7 @@ def _read_agent(path: Path) -> dict[str, Any]:
 
     agent = file.agent
     if not isinstance(agent, dict) or "name" not in agent or not set(agent) <= _MEMBERS:
-        raise LookupFailed(
-            f"agents: {path} is not a valid agent.yml from keyops-agent; remove it from the directory"
-        )
+        raise LookupFailed(f"agents: {path} is not a valid agent.yml from keyops-agent; remove it from the directory")
     if file.ignored_names:
         # Returning the others would change the group of archived keys, and a refusal would stop renewals.
         Display().warning(
