@@ -14,9 +14,10 @@ from plays import story
 from recording import Fleet, start_scenario, write_facts
 from rotation.renewing import Roles, Service
 
-from ansible_collections.keyops.lifecycle.plugins.filter.by_issuer import by_issuer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.certification import certificate_restore
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme import order_delays
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations
 
 
 def write_imported_revocation() -> None:
@@ -62,7 +63,8 @@ def write_rejected_certificate() -> None:
     host = fleet.add_host("web1")
     item = fleet.add_key(host, "www", "authentication")
     fleet.play("provision")
-    (options,) = by_issuer([item], fleet.issuer, True)[0]["certificates"]
+    (group,) = issuers.group_by_issuer(declarations.read([item]), fleet.issuer)
+    (options,) = group["certificates"]
     renewal = {**options, "issuer": fleet.issuer, "renew": True}
     host.run("key_certificate", keys=[renewal])
     rejected = Path(item["certificate"]).read_text()

@@ -21,6 +21,7 @@ from click.testing import CliRunner
 from issuers import authorities
 from plays import story
 from rotation.estate import Estate
+from rotation.renewing import Roles
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import CertificateRefused
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import spoken_code, times
@@ -222,8 +223,7 @@ class Fleet:
         self.issue(host, {**items["loaded"], "renew": True})  # the host keeps a copy of the replaced certificate
         keys = [{"key": str(host.folder / f"{name}.key"), "certificate": items[name]["certificate"]} for name in items]
         options = {"keys": keys, "state_dir": str(host.folder / "state")}
-        loaded = story.run_flow("key_services", **options).results[0]
-        story.run_flow("key_services", notified=[loaded["version"]], **options)
+        Roles(host, notify=lambda _switched: None).serve(keys[:1])
 
         items["refused"] = self.request_certificate(host, "refused")
         extensions = self.scene.folder / "extensions"
