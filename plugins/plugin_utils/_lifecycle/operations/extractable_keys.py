@@ -5,7 +5,7 @@
 """Decide whether the option ``extractable`` reaches the host for a signing key on a token.
 
 It does only for a CA's key, and only if the policy allows it explicitly. Otherwise the option is ignored with a
-warning, and not refused, because released plays may set it in any item.
+warning (the rule ``extractable`` in docs/reference/policy.md).
 """
 
 from __future__ import annotations
