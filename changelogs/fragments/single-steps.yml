@@ -32,7 +32,7 @@ breaking_changes:
     No ``*.request`` file is written or read. The vault backend ``request_file`` is removed, and so are the option ``agent_files`` and the return values
     ``agent_files`` and ``former_agent_files`` of ``recovery_request``. Send the letters that ``request`` writes, or set the module's option ``letters``.
     For a pending request, run ``request`` again to get its letters. With a vault server, ``agents`` writes letter files if you set
-    ``keyops_letters_dir``. A recovery still reads the ``*.approval`` files in ``keyops_agent_files``.
+    ``keyops_letters_dir``; that playbook needs the duty ``migrator``. A recovery still reads the ``*.approval`` files in ``keyops_agent_files``.
   - >-
     The internal modules ``agent_post_quantum_key``, ``agent_proof``, ``decision_approval``, ``freeze_lift``, ``handover_completion``, ``share_handover``,
     ``share_protection``, ``share_repair`` and ``share_takeover``, and the internal filter ``agent_keys``, are removed with the playbooks that used them, as is

@@ -23,7 +23,6 @@ from ...module_utils._custody.sealing.post_quantum_layer import KemRecipient
 from ...module_utils._protocol import share_protection as protocol
 from ...module_utils._protocol.common import TaskResult
 from .._ansible.controller_task import ControllerTask
-from .._custody.retention import layer_coverage
 from .._state.ledger import current_revisions, stored_shares
 from .._state.ledger.records import ValidRevisions, list_agents
 from .._state.log import event_log
@@ -49,13 +48,10 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     if not task.check_mode:
         event_log.require_not_migrated(task.vault)
 
-    coverage = layer_coverage.Coverage(task.vault)
     added: Counter[str] = Counter()
     key_count = 0
-    unprotected_count = 0
     for valid, _in_use in current_revisions.iterate_valid_and_current(task.vault):
         added += _add_missing_layers(task, valid, recipients)
-        unprotected_count += len(coverage.find_unprotected_keys(valid))
         previous_count = key_count
         key_count += len(valid)
         if key_count // _PROGRESS_INTERVAL > previous_count // _PROGRESS_INTERVAL:
@@ -74,13 +70,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         warnings = [f"no layer for {', '.join(skipped)}: recovery_groups has no post_quantum_certificate for them"]
 
     rows = [protocol.Row(name=names[agent_id], agent_id=agent_id, added=added[agent_id]) for agent_id in recipients]
-    return {
-        "changed": bool(added),
-        "results": rows,
-        "key_count": key_count,
-        "unprotected": unprotected_count,
-        "warnings": warnings,
-    }
+    return {"changed": bool(added), "results": rows, "warnings": warnings}
 
 
 def _add_missing_layers(

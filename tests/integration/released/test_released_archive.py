@@ -15,6 +15,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
+from agents.layers import count_unprotected_keys
 from faults import killing, outside
 from harness import prerequisites, soak
 from plays import story
@@ -114,15 +115,15 @@ def test_old_shares_get_their_layer(fleet: Fleet) -> None:
     (fleet.folder / "untouched.db").replace(fleet.folder / "vault.db")
     for _kill in range(soak.times(3, soaked=100)):
         killing.run_in_child(protect, random.uniform(0, needed))
-        assert controller.run("share_protection", recovery_groups=groups, check_mode=True)["unprotected"] > 0
+        assert count_unprotected_keys(controller.vault_path) > 0
     protect()
-    again = protect()
-    assert not again["changed"] and again["unprotected"] == again["key_count"] > 0
+    assert not protect()["changed"]
+    assert count_unprotected_keys(controller.vault_path) == 3
     with open_vault({"backend": "sqlite", "path": str(fleet.folder / "vault.db")}, False) as vault:
         plain = vault.list("shares/")
         assert [path.partition("/")[2] for path in vault.list("layered/")] == [path.partition("/")[2] for path in plain]
         vault.destroy(plain)
-    assert protect()["unprotected"] == 0
+    assert count_unprotected_keys(controller.vault_path) == 0
     for agent in agents:
         proof = agent.prove(fleet.folder / "vault.db", **passphrases(agent))
         assert proof["opened"] == len(proof["results"]) > 0

@@ -9,6 +9,7 @@ from __future__ import annotations
 import datetime
 
 import pytest
+from agents.layers import count_unprotected_keys
 from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import OptionError
@@ -52,12 +53,12 @@ def test_every_share_gets_its_layer_once(scene):
     result = protect(scene)
     assert predicted == result and result["changed"]
     assert [row["added"] for row in result["results"]] == [3, 3]
-    assert (result["key_count"], result["unprotected"]) == (3, 3)  # the shares without it are still there
+    assert count_unprotected_keys(scene.vault_path) == 3  # the shares without it are still there
     assert not protect(scene)["changed"]
     drop_plain(scene, scene.agents[:1])
-    assert protect(scene)["unprotected"] == 3
+    assert count_unprotected_keys(scene.vault_path) == 3
     drop_plain(scene, scene.agents[1:2])
-    assert protect(scene)["unprotected"] == 0
+    assert count_unprotected_keys(scene.vault_path) == 0
 
 
 def test_the_keys_come_back_with_the_layer_alone(scene):
@@ -75,7 +76,7 @@ def test_the_keys_come_back_with_the_layer_alone(scene):
         agent.approve(scene.vault_path, request_id, "mail1")
     scene.recover(host, request_id, key_id, "a.key")
     assert (host.folder / "a.key").read_bytes() == content
-    assert protect(scene)["unprotected"] == 0  # what was released has the layer, too
+    assert count_unprotected_keys(scene.vault_path) == 0  # what was released has the layer, too
 
 
 def test_what_an_old_recovery_released_counts(scene):
@@ -87,7 +88,7 @@ def test_what_an_old_recovery_released_counts(scene):
         agent.make_post_quantum_key()
     protect(scene)
     drop_plain(scene, scene.agents[:2])
-    assert protect(scene)["unprotected"] == 1
+    assert count_unprotected_keys(scene.vault_path) == 1
 
 
 def test_what_was_handed_over_counts(scene, tmp_path):
@@ -102,7 +103,7 @@ def test_what_was_handed_over_counts(scene, tmp_path):
     scene.machine("controller").run("handover_completion", agent="agent-1", recovery_groups=scene.groups())
     protect(scene)
     drop_plain(scene, [leaving, *scene.agents[1:]])
-    assert protect(scene)["unprotected"] == 0
+    assert count_unprotected_keys(scene.vault_path) == 0
     drop = scene.agents[0]  # a second one leaves: nothing that was handed over lies open
     last = story.make_agent(tmp_path / "new", "agent-5", "EC:P-256")
     last.make_post_quantum_key()
@@ -110,7 +111,7 @@ def test_what_was_handed_over_counts(scene, tmp_path):
     last.take_over(scene.vault_path, drop)
     scene.agents[0] = last
     scene.machine("controller").run("handover_completion", agent="agent-4", recovery_groups=scene.groups())
-    assert protect(scene)["unprotected"] == 0
+    assert count_unprotected_keys(scene.vault_path) == 0
     with open_vault({"backend": "sqlite", "path": str(scene.vault_path)}, True) as vault:
         assert len(vault.list("layered/")) == 12
 
