@@ -15,14 +15,11 @@ from pathlib import Path
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import spoken_code
 
 _CHECKOUT = Path(__file__).resolve().parents[3]
-#: It uses the tests' own Python, so it works in every environment.
-COMMAND = (
-    "env",
-    f"PYTHONPATH={_CHECKOUT}/agent:{_CHECKOUT}/.build/collections",
-    sys.executable,
-    "-m",
-    "keyops_agent",
-)
+
+
+def build_argv(python: str = sys.executable) -> list[str]:
+    """Return the arguments that start the command with this interpreter."""
+    return ["env", f"PYTHONPATH={_CHECKOUT}/agent:{_CHECKOUT}/.build/collections", python, "-m", "keyops_agent"]
 
 
 def run(
@@ -30,7 +27,7 @@ def run(
 ) -> str:
     """Run the command, assert its exit status, and return its output. ``typed`` has a line for each prompt."""
     done = subprocess.run(
-        [*COMMAND, *map(str, arguments)],
+        [*build_argv(), *map(str, arguments)],
         input="".join(f"{line}\n" for line in typed),
         env={**os.environ, **(environment or {})},
         stdout=subprocess.PIPE,
