@@ -13,6 +13,7 @@ from unittest import mock
 
 import pytest
 from simulation.clock import Clock
+from simulation.player.runs import Outcome
 from simulation.world import World
 from vaults.openbao_cluster import Cluster
 from vaults.openbao_fleet import ServerFleet, read_key_id
@@ -24,8 +25,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.serv
 pytestmark = pytest.mark.full
 
 _STANZA = re.compile(r'path "keyops/\S+" {[^}]+}')
-#: The only refusal that a complete policy causes: the auditor may not list the key locations.
-_EXPECTED_REFUSAL = mock.call("list", "keyops/places/")
 
 
 @pytest.fixture(name="fleet", scope="module")
@@ -51,19 +50,23 @@ def test_a_report_fails_if_a_missing_stanza_causes_a_refusal(
 ) -> None:
     path = f"sys/policies/acl/keyops-{report.duty}"
 
-    def play(policy: str) -> tuple[bool, bool]:
-        """Run the report under a policy. Return whether it was refused anything, and whether it ended as it must."""
+    def play(policy: str) -> tuple[Outcome, set[tuple[str, str]]]:
+        """Run the report under a policy. Return its outcome, and the action and path of each refusal."""
         fleet.cluster.root("PUT", path, {"policy": policy})
         duty = "archiver" if report.playbook in ("compromise", "retire_host") else report.duty
         with mock.patch.object(openbao, "build_policy_error", wraps=openbao.build_policy_error) as refuse:
             outcome = fleet.play(duty, report.playbook, report.check_mode, **report.variables)
-        is_refused = any(call != _EXPECTED_REFUSAL for call in refuse.call_args_list)
-        return is_refused, has_failed_with_remedy(outcome) if is_refused else outcome.succeeded
+        return outcome, {call.args for call in refuse.call_args_list}
 
     with contextlib.nullcontext() if may_scan else forbid_scans(fleet.cluster, report.duty):
         complete = fleet.cluster.root("GET", path)["data"]["policy"]
+        # The auditor may not list the key locations, and the archiver of retire_host may not read ciphertext.
+        outcome, refused_by_design = play(complete)
+        assert outcome.succeeded, outcome.message
         results = {stanza: play(complete.replace(stanza, "")) for stanza in _STANZA.findall(complete)}
-        assert play(complete)[1]
+        fleet.cluster.root("PUT", path, {"policy": complete})
 
-    assert any(is_refused for is_refused, _is_right in results.values())
-    assert [stanza for stanza, (_is_refused, is_right) in results.items() if not is_right] == []
+    assert not all(outcome.succeeded for outcome, _refused in results.values())
+    for stanza, (outcome, refused) in results.items():
+        is_unaffected = outcome.succeeded and refused <= refused_by_design
+        assert is_unaffected or has_failed_with_remedy(outcome), stanza
