@@ -23,7 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.sqli
 
 #: Declares keys on these hosts of a fleet, runs what must come first, and returns the run to measure.
 Scenario = Callable[[CountedFleet, list[str]], Run]
-UNARCHIVED = {"archive": False, "require_receipt": False}
+UNARCHIVED = {"archive": False}
 
 
 def measure(fleet: CountedFleet, run: Run) -> Cost:

@@ -15,7 +15,7 @@ from simulation.player.runs import Run, Site, describe_scheduled_run
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.batches import planning
 
-UNARCHIVED = {"archive": False, "require_receipt": False}
+UNARCHIVED = {"archive": False}
 
 
 @pytest.fixture

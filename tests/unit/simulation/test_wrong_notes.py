@@ -36,6 +36,10 @@ def succeed(simulation, playbook):
     return outcome
 
 
+def leave_unarchived(item):
+    item.update(archive=False, request={**item.get("request", {}), "require_receipt": False})
+
+
 def share_token(simulation):
     """Return a host with a CA's key and an unarchived decryption key on an HSM, which another host has given up."""
     world = simulation.world
@@ -45,7 +49,7 @@ def share_token(simulation):
     for host in (user, leaver):
         host.add_token(token)
         host.add_item(TOKEN_CA_KEY)
-        host.add_item(TOKEN_DECRYPTION_KEY).update(archive=False, require_receipt=False)
+        leave_unarchived(host.add_item(TOKEN_DECRYPTION_KEY))
     succeed(simulation, "provision")
     for item in leaver.items.values():
         item.update(state="absent", destroy_unarchived=True)
@@ -59,7 +63,7 @@ def add_ca_and_people(simulation, host):
     authority = {"host": host.name, "key": root["key"], "certificate": root["certificate"], "days": 90}
     world.variables["keyops_trusted_roots"] = [{"host": host.name, "certificate": root["certificate"]}]
     host.add_item("backup")
-    host.add_item("alice").update(archive=False, require_receipt=False)
+    leave_unarchived(host.add_item("alice"))
     succeed(simulation, "provision")
 
     staff = world.add_staff()

@@ -45,7 +45,7 @@ STRIDES = [
 
 THROUGH_MEMORY = {"through_memory": True}
 ALSO_DECRYPTS = {"accept_findings": ["signing_key_does_not_decrypt"]}
-UNARCHIVED = {"archive": False, "require_receipt": False}
+UNARCHIVED = {"archive": False}
 ALSO_SIGNS = {**UNARCHIVED, "accept_findings": ["decryption_key_does_not_sign"]}
 #: What each device's rehearsal reports as possible (docs/reference/token-devices.md), with the options that it needs.
 DEVICE_CASES = [
@@ -78,6 +78,8 @@ class Lifecycle:
         if store.has_certificates:
             purpose = "emailProtection" if self.decrypts else "serverAuth"
             request = {"path": str(self.bench.csr), "subject": "CN=mail", "extended_key_usage": [purpose]}
+            if self.decrypts and not self.is_archived:
+                request["require_receipt"] = False
             self.item.update(request=request, certificate=str(self.bench.certificate), issuer=self.bench.issuer)
         self.options = {"keys": [self.item], **self.bench.archiving}
 

@@ -66,7 +66,7 @@ def test_a_key_from_a_file_keeps_its_signed_csr_even_after_a_mistyped_subject(tm
 
 
 def test_an_unsigned_csr_is_certified_only_after_the_right_answer(tmp_path, monkeypatch):
-    site = TokenSite(tmp_path, archive=False, require_receipt=False)
+    site = TokenSite(tmp_path, archive=False)
     site.provision()
     before = site.certificate.read_bytes()
     site.item["request"]["subject"] = "CN=renamed"

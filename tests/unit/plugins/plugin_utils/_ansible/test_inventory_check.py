@@ -75,10 +75,12 @@ def test_an_archived_key_is_no_mistake() -> None:
     assert problems(host(keyops_keys=[KEY], **ARCHIVE), host("web1")) == []
 
 
-@pytest.mark.parametrize("strict", [False, True])
-def test_an_owner_that_yaml_took_for_a_number_is_told(strict: bool) -> None:
-    (warning,) = check(host(keyops_key_owner=750), host("web1", keyops_key_owner="750"), strict=strict)["warnings"]
+def test_an_owner_that_yaml_took_for_a_number_is_a_mistake() -> None:
+    hosts = (host(keyops_key_owner=750), host("web1", keyops_key_owner="750"))
+    (warning,) = check(*hosts)["warnings"]
     assert "'750'" in warning and "(mail1)" in warning
+    with pytest.raises(InventoryMistake, match="'750'"):
+        check(*hosts, strict=True)
 
 
 def test_the_first_check_of_a_role_leaves_warnings_to_the_last() -> None:

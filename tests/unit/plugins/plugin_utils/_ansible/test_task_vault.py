@@ -11,6 +11,7 @@ import re
 from pathlib import Path
 
 import pytest
+from plays import agent_steps
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import controller_task
@@ -45,6 +46,8 @@ def test_an_entry_file_states_the_type_of_a_vault_that_its_action_does_not_requi
     """Without a second type, mypy takes it for granted that the task has a vault."""
     optional = []
     for path in _ENTRY_FILES:
+        if path.stem in agent_steps.SPECS:  # it has no action, and its callers require a vault
+            continue
         action = importlib.import_module(f"ansible_collections.keyops.lifecycle.plugins.action.{path.stem}")
         if "vault" in action.ActionModule.argument_spec and not action.ActionModule.vault_required:
             optional.append(path)
