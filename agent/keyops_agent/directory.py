@@ -109,7 +109,10 @@ def _explain_no_keys(path: Path) -> OptionError:
     hint = f"If {archive.name} there is your backup, unpack it. " if archive else ""
     return OptionError(
         f"your keys were not found in {path}. {hint}{advise_restoring(path)}. If they are elsewhere on this computer, "
-        "name their directory with --dir. Only if you are a new agent, run keyops-agent enrol NAME"
+        "name their directory with --dir. If your keys came from other tools, such as openssl, save their "
+        f"certificates as encryption.pem and signing.pem in {_get_home() / 'NAME'}, and run: keyops-agent check "
+        '--key encryption LOCATION --key signing LOCATION (see "With keys from other tools" in docs/for-agents.md). '
+        "Only if you are a new agent without keys, run keyops-agent enrol NAME"
     )
 
 
@@ -118,14 +121,18 @@ def read(path: Path) -> AgentDirectory:
     if not (path / "signing.pem").is_file():
         raise _explain_no_keys(path)
 
+    name = read_yaml(path / "agent.yml").get("name", path.name)
+    return AgentDirectory(path, str(name), read_key_locations(path))
+
+
+def read_key_locations(path: Path) -> dict[str, str]:
+    """Return, by kind, the recorded or default location of each key whose certificate is in a directory."""
     settings = read_settings(path)
     keys = {}
     for kind, stem in KEY_KINDS.items():
         if (path / f"{stem}.pem").exists():
             keys[kind] = settings.get(f"{kind}_key") or str(path / f"{stem}.key")
-
-    name = read_yaml(path / "agent.yml").get("name", path.name)
-    return AgentDirectory(path, str(name), keys)
+    return keys
 
 
 def read_settings(path: Path) -> dict[str, str]:

@@ -31,7 +31,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import AnyHostReply, HostReply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.contract import Vault
 from keyops_agent import answering, dialogue, moved_paths, wording
-from keyops_agent.directory import KEY_KINDS, AgentDirectory, advise_restoring
+from keyops_agent.directory import KEY_KINDS, AgentDirectory, advise_restoring, read_key_locations
 from keyops_agent.questions import Question
 
 #: The steps that can produce a reply with the signing key alone. A proof then reports the loss of the other keys.
@@ -100,19 +100,42 @@ def require_keys(agent_dir: AgentDirectory, kinds: Iterable[str] = tuple(KEY_KIN
 def require_key_files(agent_dir: AgentDirectory, kinds: Iterable[str] = tuple(KEY_KINDS)) -> None:
     """Raise KeyopsError if a key file of these kinds is missing or damaged, and warn if another one is."""
     required = set(kinds)
-    for kind, path in agent_dir.keys.items():
-        if path not in agent_dir.key_files:
-            continue
+    for kind in agent_dir.keys:
         try:
-            with key_files.path_in_errors(path):
-                key_file.is_encrypted(key_files.read_content(path))
+            _require_key_file(agent_dir, kind)
         except (FileError, KeyUnreadable) as error:
-            problem = f"your {KEY_KINDS[kind]} key cannot be used: {error}. {advise_restoring(agent_dir.path)}"
-            if not os.path.exists(path):
-                problem += f". If the key is elsewhere or on a card, run: keyops-agent check --key {kind} LOCATION"
             if kind in required:
-                raise type(error)(problem) from error
-            dialogue.print_lines(f"Warning: {wording.reword(problem)}. This letter may need that key.")
+                raise
+            dialogue.print_lines(f"Warning: {wording.reword(str(error))}. This letter may need that key.")
+
+
+def _require_key_file(agent_dir: AgentDirectory, kind: str) -> None:
+    """Raise FileError or KeyUnreadable if the key of this kind is in a file that is missing or damaged."""
+    path = agent_dir.keys[kind]
+    if path not in agent_dir.key_files:
+        return
+    try:
+        with key_files.path_in_errors(path):
+            key_file.is_encrypted(key_files.read_content(path))
+    except (FileError, KeyUnreadable) as error:
+        problem = f"your {KEY_KINDS[kind]} key cannot be used: {error}. {advise_restoring(agent_dir.path)}"
+        if not os.path.exists(path):
+            problem += f". If your keys are elsewhere or on a card, run: {_build_check_command(agent_dir)}"
+        raise type(error)(problem) from error
+
+
+def _build_check_command(agent_dir: AgentDirectory) -> str:
+    """Return the command that names every missing key.
+
+    ``check`` remembers locations only if all keys work, so the command also has the keys that were named in this run.
+    """
+    remembered = read_key_locations(agent_dir.path)
+    options = []
+    for kind, location in agent_dir.keys.items():
+        is_missing = location in agent_dir.key_files and not os.path.exists(location)
+        if is_missing or location != remembered.get(kind):
+            options.append(f"--key {kind} LOCATION")
+    return f"keyops-agent check {' '.join(options)}"
 
 
 def require_answerable(
@@ -128,7 +151,7 @@ def require_answerable(
     """
     # The real step does not start without these, so their absence is not logged.
     require_cards(agent_dir)
-    require_key_files(AgentDirectory(agent_dir.path, agent_dir.name, {"signing": agent_dir.keys["signing"]}))
+    _require_key_file(agent_dir, "signing")
     kinds = ["signing"] if letter.step.name in _SIGNING_STEPS else ["signing", "encryption", "wrapping"]
     are_keys_checked = False
 

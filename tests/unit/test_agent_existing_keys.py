@@ -99,14 +99,22 @@ def name_keys(locate) -> list[str]:
 
 def test_key_files_from_other_tools_are_named_once(home, anna, archive, monkeypatch):
     answer = ["answer", archive.list_letters()["anna"], "--output", archive.inbox]
-    assert "keyops-agent check --key signing LOCATION" in run(*answer).output
+    remedy = " ".join(["keyops-agent check", *name_keys(lambda _kind: "LOCATION")])
+    assert remedy in run(*answer).output
 
     monkeypatch.chdir(anna.folder)
+    assert remedy in run("check", "--key", "signing", "signing.key").output
     assert run("check", *name_keys(lambda kind: f"{kind}.key")).exit_code == 0
     monkeypatch.chdir(home)
     assert run(*answer).exit_code == 0
     assert archive.list_letters().keys() == {"ben"}
     assert not list(home.glob("keyops/anna/*.key"))
+
+
+def test_an_agent_without_a_directory_is_told_where_to_save_certificates(home):
+    result = run("check", "--key", "encryption", "dec.key", "--key", "signing", "sig.key")
+    assert result.exit_code == 1
+    assert f"encryption.pem and signing.pem in {home}/keyops/NAME" in result.output
 
 
 def test_enrolling_again_remembers_the_named_keys_too(anna):
