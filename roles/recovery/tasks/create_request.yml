@@ -27,7 +27,7 @@
 
 - name: Show what to tell the agents
   ansible.builtin.debug:
-    msg: "{{ __keyops_request_lines + __keyops_letter_lines + __keyops_unlisted_advice + __keyops_next_run }}"
+    msg: "{{ __keyops_request_lines + __keyops_agent_files_lines + __keyops_letter_lines + __keyops_unlisted_advice + __keyops_next_run }}"
   vars:
     __keyops_request_lines:
       - "Request ID: {{ keyops_request.request_id | default('(none in check mode)', true) }}"
@@ -35,6 +35,9 @@
       - "Code:       {{ keyops_request.request_id | keyops.lifecycle.code if keyops_request.request_id | default('') else '(none)' }}"
       - "ID file:    {{ keyops_request.id_file ~ ' (a copy of the ID, in case Ansible masks it)' if keyops_request.id_file | default('') else '(none)' }}"
       - Tell the agents the code by telephone or in a meeting.
+    __keyops_agent_files_lines: >-
+      {{ ['Nothing is written to keyops_agent_files. The agents get letters instead, and answer them with keyops-agent.']
+         if keyops_agent_files | default('') else [] }}
     __keyops_letter_lines: "{{ keyops_request.letter_lines | default(['(check mode) No letter was written.']) }}"
     __keyops_next_playbook: >-
       {{ 'drill' if __keyops_is_drill | default(false) else 'restore_host' if __keyops_skips_requested | default(false) else 'recover' }}

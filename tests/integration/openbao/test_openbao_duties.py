@@ -111,6 +111,7 @@ def test_each_playbook_needs_only_the_login_of_its_duty(team: Team) -> None:
     team.key.unlink()
     output = team.run("restorer", "request", keyops_host="mail1", keyops_reason="lost")
     assert "agent-1, agent-2 can answer on the vault server" in output
+    assert "agents with -e keyops_letters_dir=" in output
     team.approve(output, "mail1")
     assert "letters of this request" not in team.run("restorer", "recover", keyops_host="mail1")
     assert story.openssl("pkey", "-in", team.key, "-pubout") == public_key

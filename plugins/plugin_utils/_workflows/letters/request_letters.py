@@ -231,7 +231,11 @@ def _describe_sending(letters: Sequence[tuple[str, list[str]]], directory: str |
     if not directory:
         names = ", ".join(name for name, _files in letters)
         lines = [f"{names} can answer on the vault server with: keyops-agent answer"]
-        return [*lines, "For letters in files, run the playbook agents."]
+        return [
+            *lines,
+            "For letters in files, run the playbook agents with -e keyops_letters_dir=/PATH/TO/DIRECTORY; it needs the "
+            "duty migrator. Save the replies in inbox there, and repeat that run to store them.",
+        ]
     lines = [escape_controls(f"Send to {name}: {', '.join(files)}") for name, files in letters]
     return [*lines, f"Save the replies in {directory}/inbox."]
 
