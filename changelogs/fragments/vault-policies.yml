@@ -1,10 +1,12 @@
 ---
 breaking_changes:
   - >-
-    With a vault server, a task fails with ``VaultForbidden`` if its credential lacks a right that its duty needs, so a
-    report that succeeds has read everything that it depends on. Run the playbook ``vault`` once after the upgrade; it
+    With a vault server, a task fails with ``VaultForbidden`` if the server refuses a read that the task needs, so a
+    report that succeeds has seen everything that it depends on. Run the playbook ``vault`` once after the upgrade; it
     updates the policies, and existing logins stay valid. A policy of your own must grant what the role's policy for that
-    duty grants, including ``read`` on ``MOUNT/config``. Only the rights to scan are optional. ``audit`` requires the
+    duty grants. Only the rights to scan are optional. Every run that can write to the vault, such as ``audit``, needs
+    ``read`` on ``MOUNT/config``. A successful ``status`` or ``check_vault`` does not show that a policy is complete,
+    because each uses only some of its rights. ``audit`` requires the
     auditor's login; with another one, it fails instead of reporting KL027.
 bugfixes:
   - >-
