@@ -21,6 +21,8 @@ Warn = Callable[[str], None]
 DAYS = ("days", "renew_days")
 #: The options that are a period with a unit.
 PERIODS = ("expires_in", "expiring_within", "ahead", "keep")
+#: Those of them that ``periods.parse_duration`` limits.
+_LIMITED_PERIODS = ("expires_in", "expiring_within")
 
 _DAYS_PER_UNIT = {"d": 1, "w": 7, "mo": 30, "y": 365}
 #: The accepted spellings of each unit.
@@ -39,7 +41,7 @@ def read_period(text: str, name: str, option_name: str) -> str:
 
     Args:
         name: The option's full name, for messages.
-        option_name: Its last component, which determines whether an empty value is accepted.
+        option_name: Its last component, which determines whether an empty value is accepted, and the longest period.
     """
     remedy = f"specify a number followed by {periods.UNITS}, like 24h or 30d"
     if not text.strip():
@@ -49,7 +51,7 @@ def read_period(text: str, name: str, option_name: str) -> str:
 
     number, spelling = _split_period(text)
     if number and spelling == "m":
-        raise _explain_ambiguous_unit(name, number, f"{number}mo for months")
+        raise _explain_ambiguous_unit(name, number, _suggest_months(int(number), option_name))
     for unit, spellings in _UNIT_SPELLINGS.items():
         if number and spelling.lower() in spellings:
             return f"{number}{unit}"
@@ -66,6 +68,16 @@ def _split_period(text: str) -> tuple[str, str]:
     text = text.strip()
     unit = re.sub(r"^\d*", "", text)
     return text.removesuffix(unit), unit.strip()
+
+
+def _suggest_months(months: int, option_name: str) -> str:
+    """Return how to write a number of months so that the option accepts it, or else its longest period."""
+    if option_name not in _LIMITED_PERIODS:
+        return f"{months}mo for months"
+    days = months * _DAYS_PER_UNIT["mo"]  # three calendar months may exceed the limit
+    if days <= periods.MAX_DURATION_DAYS:
+        return f"{days}d for months"
+    return f"{periods.MAX_DURATION_DAYS}d for the longest period allowed"
 
 
 def _explain_ambiguous_unit(name: str, number: str, as_months: str) -> OptionError:

@@ -19,6 +19,8 @@ DEFAULT_AHEAD_DAYS = 30
 _SECONDS_PER_UNIT = {"min": 60, "m": 60, "h": 3600, "d": 86400, "w": 7 * 86400}
 _MONTHS_PER_UNIT = {"mo": 1, "y": 12}
 UNITS = "min, h, d, w, mo or y"
+#: The longest period that ``parse_duration`` accepts.
+MAX_DURATION_DAYS = 90
 _UNIT_PATTERN = "|".join([*_SECONDS_PER_UNIT, *_MONTHS_PER_UNIT])
 _PERIOD = re.compile(rf"([0-9]{{1,6}})({_UNIT_PATTERN})")
 
@@ -63,6 +65,6 @@ def parse_duration(value: str, option: str) -> datetime.timedelta:
         length = add_period(start, value) - start
     if not length:
         raise OptionError(f"{option}: give a number followed by {UNITS}, for example 24h")
-    if length > datetime.timedelta(days=90):
-        raise OptionError(f"{option}: 90 days at most")
+    if length > datetime.timedelta(days=MAX_DURATION_DAYS):
+        raise OptionError(f"{option}: {MAX_DURATION_DAYS} days at most")
     return length

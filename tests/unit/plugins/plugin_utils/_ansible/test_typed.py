@@ -85,14 +85,15 @@ TABLE: dict[str, list[tuple[str, Taken | Warned | Refused]]] = {
     "recovery_request expires_in": [
         *((text, Taken(meant)) for text, meant in [("24 h", "24h"), ("1 day", "1d"), ("2 weeks", "2w")]),
         *((text, Taken(meant)) for text, meant in [("3mo", "3mo"), ("90 Min", "90min"), ("1Y", "1y")]),
-        ("6m", Refused("6mo")),
+        ("6m", Refused("90d for the longest")),
+        ("2m", Refused("60d for months")),
         ("30m", Refused("30min")),
     ],
     "an open request expires_in": [
         ("12 h", Warned("the same request", "another reason")),
         ("90d", Warned("the same request", "another reason")),
     ],
-    "fleet_audit expiring_within": [("3m", Refused("3mo"))],
+    "fleet_audit expiring_within": [("3m", Refused("90d for months"))],
     "key_rotation_info ahead": [
         *((text, Taken(meant)) for text, meant in [("30d", "30d"), ("1 month", "1mo"), ("0d", "0d")]),
         *((text, Refused("30d")) for text in ('""', "30", "soon", "1M", "P30D")),
