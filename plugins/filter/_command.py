@@ -49,8 +49,14 @@ from ..plugin_utils._state.ledger import commands
 
 def command(playbook: str, inventory: Iterable[str], variables: Mapping[str, object]) -> str:
     """Return the shell command that runs a playbook with those variables that have a value."""
-    formatted = [commands.format_variable(name, str(value)) for name, value in variables.items() if value]
+    formatted = [_format_variable(name, value) for name, value in variables.items() if value]
     return commands.format_command(inventory, playbook, *formatted)
+
+
+def _format_variable(name: str, value: object) -> str:
+    if isinstance(value, Mapping):
+        return commands.format_variables({name: dict(value)})
+    return commands.format_variable(name, str(value))
 
 
 class FilterModule:

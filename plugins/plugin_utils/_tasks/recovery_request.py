@@ -129,6 +129,8 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     result = {**reply.raw, **_describe_request(request, selection.key_owner, disk_keys), "warnings": warnings}
     if unlisted_warnings:
         result["_unlisted_advice"] = [unlisted_keys.FINISH_IN_PLAY]
+    if declared is not None and not any(item["key"] for item in items) and len(forecast.locations) < len(items):
+        result["_needs_directory"] = True  # the role then adds one to the command that it prints
 
     if request is not None and not task.check_mode:  # 5
         envelope = reply.relay["envelope"]

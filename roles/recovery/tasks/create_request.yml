@@ -45,6 +45,10 @@
     __keyops_next_variables:
       keyops_host: "{{ inventory_hostname }}"
       keyops_request_id: "{{ keyops_request.request_id | default('') if __keyops_next_playbook == 'recover' else '' }}"
+      keyops_recover_into: "{{ {'folder': '/root/released'} if __keyops_needs_directory | bool else '' }}"
+    # With keyops_former_host, recover finds the locations that the keys had on that host.
+    __keyops_needs_directory: >-
+      {{ __keyops_next_playbook == 'recover' and '_needs_directory' in keyops_request and not keyops_former_host | default('') }}
     __keyops_unlisted_advice: "{{ keyops_request['_unlisted_advice'] | default([]) }}"
     __keyops_when: "{{ 'Otherwise, when' if __keyops_unlisted_advice else 'When' }} they have approved"
     __keyops_next_run:

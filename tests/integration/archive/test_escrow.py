@@ -64,6 +64,9 @@ def test_the_agency_releases_a_key_by_letters(tmp_path: Path) -> None:
     request_id = re.findall("Request ID: ([0-9a-f]{64})", output)[0]
     code = re.findall(CODE, output)[0]
 
+    assert set(re.findall(r"Send to (\w+):", output)) == set(firm.members["notary"])
+    assert "keyops_recover_into" in output and "/root/released" in output
+
     for name in firm.members["notary"]:
         (letter,) = agency.glob(f"letters/outbox/{name}-*.letter.txt")
         arguments = ["answer", letter, "--dir", firm.people[name].folder, "--output", agency / "letters/inbox"]

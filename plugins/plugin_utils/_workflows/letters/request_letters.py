@@ -19,6 +19,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from ....module_utils._base.errors import FileError, FormatError, ObjectNotFound, RecoveryError, VaultError
+from ....module_utils._base.formats import paths
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.formats.record import Record, RecordedAgent
 from ....module_utils._base.fs import safe_files
@@ -28,7 +29,7 @@ from ....module_utils._pki.statements.letter_statement import DECLINED, Letter, 
 from ....module_utils._pki.statements.quorum import Poll, count_votes
 from ..._custody.approvals import mailbox, stored_requests
 from ..._oversight.status import activity
-from ..._state.ledger import agent_standing, alarms, current_revisions, history_requests, records
+from ..._state.ledger import agent_standing, alarms, current_revisions, history_requests, records, stored_shares
 from ..._state.log import policy_notes
 from ..._state.log.task_log import TaskLog
 from ..._state.vault.contract import Vault
@@ -100,12 +101,13 @@ class RequestLetters:
 
         current = current_revisions.read_current(self.vault, request.key_ids)
         absent_ids = self._find_absent_ids(current.values())
+        missing_shares = self._find_missing_shares(current.values())
         approvals = activity.read_approvals(self.vault, self.request_id)
         awaited_agents: set[RecordedAgent] = set()
         for key_id in request.key_ids:
             revisions = [revision for revision in current[key_id] if revision.key_owner == request.key_owner]
             poll = approval_statement.build_poll(self.request_id, request, key_id, approvals.get(key_id, {}))
-            awaited = _list_awaited(revisions, poll, absent_ids)
+            awaited = _list_awaited(revisions, poll, absent_ids, missing_shares)
             if awaited is None:
                 return None
             awaited_agents.update(awaited)
@@ -121,6 +123,16 @@ class RequestLetters:
         for revisions in revisions_of_keys:
             certificates.update({agent.agent_id: agent.signing_certificate for agent in records.list_agents(revisions)})
         return agent_standing.find_lost_or_left(self.vault, certificates)
+
+    def _find_missing_shares(self, revisions_of_keys: Iterable[Sequence[Record]]) -> set[str]:
+        """Return the paths of the shares that the vault lacks. An escrow deposit has only those of one group."""
+        if not self.vault.is_local_database:  # a server does not show its shares to a restorer, and is no deposit
+            return set()
+        listed = set()
+        for revisions in revisions_of_keys:
+            for revision in revisions:
+                listed.update(_locate_share(agent) for group in revision.groups for agent in group.agents)
+        return listed - stored_shares.find(self.vault, listed)
 
     def store_replies(self, log: TaskLog) -> list[str]:
         """Store the replies to this request from the inbox, remove their files, and describe each unusable file."""
@@ -240,13 +252,20 @@ def _describe_sending(letters: Sequence[tuple[str, list[str]]], directory: str |
     return [*lines, f"Save the replies in {directory}/inbox."]
 
 
-def _list_awaited(revisions: Iterable[Record], poll: Poll, absent_ids: set[str]) -> list[RecordedAgent] | None:
+def _locate_share(agent: RecordedAgent) -> str:
+    return paths.share(agent.agent_id, agent.share)
+
+
+def _list_awaited(
+    revisions: Iterable[Record], poll: Poll, absent_ids: set[str], missing_shares: set[str]
+) -> list[RecordedAgent] | None:
     """Return the awaited agents of the groups that are closest to their quorum; None if no group can reach it."""
     awaited_by_missing: dict[int, list[RecordedAgent]] = {}
     for revision in revisions:
         for group in revision.groups:
             tally = count_votes(group, poll)
-            available = [agent for agent in tally.awaited if agent.agent_id not in absent_ids]
+            present = [agent for agent in tally.awaited if agent.agent_id not in absent_ids]
+            available = [agent for agent in present if _locate_share(agent) not in missing_shares]
             if len(available) >= tally.missing:
                 awaited_by_missing.setdefault(tally.missing, []).extend(available if tally.missing else ())
     return awaited_by_missing[min(awaited_by_missing)] if awaited_by_missing else None
