@@ -9,10 +9,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
-from ..module_utils._protocol.common import TaskResult
+from ..module_utils._base.errors import OptionError
+from ..module_utils._protocol.common import ErrorRow, TaskResult
 from ..modules.key_archive import ARGUMENT_SPEC
 from ..plugin_utils._ansible import guards, role_drift
 from ..plugin_utils._ansible.controller_task import ControllerTask
+from ..plugin_utils._ansible.failures import Failure
 from ..plugin_utils._ansible.lifecycle_action import LifecycleAction
 from ..plugin_utils._ansible.variable_scope import VariableScope
 from ..plugin_utils._custody.archive.vault_guard import VaultGuard
@@ -41,6 +43,33 @@ class ActionModule(LifecycleAction):
         return not self._only_warns
 
     def _run_and_catch_errors(self) -> TaskResult:
+        errors = self._take_refused_items()
+        result = self._archive_or_warn()
+        if not errors:
+            return result
+        failures = [Failure.of_keys(errors), Failure.find(result)]
+        joined = Failure.join([failure for failure in failures if failure])
+        return {**result, **joined.build_result()} if joined else result
+
+    def _take_refused_items(self) -> dict[str, ErrorRow]:
+        """Remove the role's items that have an unquoted name, so that they block no other key; return their errors."""
+        items = self._user_options.get("keys")
+        if not (self._user_options.get("_registers_declared") and isinstance(items, list)):
+            return {}
+        # Not at the top: the schema of keyops_keys is slow to load, and only the role needs it here.
+        from ..plugin_utils._items import refused_items
+
+        errors: dict[str, ErrorRow] = {}
+        accepted = []
+        for item in items:
+            if message := refused_items.explain_unquoted_names(item):
+                errors[item["key"]] = {"class": OptionError.__name__, "message": message}
+            else:
+                accepted.append(item)
+        self._user_options = {**self._user_options, "keys": accepted}
+        return errors
+
+    def _archive_or_warn(self) -> TaskResult:
         if not self._only_warns:
             return super()._run_and_catch_errors()
         self.only_reads_vault = True

@@ -7,8 +7,9 @@
 - An option is on the wrong side of ``request``. Only the short form has options of the CSR next to its ``purpose``.
 - YAML has read a name as a number or a boolean, because it lacks quotes.
 
-Provisioning and rotation fail such a key before they change it, and continue with the other keys. An item with
-``state: absent`` needs neither a CSR nor a name, so it is never refused. No message shows a secret.
+Provisioning and rotation fail such a key before they change it, and continue with the other keys. Archiving does so
+only for the names that it uses, and a recovery refuses none. An item with ``state: absent`` needs neither a CSR nor a
+name, so it is never refused. No message shows a secret.
 """
 
 from __future__ import annotations
@@ -24,6 +25,8 @@ from .declarations import Declaration
 KEY_OPTIONS = ("key", "usage", "passphrase", "pin")
 #: The options that only the CSR has.
 _REQUEST_OPTIONS = tuple(name for name, option in key_schema.OPTIONS.items() if option.consumers == ["csr"])
+#: The names that also matter to archiving and recovery.
+NAMES_OF_KEY = ("key_owner", "alias")
 _NAMES_OF_CSR = ("subject", "subject_alt_name")
 
 
@@ -49,11 +52,16 @@ def explain(item: Declaration) -> str:
     for name in KEY_OPTIONS:
         if name in request:
             reasons.append(f"request.{name}: it is an option of the key itself; set it only next to request")
-    for name in ("key_owner", "alias", *_NAMES_OF_CSR):
+    for name in (*NAMES_OF_KEY, *_NAMES_OF_CSR):
         reasons += _explain_unquoted(name, written.get(name))
     for name in _NAMES_OF_CSR:
         reasons += _explain_unquoted(f"request.{name}", request.get(name))
     return "; ".join(reasons)
+
+
+def explain_unquoted_names(options: Mapping[str, object]) -> str:
+    """Return the reasons to refuse the owner's name and the alias among these options, or an empty string."""
+    return "; ".join(reason for name in NAMES_OF_KEY for reason in _explain_unquoted(name, options.get(name)))
 
 
 def _find_outside(item: Declaration) -> list[str]:

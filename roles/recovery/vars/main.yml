@@ -19,4 +19,4 @@ __keyops_destinations: >-
   {{ __keyops_requested.results | default([])
      | keyops.lifecycle.recovery_places(__keyops_keys | keyops.lifecycle.key_options('key_recovery', keyops_issuer | default({})),
                                         keyops_former_host | default(inventory_hostname, true),
-                                        __keyops_keys | keyops.lifecycle.key_options('private_key'), __keyops_patterns) }}
+                                        __keyops_keys | rejectattr('match', 'defined') | list, __keyops_patterns) }}

@@ -54,6 +54,8 @@ _PATTERN_OPTIONS = {
     *("key", "match", "usage", "accept_declared_usage", "certificates", "key_owner", declarations.ROLE),
     *("passphrase", "owner", "group", "mode", "format", "alias"),
 }
+#: The modules that a recovery runs with the items of all keys.
+_RECOVERY_MODULES = ("lost_key_info", "key_recovery", "key_services")
 #: The maximum number of items whose mistakes one message names.
 _MAX_REPORTED_ITEMS = 10
 
@@ -187,8 +189,19 @@ def _select_items(
         if module in ("private_key", "csr"):
             _require_accepted(item)
         if _applies_to_module(item, module, warn):
-            selected.append(_build_module_item(item, module, consumed, issuer))
+            options = _build_module_item(item, module, consumed, issuer)
+            selected.append(_quote_names(options, warn) if module in _RECOVERY_MODULES else options)
     return selected
+
+
+def _quote_names(options: ModuleItem, warn: Warn) -> ModuleItem:
+    """Return an item with its unquoted names as text. A module would refuse its whole list, and recover no key."""
+    reasons = refused_items.explain_unquoted_names(options)
+    if not reasons:
+        return options
+    warn(f"keyops_keys: {options['key']}: {reasons}")
+    unquoted = [name for name in refused_items.NAMES_OF_KEY if isinstance(options.get(name), (int, float))]
+    return {**options, **{name: str(options[name]) for name in unquoted}}
 
 
 def check_option_names(item: Mapping[str, Any]) -> None:

@@ -24,3 +24,12 @@ def test_the_error_names_each_invalid_item(module: str) -> None:
 def test_an_empty_request_is_refused(module: str) -> None:
     with pytest.raises(FilterFailed, match="/a: request: must be a dictionary"):
         key_options([{"key": "/a", "request": None}], module, "self_signed")
+
+
+@pytest.mark.parametrize("module", ["lost_key_info", "key_recovery", "recovery_request", "key_services"])
+def test_a_refused_item_blocks_no_module_of_a_recovery(module: str) -> None:
+    odd = {"key": "/odd.key", "usage": "signature", "subject": "CN=a", "key_owner": 83}
+    items = key_options([odd, {"key": "/valid.key", "usage": "key_transport"}], module, None, True)
+
+    assert len(items) == 2
+    assert items[0].get("key_owner", "83") == "83"
