@@ -28,6 +28,7 @@ action_groups:
     - _check_wrapper
     - _sample_hosts
     - _validate_inventory
+    - _check_duty
     - _check_job
     - _require_reachable
     - _fail
@@ -87,6 +88,7 @@ action_groups:
     - vault_settings
   # The modules that take the option `vault`.
   vault:
+    - _check_duty
     - _run_errand
     - _people_keys
     - hsm_token

@@ -5,6 +5,7 @@
 # Check that the inventory's vault can be read with the current credential. Nothing is changed:
 #   ansible-playbook -i inventory keyops.lifecycle.check_vault
 # keyops_duty selects one of keyops_vault.logins; the default is archiver.
+# If it is set, the login must also have every right of that duty's policy.
 # The role schedule uses it to test each job. With --check, a vault that does not exist yet counts as empty.
 - name: Require any host within the limit
   ansible.builtin.import_playbook: imports/any_host.yml
@@ -35,6 +36,16 @@
           - key_id: "{{ '0' * 64 }}"
       run_once: true
       when: __keyops_has_vault | bool
+
+    - name: Compare the credential's rights with the duty's policy
+      keyops.lifecycle._check_duty:
+        vault: "{{ lookup('keyops.lifecycle.vault', __keyops_duty, hosts=__keyops_hosts_with_vault[:1]) }}"
+        duty: "{{ __keyops_duty }}"
+      run_once: true
+      when:
+        - __keyops_has_vault | bool
+        - keyops_duty | default('', true) | length > 0
+        - __keyops_job is not defined  # the role schedule only guesses the duty of a user's playbook
 
     - name: Find what a scheduled job cannot read
       keyops.lifecycle._check_job:

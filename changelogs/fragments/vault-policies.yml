@@ -5,8 +5,9 @@ breaking_changes:
     report that succeeds has seen everything that it depends on. Run the playbook ``vault`` once after the upgrade; it
     updates the policies, and existing logins stay valid. A policy of your own must grant what the role's policy for that
     duty grants. Only the rights to scan are optional. Every run that can write to the vault, such as ``audit``, needs
-    ``read`` on ``MOUNT/config``. A successful ``status`` or ``check_vault`` does not show that a policy is complete,
-    because each uses only some of its rights. ``audit`` requires the
+    ``read`` on ``MOUNT/config``. A successful ``status`` does not show that a policy is complete, because it uses only
+    some rights. ``check_vault`` with ``keyops_duty`` now fails if the credential lacks a right of that duty in the engine.
+    For that test, it needs ``update`` on ``sys/capabilities-self``, which the role's policies now grant. ``audit`` requires the
     auditor's login; with another one, it fails instead of reporting KL027.
 bugfixes:
   - >-

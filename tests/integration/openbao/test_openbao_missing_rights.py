@@ -70,3 +70,17 @@ def test_a_report_fails_if_a_missing_stanza_causes_a_refusal(
     for stanza, (outcome, refused) in results.items():
         is_unaffected = outcome.succeeded and refused <= refused_by_design
         assert is_unaffected or has_failed_with_remedy(outcome), stanza
+
+
+@pytest.mark.parametrize("duty", ["archiver", "restorer", "auditor", "migrator"])
+def test_check_vault_refuses_a_policy_that_lacks_a_path(fleet: ServerFleet, duty: str) -> None:
+    path = f"sys/policies/acl/keyops-{duty}"
+    complete = fleet.cluster.root("GET", path)["data"]["policy"]
+    fleet.succeed(duty, "check_vault", keyops_duty=duty)
+
+    for missing in ("keyops/config", "keyops/data/holds/*", "keyops/data/places/*", "sys/capabilities-self"):
+        fleet.cluster.root("PUT", path, {"policy": complete.replace(f'"{missing}"', '"unused"')})
+        outcome = fleet.play(duty, "check_vault", keyops_duty=duty)
+        fleet.cluster.root("PUT", path, {"policy": complete})
+        assert has_failed_with_remedy(outcome), missing
+        assert missing in outcome.message

@@ -279,6 +279,10 @@ class Vault(ABC):
         """Return warnings about the credential in use, such as its approaching expiry, one sentence each."""
         return []
 
+    def require_duty(self, duty: str) -> None:
+        """Raise VaultForbidden if the credential lacks a right of this duty. A vault without policies refuses none."""
+        return
+
     @abstractmethod
     def close(self) -> None:
         """Release all resources. Closing a vault twice is not an error."""

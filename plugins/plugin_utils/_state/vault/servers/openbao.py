@@ -30,7 +30,7 @@ from typing import Any
 
 from .....module_utils._base.errors import ArchiveExpires, NotAVault, VaultError, VaultForbidden, VaultReadOnly
 from ..contract import Paths, Vault
-from . import outages, scan, server_expiry, token_cache, turns
+from . import duty_rights, outages, scan, server_expiry, token_cache, turns
 from .content_cache import Entry
 from .login_errors import build_policy_error
 from .rare_objects import RareObjects
@@ -139,6 +139,10 @@ class OpenBaoVault(Vault):
         body = {"secret_id": options.login["secret_id"]}
         response = self._server.request("post", f"{approle}/secret-id/lookup", body)
         return server_expiry.list_secret_id_warnings(_get_response_data(response), approle)
+
+    def require_duty(self, duty: str) -> None:
+        """Raise VaultForbidden if the credential lacks a right that the role vault gives this duty in the engine."""
+        duty_rights.require(self._server, duty)
 
     def _check_engine(self) -> None:
         """Raise VaultError unless the configured path on the server is a KV version 2 (key-value) secrets engine.
