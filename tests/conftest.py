@@ -21,6 +21,8 @@ environment.enter()  # first, because Ansible and the prerequisites read the env
 
 from harness import deprecations_plugin, prerequisites_plugin, soak, tiers_plugin
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import messages
+
 
 def pytest_addoption(pluginmanager: pytest.PytestPluginManager) -> None:
     """Load the plugin that has an option."""
@@ -103,3 +105,17 @@ def pytest_collection_finish() -> None:
     """Look for garbage seldom, and not among the tests themselves: that took a twentieth of the time."""
     gc.freeze()
     gc.set_threshold(100_000, 50, 100)
+
+
+@pytest.fixture(scope="session", autouse=True)
+def _collect_messages_of_fixtures() -> Iterator[None]:
+    """Let shared fixtures run code that reports messages, as it does within a task."""
+    with messages.collect():
+        yield
+
+
+@pytest.fixture(name="reported", autouse=True)
+def _reported() -> Iterator[list[messages.Message]]:
+    """Provide the advice and the problems that code reports while the test calls it directly, or through ``story``."""
+    with messages.collect() as collector:
+        yield collector.reported

@@ -13,7 +13,7 @@ from ..module_utils._base.errors import OptionError
 from ..module_utils._protocol.common import TaskResult
 from ..module_utils._protocol.fleet_audit import Options
 from ..modules.fleet_audit import ARGUMENT_SPEC
-from ..plugin_utils._ansible import guards
+from ..plugin_utils._ansible import guards, task_messages
 from ..plugin_utils._ansible.ansible_internals import read_registered
 from ..plugin_utils._ansible.controller_task import ControllerTask
 from ..plugin_utils._ansible.lifecycle_action import LifecycleAction
@@ -33,6 +33,7 @@ class ActionModule(LifecycleAction):
 
     def _run_entry_file(self, task: ControllerTask[Options]) -> TaskResult:
         """Audit the results in the option ``gathered``, or in the variable of each host that ``gathered_as`` names."""
+        task_messages.require_not_from_facts(self._templar, self._variables)
         params = task.params.copy()
         params["gathered"] = self._gather(task.params)
         return run(replace(task, params=params))

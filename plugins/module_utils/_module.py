@@ -29,7 +29,17 @@ from typing import Any, Callable
 from ansible.module_utils.basic import AnsibleModule
 
 from . import _vault_match
-from ._base import fips, masking, option_specs, playbook_names, predictions, rejected_pins, remedy_rows, supported
+from ._base import (
+    fips,
+    masking,
+    messages,
+    option_specs,
+    playbook_names,
+    predictions,
+    rejected_pins,
+    remedy_rows,
+    supported,
+)
 from ._base.errors import AlgorithmUnavailable, AnsibleNotKnown, KeyopsError, explain_lack_of_memory, require_libraries
 from ._base.formats import canonical
 from ._base.formats.names import escape_bytes
@@ -102,15 +112,20 @@ def run_module(argument_spec: ArgumentSpec, flow: Callable[[HostTask[Any]], AnyF
     with (
         rejected_pins.remembered(json.loads(module.params["logins"] or "[]")) as verdicts,
         playbook_names.use(bool(module.params["_is_apply"])),
+        messages.collect(json.loads(module.params["_accepted"] or "[]")) as collector,
         selinux_labels.use_policy(find_type) as label_warnings,
         extended_attributes.collect_warnings() as attribute_warnings,
     ):
         outcome = run_flow(flow, task)
     for warning in [*label_warnings.values(), *attribute_warnings]:
         module.warn(escape_bytes(warning))
-    logins = {"logins": list(verdicts.values())} if verdicts else {}
+    for_action: dict[str, object] = {}
+    if verdicts:
+        for_action["logins"] = list(verdicts.values())
+    if collector.reported:
+        for_action["messages"] = _escape_file_names([vars(message) for message in collector.reported])
     if isinstance(outcome, dict):
-        return module.fail_json(invocation=invocation, **logins, **_escape_file_names(remedy_rows.attach(outcome)))
+        return module.fail_json(invocation=invocation, **for_action, **_escape_file_names(remedy_rows.attach(outcome)))
 
     warnings = supported.list_version_warnings("a host", supported.HOSTS)
     warnings.extend(outcome.warnings)
@@ -118,7 +133,7 @@ def run_module(argument_spec: ArgumentSpec, flow: Callable[[HostTask[Any]], AnyF
     for warning in warnings:
         module.warn(escape_bytes(warning))
     result = remedy_rows.attach(_build_module_result(module, outcome))
-    return module.exit_json(invocation=invocation, **logins, **result)
+    return module.exit_json(invocation=invocation, **for_action, **result)
 
 
 def fail_as_controller_only(argument_spec: ArgumentSpec) -> None:

@@ -33,6 +33,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._base import erro
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.usage import eligibility
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import key_schema
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.declaration import declared_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._messages.catalogue import entries
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._messages.catalogue.entry import Kind
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._oversight.audit import finding_kinds
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import kinds
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault import readme
@@ -69,6 +71,15 @@ def render_findings() -> str:
     """Return the table of the kinds of audit finding."""
     rows = ([kind.id, f"`{kind.slug}`", kind.severity, kind.title] for kind in finding_kinds.KINDS)
     return _render_table(["ID", "slug", "severity", "what"], rows)
+
+
+def render_messages() -> str:
+    """Return the table of the catalogue's messages."""
+    rows = []
+    for entry in entries.ENTRIES:
+        is_acceptable = entry.is_acceptable and entry.kind is not Kind.ADVICE
+        rows.append([f"`{entry.id}`", entry.kind.value, entry.title, entry.remedy, "yes" if is_acceptable else ""])
+    return _render_table(["ID", "kind", "what", "remedy", "can be accepted"], rows)
 
 
 def render_risks() -> str:
@@ -232,6 +243,7 @@ ROLES = sorted(path.parents[1].name for path in CHECKOUT.glob("roles/*/meta/argu
 TABLES: dict[tuple[str, str], Callable[[], str]] = {
     ("docs/reference/usage.md", "refusals"): render_refusals,
     ("docs/reference/audit.md", "findings"): render_findings,
+    ("docs/reference/messages.md", "messages"): render_messages,
     ("docs/threat-model.md", "risks"): render_risks,
     ("docs/reference/errors.md", "errors"): render_errors,
     ("docs/reference/policy.md", "checks"): render_policy_checks,

@@ -171,6 +171,7 @@ STEP = {
     "standalone": {"type": "bool"},
     "logins": {"type": "str"},
     "_is_apply": {"type": "bool"},
+    "_accepted": {"type": "str"},
 }
 
 #: The location and passphrase of a key.

@@ -20,6 +20,7 @@
    No call uses one that has missed a deadline in the play (silent_hsms.py).
 9. No call repeats a PIN that a token has rejected in this run (run_logins.py).
 10. A failure is noted for the closing summary, unless ``no_log`` hides it (failure_notes.py).
+11. Advice becomes a warning of the task, and a problem fails the run at its end (task_messages.py).
 """
 
 from __future__ import annotations
@@ -37,7 +38,15 @@ from typing import TYPE_CHECKING, Any, ClassVar, Protocol
 from ansible import constants as C
 from ansible.errors import AnsibleConnectionFailure, AnsibleError
 
-from ...module_utils._base import masking, mistaken_secrets, option_specs, playbook_names, remedy_rows, supported
+from ...module_utils._base import (
+    masking,
+    messages,
+    mistaken_secrets,
+    option_specs,
+    playbook_names,
+    remedy_rows,
+    supported,
+)
 from ...module_utils._base.errors import (
     AnsibleNotKnown,
     DigestMismatch,
@@ -79,8 +88,10 @@ from . import (
     role_drift,
     run_heads,
     run_logins,
+    run_problems,
     shared_hsms,
     silent_hsms,
+    task_messages,
     unreadable_lists,
     validation,
     variable_names,
@@ -109,6 +120,8 @@ HostUnreachable = AnsibleConnectionFailure
 CallFailed = AnsibleError
 
 _imports = worker_imports.WorkerImports([*worker_imports.list_modules(), *LATE_IMPORTS])
+
+run_problems.fail_at_exit()
 
 
 class Guard(Protocol):
@@ -239,7 +252,7 @@ class LifecycleAction(ModuleRunner):
 
     def _run_and_note_failure(self) -> TaskResult:
         with self._share_host_process(), self._share_vault_waits():
-            result = self._run_and_catch_errors()
+            result = task_messages.run(self._templar, self._variables, self._run_and_catch_errors)
         if result.get("failed") and not (self.is_called or self._hides_result or self._ignores_failure):
             is_for_all = self._runs_once and self._is_in_lockstep()
             host = failure_notes.ALL_HOSTS if is_for_all else str(self._variables.get("inventory_hostname"))
@@ -455,6 +468,8 @@ class LifecycleAction(ModuleRunner):
             arguments["standalone"] = True
         if playbook_names.is_apply():
             arguments["_is_apply"] = True
+        if messages.list_accepted():
+            arguments["_accepted"] = json.dumps(messages.list_accepted())
         send = partial(self._send_arguments, module, arguments)
         host = self._get_target_host()
         used_hsms = silent_hsms.find_used(self._shared_keys, arguments, relay)
@@ -465,6 +480,7 @@ class LifecycleAction(ModuleRunner):
             if not self.fails_if_unreachable:
                 raise
             result = {"msg": self._explain_unreachable(error), "error_class": "HostError"}
+        task_messages.report_from_host(result.pop("messages", []))
         host_remedies.offer_again(result.pop("remedies", None))
         if result.get("failed") or "digest" not in result:
             result.pop("results", None)

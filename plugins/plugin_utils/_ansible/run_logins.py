@@ -53,6 +53,16 @@ class RunMemory:
             self._descriptor = os.dup(file.fileno())
         fcntl.fcntl(self._descriptor, fcntl.F_SETFL, os.O_APPEND)
         self._lost_note = mmap.mmap(-1, 1)  # the workers share it, and it needs no disk space
+        self._problem = mmap.mmap(-1, 1)
+
+    @property
+    def has_problem(self) -> bool:
+        """Whether any worker has called ``report_problem``."""
+        return bool(self._problem[0])
+
+    def report_problem(self) -> None:
+        """Let the run fail at its end (run_problems.py), even if the disk has no room for the problem's text."""
+        self._problem[0] = 1
 
     @property
     def has_lost_note(self) -> bool:

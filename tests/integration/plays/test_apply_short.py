@@ -47,3 +47,19 @@ def test_two_calls_replace_the_due_key_and_warn_last_of_a_key_without_an_item(tm
     undeclared = re.compile(r"(\w+)\.key was provisioned but is not in keyops_keys")
     assert undeclared.findall(during_play) == []
     assert undeclared.findall(after_play) == ["forgotten"]
+
+
+def test_a_problem_fails_no_task_but_the_run(tmp_path):
+    project = Project(tmp_path)
+    project.variables["keyops_audit_accepted"] = "everything"
+    item = {"key": f"{project.keys}/www.key", "purpose": "tls_server", "names": ["www.example.com"]}
+    call = {"ansible.builtin.include_role": {"name": "keyops.lifecycle.apply"}}
+    call["vars"] = {"keyops_keys": [{**item, "issuer": "self_signed"}]}
+
+    played = project.play(tasks=[call, {"ansible.builtin.debug": {"msg": "a later task"}}])
+
+    during_play, _recap, after_play = played.text.partition("PLAY RECAP")
+    assert played.status == 2
+    assert "a later task" in during_play and "failed=0" in after_play
+    assert after_play.count("keyops_audit_accepted: it must be a list. (invalid-acceptance)") == 1
+    assert (project.keys / "www.pem").exists()

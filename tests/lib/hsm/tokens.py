@@ -26,6 +26,7 @@ from pathlib import Path
 
 from harness import prerequisites
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import messages
 from hsm import token_process
 
 SOFTHSM = "/usr/lib/softhsm/libsofthsm2.so"
@@ -58,10 +59,12 @@ if asked["now"]:
     times = importlib.import_module(base + "_base.formats.times")
     times.now = lambda: times.parse(asked["now"])
 try:
-    done = importlib.import_module(asked["flow"]).run(tasks.HostTask(*asked["task"]))
+    with tasks.messages.collect(asked["accepted"]) as collector:
+        done = importlib.import_module(asked["flow"]).run(tasks.HostTask(*asked["task"]))
     answer = done.__dict__
 except errors.KeyopsError as error:
     answer = {"error_class": type(error).__name__, "msg": str(error)}
+answer["messages"] = [vars(message) for message in collector.reported]
 print(json.dumps(answer))
 """
 
@@ -111,7 +114,10 @@ class Store:
             task: The module's options, the check mode flag, the step's name, and the data from the controller.
             now: The time at which that process's clock stands; empty for the real one.
         """
-        return self.python(_STEP, flow=flow, task=task, now=now)
+        answer = self.python(_STEP, flow=flow, task=task, now=now, accepted=messages.list_accepted())
+        for members in answer.pop("messages"):
+            messages.report(messages.Message(**members))
+        return answer
 
     def python(self, code: str, **inputs: object) -> dict:
         """Run code in a separate process with ``inputs`` as JSON on standard input, and parse its JSON output."""

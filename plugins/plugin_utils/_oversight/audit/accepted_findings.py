@@ -5,30 +5,22 @@
 """Read the option ``accepted``, and match its acceptances to findings.
 
 An acceptance has a reason and an expiry date, after which it has no effect. It names a kind of finding (by ID or slug)
-and restricts it by host, location, key ID or fingerprint; the location may contain wildcards. An acceptance of a whole
-kind is rejected, and so is one for more than a year: both would cover findings that have not been reviewed yet.
+and restricts it by host, location, key ID or fingerprint; the location may contain wildcards.
 """
 
 from __future__ import annotations
 
 import datetime
 import fnmatch
-import re
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import TypedDict
 
 from ....module_utils._base.errors import OptionError
 from ....module_utils._protocol.fleet_audit import AcceptedItem
+from ..._messages import acceptance_terms
+from ..._messages.catalogue import entries
 from . import finding_kinds
 from .fleet_facts import Finding
-
-_MAX_DURATION = datetime.timedelta(days=366)
-#: The wildcard characters in a location pattern.
-_WILDCARD = re.compile(r"[*?\[]")
-#: The prefix that must precede the first wildcard: a complete directory name, or the token.
-_LITERAL_PREFIX = re.compile(r"(?:/?[^/*?\[]+/|pkcs11:[^;*?\[]+;)")
-_DATE = re.compile(r"[0-9]{4}-[0-9]{2}-[0-9]{2}")
 
 
 @dataclass(frozen=True)
@@ -67,22 +59,17 @@ class AcceptanceMatch:
     is_expired: bool
 
 
-class _Scope(TypedDict):
-    """The members that restrict an acceptance to some findings of its kind."""
-
-    host: str | None
-    place: str | None
-    key_id: str | None
-    fingerprint: str | None
-
-
 def read_acceptances(options: Sequence[AcceptedItem], today: datetime.date) -> list[Acceptance]:
     """Validate and parse the option ``accepted``, which lists the audit findings that the operator tolerates.
 
     Raises:
         OptionError: An item is invalid. The message names the item and the mistake.
     """
-    return [_read_acceptance(item, f"accepted[{index}]", today) for index, item in enumerate(options)]
+    acceptances = []
+    for index, item in enumerate(options):
+        if item["id"] not in entries.BY_ID:  # the tasks that report those messages honour them
+            acceptances.append(_read_acceptance(item, f"accepted[{index}]", today))
+    return acceptances
 
 
 def _read_acceptance(item: AcceptedItem, option_name: str, today: datetime.date) -> Acceptance:
@@ -91,67 +78,14 @@ def _read_acceptance(item: AcceptedItem, option_name: str, today: datetime.date)
     kind = finding_kinds.BY_NAME.get(kind_name)
     if kind is None:
         raise OptionError(
-            f"{option_name}.id: {kind_name!r} is not a known finding ID; docs/reference/audit.md lists them"
+            f"{option_name}.id: {kind_name!r} is not a known finding ID; docs/reference/audit.md lists them, and "
+            "docs/reference/messages.md those of problems and refusals"
         )
 
-    reason = str(item["reason"])
-    if not reason.strip():
-        raise OptionError(f"{option_name}.reason: say why the finding is accepted")
-
-    expires = _read_expiry_date(item, option_name, today)
-    scope = _read_scope(item, option_name)
+    reason = acceptance_terms.read_reason(item, option_name)
+    expires = acceptance_terms.read_expiry_date(item, option_name, today)
+    scope = acceptance_terms.read_scope(item, option_name)
     return Acceptance(kind=kind, reason=reason, expires=expires, **scope)
-
-
-def _read_scope(item: AcceptedItem, option_name: str) -> _Scope:
-    """Return the host, location, key ID and fingerprint for which the operator tolerates a kind of audit finding.
-
-    Raises:
-        OptionError: The item would cover too many findings.
-    """
-    scope = _Scope(
-        host=_read_optional_text(item.get("host")),
-        place=_read_optional_text(item.get("place")),
-        key_id=_read_optional_text(item.get("key_id")),
-        fingerprint=_read_optional_text(item.get("fingerprint")),
-    )
-    if not any(scope.values()):
-        raise OptionError(
-            f"{option_name}: specify host, place, key_id or fingerprint; a finding ID cannot be accepted everywhere"
-        )
-
-    pattern = scope["place"] or ""
-    has_only_pattern = not (scope["host"] or scope["key_id"] or scope["fingerprint"])
-    if has_only_pattern and _WILDCARD.search(pattern) and not _LITERAL_PREFIX.match(pattern):
-        raise OptionError(
-            f"{option_name}.place: {pattern!r} is too broad for all hosts; begin it with a complete directory name, "
-            "such as /srv/*, or add host, key_id or fingerprint"
-        )
-    return scope
-
-
-def _read_optional_text(value: object) -> str | None:
-    """Convert a value to a string, unless it is None."""
-    if value is None:
-        return None
-    return str(value)
-
-
-def _read_expiry_date(item: AcceptedItem, option_name: str, today: datetime.date) -> datetime.date:
-    """Return the last day on which an audit finding is tolerated; raise OptionError if it is more than a year away."""
-    text = str(item["expires"])
-    try:
-        if not _DATE.fullmatch(text):
-            raise ValueError(text)
-        expires = datetime.date.fromisoformat(text)
-    except ValueError as error:
-        raise OptionError(f"{option_name}.expires: give the last day as YYYY-MM-DD") from error
-
-    if expires > today + _MAX_DURATION:
-        raise OptionError(
-            f"{option_name}.expires: a finding can be accepted for at most one year; choose an earlier date"
-        )
-    return expires
 
 
 def match_acceptances(

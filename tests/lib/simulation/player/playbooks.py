@@ -18,7 +18,7 @@ from unittest import mock
 import jinja2
 from ansible import constants
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import late_warnings, run_logins
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import late_warnings, run_logins, run_problems
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.plugin_errors import FilterFailed, LookupFailed
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._oversight.report import roll_call
 from simulation.player import modules, project
@@ -54,6 +54,7 @@ def play(site: Site, run: Run) -> Outcome:
     ):
         goes_on = player.run_playbook(own_playbook or _PLAYBOOKS / f"{run.playbook}.yml", {})
         late_warnings.display(player.warn)
+        player.fail_for(run_problems.read())
     return replace(player.build_outcome(), allows_later_plays=goes_on)
 
 
@@ -186,8 +187,17 @@ class _Player:
         self._outcome.screen += json.dumps(warning)
         self._outcome.warnings.append(warning)
 
+    def fail_for(self, problems: list[run_problems.Problem]) -> None:
+        """Show the problems that fail the run when Ansible ends."""
+        self._outcome.problems = problems
+        for problem in problems:
+            self._outcome.screen += json.dumps(problem.text)
+            self._outcome.remedies += [{**remedy, "from": problem.host} for remedy in problem.remedies]
+
     def build_outcome(self) -> Outcome:
         failures = [{"host": host, **result} for host, result in self._failures.items()]
+        for problem in self._outcome.problems:
+            failures.append({"host": problem.host, "failed": True, "msg": problem.text, "remedies": problem.remedies})
         return replace(self._outcome, succeeded=not failures, failures=failures, output="\n".join(self._output))
 
     def run_playbook(self, path: Path, variables: dict) -> bool:

@@ -97,7 +97,8 @@ class Outcome:
     Attributes:
         changed: Whether a task has reported a change.
         allows_later_plays: Whether Ansible would go on with the plays of a playbook that has imported this one.
-        failures: The results of the tasks that have ended the run for a host.
+        failures: The results of the tasks that have ended the run for a host, and one for each problem.
+        problems: What fails the run when Ansible ends, although no task has failed for it.
         remedies: The remedies that tasks have returned, each with the task's host in ``from``.
         output: The results of all tasks as text.
         screen: The part of it that is shown without ``-v``: messages and warnings.
@@ -110,6 +111,7 @@ class Outcome:
     was_killed: bool = False
     allows_later_plays: bool = True
     failures: list[dict] = field(default_factory=list)
+    problems: list = field(default_factory=list)
     remedies: list[dict] = field(default_factory=list)
     output: str = ""
     screen: str = ""

@@ -1,0 +1,119 @@
+# Copyright: keyops.lifecycle contributors
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Report advice and problems, and refuse steps, on the controller or on a host (ADR 0052).
+
+Every message has an entry in plugin_utils/_messages/catalogue/, which decides its kind. A task or a call on a host
+collects what its code reports, so a message cannot be lost or reworded on its way to the user.
+
+``keyops_audit_accepted`` is honoured here and nowhere else. The controller has validated its entries, and has left
+out those that have expired or are for another host.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import fnmatch
+import json
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field
+from typing import TypedDict
+
+from .errors import KeyopsError
+
+
+@dataclass(frozen=True)
+class Message:
+    """One occurrence of an entry of the catalogue. It contains no secret.
+
+    Attributes:
+        id: The entry's ID, always written as a literal.
+        cause: One or two sentences that name the key or file.
+        remedy: The one step that ends it, with its command if there is one.
+        place: The key, file or person's ID that an acceptance names. A URI must be without its query.
+    """
+
+    id: str
+    cause: str
+    remedy: str
+    place: str = ""
+    key_id: str = ""
+
+    def format(self) -> str:
+        """Return the cause and the remedy, on separate lines."""
+        return f"{self.cause.removesuffix('.')}.\n{self.remedy}"
+
+
+class Accepted(TypedDict):
+    """An entry of ``keyops_audit_accepted`` that applies to the task's host today. An empty member matches all."""
+
+    id: str
+    place: str
+    key_id: str
+
+
+@dataclass
+class Collector:
+    """The messages of one task, or of one call on a host."""
+
+    accepted: Sequence[Accepted] = ()
+    reported: list[Message] = field(default_factory=list)
+
+
+_collectors: list[Collector] = []
+
+
+@contextlib.contextmanager
+def collect(accepted: Sequence[Accepted] = ()) -> Iterator[Collector]:
+    """Collect the messages of a block. Only an action and a module do that."""
+    collector = Collector(accepted)
+    _collectors.append(collector)
+    try:
+        yield collector
+    finally:
+        _collectors.pop()
+
+
+def list_accepted() -> Sequence[Accepted]:
+    """Return the acceptances of the present task."""
+    return _collectors[-1].accepted
+
+
+def is_accepted(message: Message) -> bool:
+    """Return whether the operator has accepted a problem, or the step that a refusal would stop."""
+    return any(_covers(entry, message) for entry in list_accepted())
+
+
+def report(message: Message) -> None:
+    """Report advice, which becomes a warning, or a problem, which fails the run at its end unless it is accepted."""
+    if not is_accepted(message):
+        _collectors[-1].reported.append(message)
+
+
+def refuse(message: Message, error_class: type[KeyopsError]) -> None:
+    """Raise an error that shows how to accept the step, unless the operator has done so.
+
+    A refusal that cannot be accepted is ``raise error_class(message.format())``.
+    """
+    if not is_accepted(message):
+        raise error_class(f"{message.format()}\n{explain_acceptance(message)}")
+
+
+def explain_acceptance(message: Message, host: str = "") -> str:
+    """Return the sentence with the entry of ``keyops_audit_accepted`` that covers a message."""
+    names = {"host": host, "place": message.place} if message.place else {"host": host, "key_id": message.key_id}
+    scope = ", ".join(f"{name}: {_quote(value)}" for name, value in names.items() if value)
+    entry = f"{{id: {message.id}, {scope}, reason: WHY, expires: YYYY-MM-DD}}"
+    return f"To accept this, add to keyops_audit_accepted: {entry}"
+
+
+def _quote(text: str) -> str:
+    """Return a YAML scalar. A host may have chosen the text, so Ansible must not evaluate it."""
+    quoted = json.dumps(text)
+    return f"!unsafe {quoted}" if "{" in text else quoted
+
+
+def _covers(entry: Accepted, message: Message) -> bool:
+    if entry["id"] != message.id or entry["key_id"] not in ("", message.key_id):
+        return False
+    return entry["place"] in ("", message.place) or fnmatch.fnmatchcase(message.place, entry["place"])
