@@ -19,7 +19,7 @@ from functools import partial
 from ..module_utils._protocol._finish_run import Options
 from ..module_utils._protocol.common import TaskResult
 from ..modules._finish_run import ARGUMENT_SPEC
-from ..plugin_utils._ansible import guards
+from ..plugin_utils._ansible import guards, run_problems
 from ..plugin_utils._ansible.ansible_internals import evaluate
 from ..plugin_utils._ansible.controller_task import ControllerTask
 from ..plugin_utils._lifecycle.batches import timetable
@@ -108,6 +108,7 @@ class ActionModule(InventoryAction):
         read_variable = partial(evaluate, self._templar, self._variables)
         job = job_result.read(playbook, hosts, own, read_variable)
         job.add_unfinished(hosts)
+        job.add_problems(run_problems.read())
         job.add_postponed(planned.postponed_hosts)
         return job_artifact.finish(job, is_part)
 

@@ -52,6 +52,7 @@ from typing import Any
 
 from ansible.plugins.callback import CallbackBase
 
+from ..plugin_utils._ansible import run_problems
 from ..plugin_utils._ansible.ansible_internals import get_callback_host, unpack_callback_result
 from ..plugin_utils._ansible.apply_statistics import APPLY, ApplyStatistics
 from ..plugin_utils._ansible.job_statistics import Statistics, name_counted_module
@@ -139,6 +140,8 @@ class CallbackModule(CallbackBase):
         """Record the failed and unreachable hosts at the end of the playbook."""
         self._progress.end_batch()
         self._statistics.finish(stats.failures, stats.dark)
+        for problem in run_problems.read():
+            self._statistics.take_problem(problem.host, problem.place)
         self._write_statistics()
 
     def _record_failure(self, result: Any) -> None:

@@ -80,6 +80,12 @@ class Statistics:
             self.failed_hosts.append(host)
             self.hosts["unreachable" if is_unreachable else "failed"] += 1
 
+    def take_problem(self, host: str, place: str) -> None:
+        """Record a problem, which fails the run although no task has failed for it. Call this after ``finish``."""
+        self.take_failure(host)
+        if place:
+            self._update_failed_keys(host, [place])
+
     def finish(self, failures: Mapping[str, int], unreachable: Mapping[str, int]) -> None:
         """Record Ansible's final counts of failed tasks by host. They leave out the failures that were rescued."""
         failed_hosts = {host for host, count in failures.items() if count}

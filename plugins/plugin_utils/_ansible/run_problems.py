@@ -34,6 +34,7 @@ class Problem:
     """A problem of one host.
 
     Attributes:
+        place: The key or file that it is about; empty for a whole host.
         lines: The cause and the remedy.
         acceptance: The sentence with the entry that would accept it; empty if none can.
         remedies: The remedy in the form that a program can follow.
@@ -41,6 +42,7 @@ class Problem:
 
     host: str
     id: str
+    place: str
     lines: list[str]
     acceptance: str
     remedies: list[remedy_rows.Remedy]
@@ -56,6 +58,7 @@ def add(host: str, message: messages.Message, is_acceptable: bool) -> None:
     problem = Problem(
         host=host,
         id=message.id,
+        place=message.place,
         lines=[escape_controls(line) for line in message.format().splitlines()],
         acceptance=messages.explain_acceptance(message, host) if is_acceptable else "",
         remedies=remedy_rows.find([message.remedy]),

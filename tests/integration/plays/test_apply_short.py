@@ -4,6 +4,7 @@
 
 """One short play with the role apply, for every version of ansible-core. ``KEYOPS_VENV`` selects the version."""
 
+import json
 import re
 
 import pytest
@@ -63,3 +64,20 @@ def test_a_problem_fails_no_task_but_the_run(tmp_path):
     assert "a later task" in during_play and "failed=0" in after_play
     assert after_play.count("keyops_audit_accepted: it must be a list. (invalid-acceptance)") == 1
     assert (project.keys / "www.pem").exists()
+
+
+def test_the_summary_the_result_and_a_jobs_statistics_show_a_problem(tmp_path):
+    project = Project(tmp_path)
+    item = {"key": f"{project.keys}/www.key", "purpose": "tls_server", "names": ["www.example.com"]}
+    project.variables.update(keyops_audit_accepted="everything", keyops_keys=[item], keyops_issuer="self_signed")
+    project.environment.update(
+        ANSIBLE_SHOW_CUSTOM_STATS="true",
+        ANSIBLE_CALLBACKS_ENABLED="keyops.lifecycle.job_statistics",
+        KEYOPS_JOB_STATISTICS=str(tmp_path / "statistics.json"),
+    )
+
+    output = project.run("apply").require_failure()
+
+    assert "PROBLEM(S), listed after the recap" in output
+    assert '"error_class": "invalid-acceptance"' in output and '"outcome": "failed"' in output
+    assert "web1" in json.loads((tmp_path / "statistics.json").read_text())["failed_hosts"]

@@ -21,6 +21,7 @@ from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._pki.statements.codec import Head
 from ....module_utils._protocol.archive_status import Status
 from ..._ansible.failures import Failure
+from ..._ansible.run_problems import Problem
 from ..audit.finding_kinds import HOST_NOT_AUDITED, SEVERITIES
 from ..status import screen
 from ..status.volume_states import FAILING
@@ -83,6 +84,12 @@ class JobResult:
             if message := verdict.describe_unfinished([host]):
                 self.outcome = "failed"
                 self.failures.append((host.name, Failure(message, HostError.__name__)))
+
+    def add_problems(self, problems: Iterable[Problem]) -> None:
+        """Count the playbook as failed for the problems that will fail the run when Ansible ends."""
+        for problem in problems:
+            self.outcome = "failed"
+            self.failures.append((problem.host, Failure(" ".join(problem.lines), problem.id, problem.place)))
 
     def export(self, head: Head | None) -> dict[str, object]:
         """Return the value of ``keyops_result``."""

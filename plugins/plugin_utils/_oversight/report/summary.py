@@ -15,6 +15,7 @@ from dataclasses import replace
 
 from ....module_utils._base.errors import KeyLost, QuorumNotReached
 from ....module_utils._base.formats.names import escape_controls, join_first
+from ..._ansible import run_problems
 from ..._ansible.failures import Failure
 from . import archive_totals, causes, failure_lines, unreachable_hosts, verdict
 from .key_outcomes import KeyOutcome, Subject, read_outcomes
@@ -59,6 +60,10 @@ def format_summary(
         lines.append(describe_postponed(postponed))
     if unreachable:
         lines.append(unreachable_hosts.format_line(unreachable))
+    problems = run_problems.read()
+    if problems:
+        hosts_with_problems = join_first(sorted({problem.host for problem in problems}), _MAX_NAMED_ALIKE)
+        lines.append(escape_controls(f"{hosts_with_problems}: {len(problems)} PROBLEM(S), listed after the recap."))
     next_step = _find_next_step(hosts, keys, check_mode)
     if next_step:
         lines.append(escape_controls(f"Next: {next_step}."))
