@@ -31,7 +31,7 @@ from keyops_agent import (
 from keyops_agent.answering import ReceivedLetter
 from keyops_agent.dialogue import print_lines
 from keyops_agent.directory import AgentDirectory
-from keyops_agent.questions import OFFICER, Question, read_question
+from keyops_agent.questions import Question, read_question
 
 
 @dataclass(frozen=True)
@@ -98,21 +98,6 @@ def _confirm_exposure(questions: Sequence[Question]) -> bool:
     return False
 
 
-def _choose_codes(question: Question) -> Sequence[tuple[str, str]]:
-    """Return the codes to prompt for, and warn if the officer's code is left out."""
-    if not question.succession_digest:
-        return question.codes
-    if dialogue.is_input_typed():
-        return [(OFFICER, question.succession_digest), *question.codes]
-
-    # Piped input has no line for this code (docs/reference/keyops-agent.md).
-    print_lines(
-        "Warning: the input is not a terminal, so the officer's code is not checked, and nothing proves that the "
-        "officer asks for this. Leave that code out of piped answers. To check it, answer this letter in a terminal."
-    )
-    return question.codes
-
-
 def _require_codes(codes: Sequence[tuple[str, str]]) -> None:
     """Explain whom to call and how to refuse, and prompt for each of a letter's codes."""
     if not codes:
@@ -175,7 +160,7 @@ class _Session:
         question = read_question(self.received.vault, self.received.letter)
         _print_summary(self.agent_dir, question.lines, self.letter_arguments)
         self._require_answerable(self.received, question)
-        options = self._obtain_consent([question], _choose_codes(question))
+        options = self._obtain_consent([question], question.codes)
         return self._report(self.received, self._perform(self.received, question, options))
 
     def agree_to_joint(self) -> list[Answer]:

@@ -75,11 +75,6 @@ def is_terminal() -> bool:
     return all(stream is not None and stream.isatty() for stream in (sys.stdin, sys.stdout))
 
 
-def is_input_typed() -> bool:
-    """Return whether the input is a terminal, even if the output is redirected."""
-    return sys.stdin is not None and sys.stdin.isatty()
-
-
 def print_lines(*lines: str) -> None:
     """Print lines with their control characters escaped, and cut overlong lines."""
     for line in lines:

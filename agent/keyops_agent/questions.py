@@ -107,8 +107,6 @@ class Question:
         requester_id: The ID of the key that signed the request, if there is one. Its owner cannot approve.
         exposes_token_key: Whether a key from a hardware token would be recovered into a file or through memory.
         needs_allow_file: Whether that is true of every key, so that nothing can be approved without --allow-file.
-        succession_digest: In a handover or repair, the digest that the officer's code must match. It is not in
-            ``codes``, because piped input has no line for it.
     """
 
     module: str
@@ -118,7 +116,6 @@ class Question:
     requester_id: str = ""
     exposes_token_key: bool = False
     needs_allow_file: bool = False
-    succession_digest: str = ""
 
 
 def read_question(vault: Vault, letter: Letter) -> Question:
@@ -398,9 +395,9 @@ def _build_succession_question(vault: Vault, step: Step, own_id: str) -> Questio
             f"{successor.name} can then approve in your place. Keep your keys until the officer says it is complete.",
         ]
         handover_options = share_handover.SuccessorOptions(successor=successor_option)
-        codes = _list_agent_codes([successor], own_id)
         digest = spoken_code.hash_succession(predecessor_id, successor.agent_id, signer_id, None)
-        return Question("share_handover", handover_options, lines, codes, succession_digest=digest)
+        codes = [(OFFICER, digest), *_list_agent_codes([successor], own_id)]
+        return Question("share_handover", handover_options, lines, codes)
 
     recipient = affected.get_agent(step.recipient_id)
     lines = [
@@ -418,9 +415,9 @@ def _build_succession_question(vault: Vault, step: Step, own_id: str) -> Questio
         minimum_threshold=1,
         old_group_id=step.old_group_id,
     )
-    codes = _list_agent_codes([recipient, successor], own_id)
     digest = spoken_code.hash_succession(predecessor_id, successor.agent_id, signer_id, recipient.agent_id)
-    return Question("share_repair", repair_options, lines, codes, succession_digest=digest)
+    codes = [(OFFICER, digest), *_list_agent_codes([recipient, successor], own_id)]
+    return Question("share_repair", repair_options, lines, codes)
 
 
 def _build_resharing_question(vault: Vault, step: Step, own_id: str) -> Question:

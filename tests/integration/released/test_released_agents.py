@@ -93,7 +93,7 @@ def test_pending_letters_repair_the_share_of_an_ml_kem_key(load: Load) -> None:
     firm = read_firm(old)
     officer = Officer(firm)
     officer.codes = old.facts["codes"]
-    officer.is_typed = False  # the release has printed no code for the officer
+    officer.run()  # prints the officer's code, which the release did not
     for letter in old.facts["letters"]:
         officer.reply(letter)
     result = officer.run()

@@ -33,7 +33,6 @@ class Agents:
         self.officers_code = ""
         self.own_codes: dict[str, str] = {}
         monkeypatch.setattr(dialogue, "ask", self._type_answer)
-        monkeypatch.setattr(dialogue, "is_input_typed", lambda: True)
 
     def _type_answer(self, question: str, is_secret: bool = False) -> str:
         if is_secret:

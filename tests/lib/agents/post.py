@@ -29,7 +29,6 @@ class Post:
         extra: Further options of the recovery group ``office``.
         codes: The authentication codes that the officer and the requester read out, by the name in the prompt.
         printed_codes: All codes that the module has shown to the officer.
-        is_typed: Whether the agents type at a terminal. Otherwise, a script pipes their answers.
         outputs: The output of each run of the agent command.
         desk: The directory in which the agents write their replies.
     """
@@ -40,7 +39,6 @@ class Post:
         self.extra = {}
         self.codes = {}
         self.printed_codes = set()
-        self.is_typed = True
         self.outputs = []
         letters = firm.path.parent / "letters"
         self.inbox = letters / "inbox"
@@ -107,7 +105,6 @@ class Post:
         with (
             mock.patch.object(dialogue, "ask", ask),
             mock.patch.object(dialogue, "require_code", choose_and_require_code),
-            mock.patch.object(dialogue, "is_input_typed", lambda: self.is_typed),
             mock.patch.object(directory, "list_agent_directories", lambda _chosen: found),
         ):
             argv = ["answer", *map(str, files), "--output", str(output), *arguments]

@@ -14,7 +14,7 @@ import pytest
 from agents.post import code_of
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import OptionError, RecoveryGroupError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import paths, record
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import paths, record, spoken_code
 from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.key_access.key_files import read_private_key
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.statements.decision_statement import Target
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.statements.letter_statement import (
@@ -85,7 +85,9 @@ def test_other_keys_under_the_name_of_the_recipient(firm, post):
 
     forged = forge(post, post.letter_for("ben"), change, recipient_id=otto.key_ids[0])
     assert_refused(post.answer(forged), "the officer")
-    post.is_typed = False
+    lost, successor = (directory.read(firm.people[name].folder).key_ids for name in ("carl", "emil"))
+    digest = spoken_code.hash_succession(lost[0], successor[0], successor[1], otto.key_ids[0])
+    post.printed_codes.add(spoken_code.format_code(digest))  # the officer is deceived too
     assert_refused(post.answer(forged), "anna")
 
 

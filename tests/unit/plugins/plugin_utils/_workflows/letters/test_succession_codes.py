@@ -7,16 +7,14 @@
 from __future__ import annotations
 
 import hashlib
-import os
 import re
-import sys
 
 from agents.post import code_of
 from click.testing import CliRunner
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import spoken_code
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.recovery_agents import format_codes
-from keyops_agent import cli, dialogue, directory
+from keyops_agent import cli, directory
 
 
 def derive_code(firm, predecessor, successor, recipient=None):
@@ -59,20 +57,17 @@ def test_the_helper_and_the_recipient_of_a_repair_need_the_code(firm, post):
         assert code not in post.outputs[-1]
 
 
-def test_a_script_pipes_only_the_agents_codes_and_is_warned(firm, post):
+def test_a_script_must_pipe_the_officers_code_too(firm, post):
     firm.replace("office", "anna", "emil")
-    command = ["answer", *post.letter_for("anna"), "--dir", str(firm.people["anna"].folder)]
-    result = CliRunner().invoke(cli.main, command, f"{code_of(firm.people['emil'])}\n")
-    assert result.exit_code == 0, result.output
-    assert "the officer's code is not checked" in result.output.partition("Code from")[0]
+    command = ["answer", *post.letter_for("anna"), "--dir", str(firm.people["anna"].folder), "--output", str(post.desk)]
+    successors_code = code_of(firm.people["emil"])
 
+    refused = CliRunner().invoke(cli.main, command, f"{successors_code}\n")
+    assert refused.exit_code == 1 and "does not match the code from the officer" in refused.output
+    assert not list(post.desk.glob("*.reply*"))
 
-def test_input_is_typed_although_the_output_is_redirected(monkeypatch, capsys):
-    outer, inner = os.openpty()
-    with open(outer, "rb"), open(inner, encoding="utf-8") as terminal:
-        monkeypatch.setattr(sys, "stdin", terminal)
-        assert dialogue.is_input_typed()
-        assert not dialogue.is_terminal()
+    answered = CliRunner().invoke(cli.main, command, f"{derive_code(firm, 'anna', 'emil')}\n{successors_code}\n")
+    assert answered.exit_code == 0, answered.output
 
 
 def test_codes_with_the_same_purpose_are_all_returned():
