@@ -15,7 +15,8 @@ description:
   - Archives every key in the listed files as M(keyops.lifecycle.key_archive) does, with the usage that its certificates
     allow. The certificates in all files of the directory are evidence about every key.
   - Keys that can sign are not archived, and do not fail the task. Keep the old archive for those that also decrypt.
-  - If a listed file cannot be read or raises an alarm, the other files are processed before the task fails.
+  - Nothing is archived until every listed file opens, or is accepted in C(keyops_audit_accepted).
+  - If a key cannot be imported or raises an alarm, the other keys are processed before the task fails.
   - The passwords are read on the host, and never reach the controller. No file in the directory is changed.
   - See the collection's C(docs/reference/windows.md).
 options:
@@ -78,7 +79,8 @@ counts:
   returned: success, and with the error class C(ImportIncomplete)
   type: dict
   sample:
-    {files: 9, owners: 4, new: 6, archived: 6, dual_use: 2, signing: 0, refused: 0, alarm: 0, failed: 1, skipped: 0}
+    {files: 9, owners: 4, new: 6, archived: 6, dual_use: 2, signing: 0, refused: 0, alarm: 0, failed: 1, accepted: 0,
+     skipped: 0}
 lines:
   description: A human-readable summary that names the first files that need attention.
   returned: success, and with the error class C(ImportIncomplete)

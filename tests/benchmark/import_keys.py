@@ -100,11 +100,12 @@ def measure_import(directory: Path, owners: int) -> dict[str, Measured]:
     scene, archive = story.create_scene(directory), old_archive.Archive(directory / "old")
     expected, report = old_archive.fill_archive(archive, owners), directory / "report.csv"
     paths = {"dir": archive.directory, "list": archive.write_list(), "report": report}
-    variables = {f"keyops_import_{name}": str(path) for name, path in paths.items()}
+    variables: dict[str, object] = {f"keyops_import_{name}": str(path) for name, path in paths.items()}
+    variables["keyops_audit_accepted"] = old_archive.build_acceptances(archive, expected)
     runs = {}
     for name, arguments in (("--check", ["--check"]), ("first run", []), ("second run", [])):
         run = runs[name] = play(scene, "keyops.lifecycle.import_keys", variables, *arguments)
-        assert run.code == 2 and f"{owners // 5} dual-use" in run.output, run.output[-4000:]
+        assert run.code == 0 and f"{owners // 5} dual-use" in run.output, run.output[-4000:]
         assert re.findall(r"^office .* changed=(\d+)", run.output, re.MULTILINE) == [str(int(name != "second run"))]
         seen = run.output + (report.read_text() if report.exists() else "")
         assert not any(password in seen for _file, _owner, password in archive.rows)

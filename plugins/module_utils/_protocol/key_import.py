@@ -39,6 +39,7 @@ class PlanReply(TypedDict):
     state: str  # a digest that changes if the list or a listed file changes
     groups: list[FileGroup]
     unlisted: list[str]
+    unopened: list[FileRow]  # the listed files with an error
 
 
 class BatchRequest(TypedDict):

@@ -71,12 +71,14 @@ def _read_vouched(task: HostTask[protocol.Options]) -> frozenset[str]:
 def _plan_file_groups(source: ImportSource, vouched: frozenset[str]) -> FlowResult[protocol.PlanReply, None]:
     """Group the PKCS#12 files to import so that files with the same key are together, and report the groups.
 
-    The report also names the files in the directory that the user's import list omits.
+    The report also names the files in the directory that the user's import list omits, and the listed files that do
+    not open.
     """
-    groups, warnings = import_plan.build_groups(source, vouched)
+    plan = import_plan.build(source, vouched)
     unlisted = [untrusted_files.format_path(name) for name in source.unlisted]
-    relay = protocol.PlanReply(state=source.state, groups=groups, unlisted=unlisted)
-    return FlowResult(False, [], relay=relay, warnings=[*source.warnings, *warnings])
+    unopened = [_build_file_row(source, line, problem) for line, problem in plan.problems.items()]
+    relay = protocol.PlanReply(state=source.state, groups=plan.groups, unlisted=unlisted, unopened=unopened)
+    return FlowResult(False, [], relay=relay, warnings=[*source.warnings, *plan.warnings])
 
 
 def _gather_facts(task: HostTask[protocol.Options], source: ImportSource) -> FlowResult[FactsReply, protocol.FactsRow]:

@@ -4,7 +4,8 @@
 
 """The controller side of key_import (the host side is module_utils/_tasks/key_import.py).
 
-1. The host divides the listed files into groups that need no evidence from each other.
+1. The host divides the listed files into groups that need no evidence from each other. A file that does not open
+   may show that any other key signs, so it stops the import unless it is accepted.
 2. For one batch of groups at a time, the host reports the keys with their owners, and archiving.py archives them.
 3. The report is written. The task fails if a file or key has the state ``failed`` or ``alarm``.
 
@@ -13,10 +14,14 @@ A killed run can simply be repeated: the keys that it has archived have receipts
 
 from __future__ import annotations
 
+import posixpath
 from collections.abc import Iterator, Mapping, Sequence
 from typing import cast
 
-from ...module_utils._base.errors import ImportIncomplete, RecoveryGroupError
+from ...module_utils._base import messages
+from ...module_utils._base.errors import EvidenceNotReadable, ImportIncomplete, RecoveryGroupError
+from ...module_utils._base.formats.names import escape_controls
+from ...module_utils._base.remedy_rows import offer
 from ...module_utils._custody.sealing.post_quantum_layer import KemRecipient
 from ...module_utils._custody.sealing.sealed_keys import RecoveryGroup
 from ...module_utils._lifecycle.archiving import keys_to_archive
@@ -82,6 +87,8 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         task.show(f"{task.host}: reading the files in {task.params['path']}")
         with task.log.refusals_recorded("archive", []):
             plan = task.call(protocol.PLAN, None)  # 1
+            _refuse_unopened_files(plan.relay["unopened"], task.params)
+        report.accept_lines(row["line"] for row in plan.relay["unopened"])
         warnings += plan.warnings
 
         total = _count_files(plan.relay["groups"])
@@ -102,6 +109,26 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     if failure:
         return {**result, "failed": True, "msg": failure, "error_class": ImportIncomplete.__name__}
     return result
+
+
+def _refuse_unopened_files(rows: Sequence[protocol.FileRow], params: protocol.Options) -> None:
+    """Raise one error for all listed files that do not open and are not accepted."""
+    refusals = []
+    for row in rows:
+        # The host withholds a name that may be a password.
+        place = posixpath.join(params["path"], row["file"]) if row["file"] else f"{params['list']}:{row['line']}"
+        reason = row["error"]["message"] if row["error"] else ""
+        message = messages.Message(
+            "import-file-does-not-open",
+            escape_controls(f"{place} (line {row['line']} of the list): {reason}"),
+            offer("Correct the row or the file, and run this again", "correct"),
+            place=place,
+        )
+        if not messages.is_accepted(message):
+            refusals.append(f"{message.format()}\n{messages.explain_acceptance(message)}")
+    if refusals:
+        cause = f"nothing was archived: {len(refusals)} listed file(s) do not open, and may show that another key signs"
+        raise EvidenceNotReadable(f"{cause}.\n" + "\n".join(refusals))
 
 
 def _count_files(groups: list[protocol.FileGroup]) -> int:

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The playbook import_keys through Ansible: predict, import, correct the list, and recover one owner's history."""
+"""The playbook import_keys through Ansible: import with an accepted file, predict, and recover one owner's history."""
 
 from __future__ import annotations
 
@@ -28,11 +28,12 @@ def test_an_old_archive_is_imported_and_an_owner_gets_every_key_back(tmp_path: P
         "keyops_recovery_groups": scene.groups(),
         "keyops_state_dir": str(host.folder / "state"),
         "keyops_strict": True,
+        "keyops_audit_accepted": old_archive.build_acceptances(archive, expected),
     }
     report = tmp_path / "keyops-import-office.csv"
 
     play = controller.start_playbook(host, "import_keys", variables)
-    assert play.process.wait(timeout=600) == 2 and "changed=1" in play.text(), play.text()[-4000:]
+    assert play.process.wait(timeout=600) == 0 and "changed=1" in play.text(), play.text()[-4000:]
     old_archive.check_report(report, expected)
     seen = play.text().encode() + report.read_bytes() + scene.vault_path.read_bytes()
     assert not any(password.encode() in seen for _file, _owner, password in archive.rows)

@@ -162,17 +162,25 @@ def fill_archive(archive: Archive, owners: int) -> dict[str, ExpectedRow]:
         key = generate_key()
         owner = f"user{number // 2}@example.com"
         name = f"user{number // 2}-{2015 + number % 2}.pfx"
-        state = {7: "dual-use", 12: "dual-use", 19: "failed"}.get(number % 20, "archived")
+        state = {7: "dual-use", 12: "dual-use", 19: "accepted"}.get(number % 20, "archived")
         usage_bits = DUAL_USE if state == "dual-use" else ENCRYPTS
         certificate = certify(key, usage_bits, x509.RFC822Name(owner))
 
         scheme = schemes[number % len(schemes)]
         listed_owner = owner if number % 3 else ""
         archive.add(name, key, certificate, *scheme, owner=listed_owner)
-        if state == "failed":
+        if state == "accepted":
             archive.rows[-1][2] = secrets.token_urlsafe(12)
         expected[name] = ExpectedRow(state, owner, key.key_id)
     return expected
+
+
+def build_acceptances(archive: Archive, expected: dict[str, ExpectedRow]) -> list[dict[str, str]]:
+    """Return the entries of ``keyops_audit_accepted`` for the files whose passwords are wrong."""
+    expiry = str(datetime.date.today() + datetime.timedelta(days=30))
+    entry = {"id": "import-file-does-not-open", "reason": "the password is lost", "expires": expiry}
+    names = [name for name, row in expected.items() if row.state == "accepted"]
+    return [{**entry, "place": str(archive.directory / name)} for name in names]
 
 
 def read_report(path: Path) -> list[dict[str, str]]:
@@ -182,13 +190,13 @@ def read_report(path: Path) -> list[dict[str, str]]:
 
 
 def check_report(path: Path, expected: dict[str, ExpectedRow]) -> None:
-    """Assert that the import report has one row per file, with its state and, unless it failed, owner and key ID."""
+    """Assert that the import report has one row per file, with its state and, if it opens, owner and key ID."""
     rows = read_report(path)
     assert [row["file"] for row in rows] == list(expected)
     for row in rows:
         expected_row = expected[row["file"]]
-        if expected_row.state == "failed":
-            expected_row = ExpectedRow("failed", "", "")
+        if expected_row.state == "accepted":
+            expected_row = ExpectedRow("accepted", "", "")
         assert ExpectedRow(row["state"], row["owner"], row["key_id"]) == expected_row
 
 

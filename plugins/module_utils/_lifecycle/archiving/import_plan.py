@@ -15,7 +15,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 
 from ..._base import process_pool
-from ..._base.errors import EvidenceNotReadable, OptionError
+from ..._base.errors import EvidenceNotReadable, KeyopsError, OptionError
 from ..._base.formats import canonical
 from ..._pki.keys import identity
 from ..._pki.usage import directory_certificates, vouched_certificates
@@ -50,16 +50,23 @@ class _FileSummary:
     own_certificate_digests: frozenset[str]
     other_certificates: tuple[CertificateFacts, ...]
     own_certificates: tuple[CertificateFacts, ...] = ()
+    problem: KeyopsError | None = None
 
 
-def build_groups(source: ImportSource, vouched: frozenset[str]) -> tuple[list[FileGroup], list[str]]:
+@dataclass(frozen=True)
+class Plan:
+    """The groups, in the order of the list. ``problems`` has, by line, why a listed file does not open."""
+
+    groups: list[FileGroup]
+    problems: dict[int, KeyopsError]
+    warnings: list[str]
+
+
+def build(source: ImportSource, vouched: frozenset[str]) -> Plan:
     """Group the PKCS#12 files to import so that files with a key in common are together.
 
     Args:
         vouched: The result of ``vouched_certificates.parse``.
-
-    Returns:
-        The groups, in the order of the CSV list of files; and warnings.
 
     Raises:
         OptionError, EvidenceNotReadable: A file that the list omits is PKCS#12 or unreadable, so it might have a
@@ -71,7 +78,10 @@ def build_groups(source: ImportSource, vouched: frozenset[str]) -> tuple[list[Fi
 
     files: dict[int, _FileSummary] = {}
     lines_by_secret_id: dict[str, list[int]] = {}
+    problems = {}
     for file in _summarize_files(source):
+        if file.problem:
+            problems[file.line] = file.problem
         _add_certificates(external_certificates, file.other_certificates)
         kept = file.own_certificates if vouched else ()
         files[file.line] = _FileSummary(file.line, file.secret_ids, file.own_certificate_digests, (), kept)
@@ -85,7 +95,7 @@ def build_groups(source: ImportSource, vouched: frozenset[str]) -> tuple[list[Fi
     if vouched:
         _add_issued_certificates(groups, files, external_certificates, vouched)
     warnings = [f"not examined for usage evidence: {text}" for text in findings.not_looked_at]
-    return groups, warnings
+    return Plan(groups, problems, warnings)
 
 
 def _add_issued_certificates(
@@ -173,7 +183,9 @@ def _summarize_file(file: import_files.ListedFile) -> _FileSummary:
         else:
             other_certificates.append(certificate)
     own_digests = frozenset(canonical.hash_bytes(certificate.der) for certificate in own_certificates)
-    return _FileSummary(file.line, secret_ids, own_digests, tuple(other_certificates), tuple(own_certificates))
+    return _FileSummary(
+        file.line, secret_ids, own_digests, tuple(other_certificates), tuple(own_certificates), file.problem
+    )
 
 
 def _add_certificates(index: _CertificateIndex, certificates: Iterable[CertificateFacts]) -> None:

@@ -39,10 +39,11 @@ _STATES = {
     "refused": "key(s) refused for another reason. Keep the old archive for these",
     "alarm": "key(s) may sign, and are already in the vault: ALARM",
     "failed": "file(s) or key(s) could not be imported. Keep the old archive for these",
+    "accepted": "file(s) do not open, which is accepted. Keep the old archive for these",
     "skipped": "file(s) not in the list or without a key, used only as evidence",
 }
 #: By state, the maximum number of rows that the summary names.
-_MAX_NAMED_ROWS = {"alarm": 10, "failed": 10, "refused": 5, "dual-use": 3}
+_MAX_NAMED_ROWS = {"alarm": 10, "failed": 10, "refused": 5, "accepted": 5, "dual-use": 3}
 #: The states that fail the task, with their remedies.
 _FAILURES = {
     "alarm": "archived key(s) may sign: check the evidence, and revoke their certificates if it is genuine",
@@ -124,6 +125,11 @@ class Report:
         self._new_count = 0
         self._examples: dict[str, list[str]] = {state: [] for state in _STATES}
         self._owners: set[str] = set()
+        self._accepted_lines: set[int] = set()
+
+    def accept_lines(self, lines: Iterable[int]) -> None:
+        """Note the lines of the list whose files do not open, and which the operator has accepted."""
+        self._accepted_lines.update(lines)
 
     def add(self, rows: Iterable[ReportRow]) -> None:
         """Append and count the CSV report's rows for one batch of imported PKCS#12 files.
@@ -132,7 +138,7 @@ class Report:
         """
         counted = set()
         for row in rows:
-            cells = _add_derived_columns(row)
+            cells = _add_derived_columns(row, is_accepted=row["line"] in self._accepted_lines)
             self._spool.write(_encode_csv_line(cells.get(column) for column in _COLUMNS))
 
             state = cells["state"]
@@ -220,7 +226,7 @@ class Report:
         return "; ".join(causes)
 
 
-def _add_derived_columns(row: ReportRow) -> _Cells:
+def _add_derived_columns(row: ReportRow, is_accepted: bool) -> _Cells:
     """Return a row of the import report with the outcome (``state``), ``error_class`` and ``reason`` added."""
     problem = row["error"] or row.get("refusal")
     error_class = None
@@ -230,7 +236,7 @@ def _add_derived_columns(row: ReportRow) -> _Cells:
         reason = problem.get("message")
 
     if row["error"]:
-        state = "failed"
+        state = "accepted" if is_accepted else "failed"
     elif "key_id" not in row:
         state = "skipped"
         reason = "it has no private key" if row["line"] else "it is not in the list"

@@ -6,6 +6,13 @@
 
 from __future__ import annotations
 
-from .entry import Entry
+from .entry import Entry, Kind
 
-ENTRIES: tuple[Entry, ...] = ()
+ENTRIES: tuple[Entry, ...] = (
+    Entry(
+        "import-file-does-not-open",
+        Kind.REFUSAL,
+        "A file in an import's list does not open, and may show that a key in another file signs",
+        "Correct its row or the file. Until then, nothing is archived",
+    ),
+)

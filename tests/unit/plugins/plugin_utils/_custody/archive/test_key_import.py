@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import json
 import subprocess
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 
 import pytest
@@ -19,7 +19,7 @@ from key_files.old_archive import DUAL_USE, ENCRYPTS, SIGNS, certify, generate_k
 from key_files.silent_certificates import issue_silent
 from plays import story
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._base import errors
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import errors, messages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.model import PrivateKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.pkcs12 import (
     export_profiles,
@@ -38,10 +38,17 @@ class Office:
     scene: story.Scene
     host: story.Machine
     archive: old_archive.Archive
+    accepted: list[messages.Accepted] = field(default_factory=list)
 
     @property
     def report(self) -> Path:
         return self.host.folder / "report.csv"
+
+    def accept(self, *names: str) -> None:
+        """Accept that these files do not open."""
+        for name in names:
+            place = str(self.archive.directory / name)
+            self.accepted.append({"id": "import-file-does-not-open", "place": place, "key_id": ""})
 
     def run(self, **options: object) -> dict:
         paths = {
@@ -49,7 +56,8 @@ class Office:
             "list": str(self.archive.write_list()),
             "report": str(self.report),
         }
-        return self.host.run("key_import", recovery_groups=self.scene.groups(), **{**paths, **options})
+        with messages.collect(self.accepted):
+            return self.host.run("key_import", recovery_groups=self.scene.groups(), **{**paths, **options})
 
     def column(self, *names: str) -> list:
         rows = [tuple(row[name] for name in names) for row in old_archive.read_report(self.report)]
@@ -95,6 +103,7 @@ def test_every_file_is_accounted_for_in_batches_and_processes(office: Office, mo
     monkeypatch.setattr(key_import, "BATCH", 8)
     monkeypatch.setattr(flow, "_AT_ONCE", 2)
     expected = old_archive.fill_archive(office.archive, 10)
+    office.accept(office.archive.rows[-1][0])
     before = {path: path.read_bytes() for path in office.archive.directory.iterdir()}
     replies = []
     office.host.on_reply = lambda _step, *reply: replies.append(reply) or reply
@@ -104,8 +113,8 @@ def test_every_file_is_accounted_for_in_batches_and_processes(office: Office, mo
     result = office.run()
     assert predicted["changed"] and predicted["counts"] == result["counts"]
     counts = {name: count for name, count in result["counts"].items() if count}
-    assert counts == {"files": 20, "owners": 10, "new": 17, "archived": 17, "dual_use": 2, "failed": 1}
-    assert result["failed"] and result["error_class"] == "ImportIncomplete"
+    assert counts == {"files": 20, "owners": 10, "new": 17, "archived": 17, "dual_use": 2, "accepted": 1}
+    assert "failed" not in result
     old_archive.check_report(office.report, expected)
     assert office.owners() == {key.key_id: key.owner for key in expected.values() if key.state == "archived"}
 
@@ -130,6 +139,7 @@ def test_a_certificate_anywhere_in_the_archive_refuses_the_key(
     elif where == "in clear, wrong password":
         office.archive.add("deep/last.pfx", key, signing, "-certpbe", "NONE")
         office.archive.rows[-1][2] = "wrong"
+        office.accept("deep/last.pfx")
     else:
         office.archive.add("deep/last.pfx", key if where == "with the key" else None, signing)
     assert office.run()["counts"]["dual_use"] == 1
@@ -137,12 +147,27 @@ def test_a_certificate_anywhere_in_the_archive_refuses_the_key(
     assert list(office.owners()) == [other.key_id]
 
 
-def test_a_file_that_is_decrypted_later_raises_the_alarm(office: Office) -> None:
+@pytest.mark.parametrize("check_mode", [False, True])
+def test_nothing_is_archived_until_every_listed_file_opens(office: Office, check_mode: bool) -> None:
+    key, other = office.add("first.pfx"), office.add("other.pfx")
+    office.archive.add("second.pfx", key, certify(key, SIGNS), password="right")
+    office.archive.rows[2][2] = "wrong"
+    with pytest.raises(errors.EvidenceNotReadable, match=r"id: import-file-does-not-open, place: \S+/second.pfx"):
+        office.run(check_mode=check_mode)
+    assert office.host.calls == ["plan"]
+
+    office.archive.rows[2][2] = "right"
+    assert "failed" not in office.run()
+    assert list(office.owners()) == [other.key_id]
+
+
+def test_an_accepted_file_that_is_decrypted_later_raises_the_alarm(office: Office) -> None:
     key = office.add("first.pfx")
     office.archive.add("second.pfx", key, certify(key, DUAL_USE), password="right")
     office.archive.rows[1][2] = "wrong"
-    assert office.run()["failed"]
-    assert office.column("state", "error_class") == [("archived", ""), ("failed", "WrongPassphrase")]
+    office.accept("second.pfx")
+    assert "failed" not in office.run()
+    assert office.column("state", "error_class") == [("archived", ""), ("accepted", "WrongPassphrase")]
     office.archive.rows[1][2] = "right"
     result = office.run()
     assert result["failed"] and result["counts"]["alarm"] == 1 and office.column("state") == ["alarm", "alarm"]
@@ -206,7 +231,7 @@ def test_a_spreadsheet_error_owns_no_key_and_blocks_no_other(office: Office) -> 
     assert office.owners() == {key.key_id: "ben@example.com"}
 
 
-def test_what_cannot_be_imported_blocks_nothing_else(office: Office) -> None:
+def test_accepted_files_and_failed_keys_block_nothing_else(office: Office) -> None:
     directory, good = office.archive.directory, office.add("good.pfx")
     (directory / "cut.pfx").write_bytes((directory / "good.pfx").read_bytes()[:900])
     (directory / "key.pem").write_bytes(generate_key().pem)
@@ -221,11 +246,15 @@ def test_what_cannot_be_imported_blocks_nothing_else(office: Office) -> None:
     office.archive.add("agent.pfx", own, (agent / "encryption.pem").read_bytes(), owner="agent")
     office.add("signs.pfx", bits=SIGNS)
     office.archive.add("bare.pfx", generate_key(), b"")
-    assert office.run()["counts"]["failed"] == 7
+    with pytest.raises(errors.EvidenceNotReadable, match="5 listed file"):
+        office.run()
+    office.accept("cut.pfx", "key.pem", "gone.pfx", "other.pkcs12", f"{office.archive.write_list()}:6")
+    assert office.run()["counts"]["failed"] == 2
     assert office.column("file", "state", "error_class")[1:] == [
-        *((name, "failed", "KeyUnreadable") for name in ("cut.pfx", "key.pem")),
-        *((name, "failed", "FileMissing") for name in ("gone.pfx", "")),
-        *((name, "failed", "KeyUnreadable") for name in ("other.pkcs12", "tiny.pfx")),
+        *((name, "accepted", "KeyUnreadable") for name in ("cut.pfx", "key.pem")),
+        *((name, "accepted", "FileMissing") for name in ("gone.pfx", "")),
+        ("other.pkcs12", "accepted", "KeyUnreadable"),
+        ("tiny.pfx", "failed", "KeyUnreadable"),
         ("agent.pfx", "failed", "RecoveryGroupError"),
         ("signs.pfx", "signing", "SigningCertificateRefused"),
         ("bare.pfx", "refused", "UnknownUsageRefused"),
@@ -251,8 +280,12 @@ def test_names_as_windows_and_macos_write_them(office: Office) -> None:
 def test_a_password_in_another_column_stays_on_the_host(office: Office) -> None:
     office.add("a.pfx", password="Tr0ub4dor")
     office.archive.rows = [["Tr0ub4dor", "anna", "a.pfx"], ["a.pfx", "Tr0ub4dor", "anna"], ["Tr0ub4dor;a.pfx", "", ""]]
+    with pytest.raises(errors.EvidenceNotReadable) as refusal:
+        office.run()
+    assert "Tr0ub4dor" not in str(refusal.value)
+    office.accept("a.pfx", f"{office.archive.write_list()}:2", f"{office.archive.write_list()}:4")
     result = office.run()
-    assert result["counts"]["failed"] == 3 and "Tr0ub4dor" not in json.dumps(result) + office.report.read_text()
+    assert result["counts"]["accepted"] == 3 and "Tr0ub4dor" not in json.dumps(result) + office.report.read_text()
 
 
 def test_no_cell_of_the_report_is_a_formula(office: Office) -> None:
