@@ -39,7 +39,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.agent_k
 from keyops_agent.directory import AgentDirectory, needs_pin
 
 _MAX_ATTEMPTS = 3
-_MIN_PASSPHRASE_LENGTH = 8
 _MAX_LINE_LENGTH = 1000
 #: The maximum size in bytes of a line from a pipe or file. A terminal has a lower limit of its own.
 _MAX_INPUT_SIZE = 65536
@@ -219,18 +218,16 @@ def ask_new_passphrase() -> str:
     """Prompt for a new passphrase and its confirmation, and return it."""
     for _try in range(_MAX_ATTEMPTS):
         typed = ask_or_stop("New passphrase", is_secret=True)
-        if len(typed) < _MIN_PASSPHRASE_LENGTH or typed != typed.strip():
-            print_lines(f"It needs at least {_MIN_PASSPHRASE_LENGTH} characters, and no space at either end.")
+        if typed != typed.strip():
+            print_lines("It must have no space at either end.")
             continue
         if "\0" in typed:  # the key derivation ignores it at the end, and openssl cannot read it
             print_lines("It must not contain a NUL character.")
             continue
-
         if is_very_weak(typed):
-            print_lines(
-                "Warning: this passphrase is very weak: a thief of your files could guess it. Five unrelated words "
-                "are better. Press Enter to choose another, or repeat it to keep it."
-            )
+            print_lines("This passphrase is very weak: a thief of your files could guess it. Use five unrelated words.")
+            continue
+
         repeated = ask_or_stop("New passphrase again", is_secret=True)
         if typed == repeated:
             return typed

@@ -27,7 +27,7 @@ from agents.correspondence import CODE, Office
 from faults.killing import run_in_child
 from plays import story
 
-PASSPHRASE = "a long passphrase"
+PASSPHRASE = "five unrelated words go here"
 
 
 class Firm:

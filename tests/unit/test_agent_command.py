@@ -34,7 +34,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys.containers import pbes2
 from keyops_agent import cli, dialogue, directory, passphrases
 
-OLD, NEW = "old passphrase", "neu: größer"
+OLD, NEW = "old lantern mud otter", "neu: größer als zuvor"
 
 
 def run(path, *words, typed=(OLD,)):
@@ -141,9 +141,12 @@ def test_no_stops_at_every_passphrase_prompt(own, typed):
 
 
 @pytest.mark.parametrize("weak", ["12345678901234", "Password2027!", "annaannaannaanna", "qwertyuiopasdf"])
-def test_a_weak_passphrase_gets_a_warning_and_no_additional_prompt(own, weak):
-    result = run(own, "passphrase", typed=[OLD, "lantern mud seven otter", "", weak, weak])
-    assert result.exit_code == 0 and result.output.count("very weak") == 1
+def test_a_weak_passphrase_is_refused_however_often_it_is_repeated(own, weak):
+    before = read_files(own, "*.*")
+    result = run(own, "passphrase", typed=[OLD, weak, weak, weak])
+    assert result.exit_code == 1 and "very weak" in result.output
+    assert read_files(own, "*.*") == before
+    assert run(own, "passphrase", typed=[OLD, weak, NEW, NEW]).exit_code == 0
 
 
 def run_with_bytes(path, command, typed, charset="utf-8"):
