@@ -337,7 +337,7 @@ NOTES_OF_STANDING = {
     r"departures\.read_states|decisions\.(read_holds|parse_hold)": set(),
     # Each of these answers has only some of the causes of a revocation.
     r"certificate_standing\.find_revoked_in_incidents": {"revocations", "tasks_issuer"},
-    r"certificate_standing\.list_revoked_in_incidents": {"revocation_notes"},
+    r"certificate_standing\.list_noted_as_revoked": {"revocation_notes"},
     r"certificate_standing\.find_directly_revoked": {"host_retirement"},
     r"certificate_standing\.(find_from_revoked_cas|read_cas)": {"revoked_issuers"},
 }

@@ -53,7 +53,7 @@ def call_ca(
             "vault.path: there is no vault, so the CA's records were not compared with the revocations that it notes. "
             "Correct the path before you publish the CRL"
         )
-    revoked = certificate_standing.list_revoked_in_incidents(vault)
+    revoked = certificate_standing.list_noted_as_revoked(vault)
     certificates = [pem.write("CERTIFICATE", der).decode() for der in revoked]
     notes = Notes(certificates=certificates, digest=digest or "")
     if relay == NOTES_NEEDED:

@@ -44,7 +44,7 @@ def run(task: _Task) -> TaskResult:
     rows = [] if task.check_mode else result.get("results", [])
     if certificate_standing.confirms_withheld(task.vault, result.get("results", [])):
         result["changed"] = True
-    return add_warnings(result, [*context.warnings, *_record(task, rows)])
+    return add_warnings(result, [*context.warnings, *_record(task, rows, result.get("serials", ()))])
 
 
 def record_revoked(task: _Task) -> TaskResult:
@@ -53,11 +53,11 @@ def record_revoked(task: _Task) -> TaskResult:
     return add_warnings({"changed": True}, _record(task, rows))
 
 
-def _record(task: _Task, rows: Collection[RevocationRow]) -> list[str]:
+def _record(task: _Task, rows: Collection[RevocationRow], serials: Collection[str] = ()) -> list[str]:
     """Note the revocations in the issuer's answer, and return warnings."""
     digests = reported_revocations.list_digests(rows)
     if not digests:
         return []
-    warnings = reported_revocations.record_answer(task.vault, rows)
     certificates = read_certificates(task.params["certificates"])
+    warnings = reported_revocations.record_answer(task.vault, rows, certificates, serials)
     return warnings + ca_notes.record_reported(task.vault, certificates, digests, task.params["reason"])

@@ -16,12 +16,13 @@ from unittest import mock
 
 import pytest
 from faults.outside import key_id
-from issuers.authorities import authority, verify_with_openssl
+from issuers.authorities import authority, create_csr, signed_by_openssl, verify_with_openssl
 from plays import story
 from rotation.estate import Estate
 from rotation.renewing import Roles
 
 from ansible_collections.keyops.lifecycle.plugins.filter.revocation_offers import revocation_offers
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import StateError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.ca.crl import Crl
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_logins
@@ -166,6 +167,37 @@ def test_each_remedy_revokes_the_certificate_again(lost, tmp_path, remedy):
     assert lost.is_revoked("stolen") and not lost.is_revoked("www")
 
 
+@pytest.mark.parametrize("module", ["revoked_certificates", "issuer_revocation"])
+def test_a_modules_revocation_is_restored_only_from_the_published_crl(site, module):
+    site.provision("www")
+    csr = create_csr(site.host.folder, "laptop", "keyUsage=critical,digitalSignature")
+    unknown_to_the_vault = signed_by_openssl(site.ca, csr)
+    options = site.settings if module == "revoked_certificates" else {"issuer": site.estate.issuer}
+    site.controller.run(module, certificates=[unknown_to_the_vault], reason="keyCompromise", **options)
+    published = site.find_crl().read_bytes()
+    shutil.rmtree(site.records)
+
+    with pytest.raises(HostFailed, match=WITHHELD):
+        site.refresh()
+    assert site.find_crl() is None and not list(site.records.glob("*/revoked/*"))
+
+    (site.ca.folder / "published.crl").write_bytes(published)
+    check = ("-crl_check", "-CRLfile", site.refresh()["crl"])
+    assert "certificate revoked" in verify_with_openssl(site.ca.certificate, unknown_to_the_vault, *check)
+
+
+def test_the_other_certificates_of_a_compromised_key_are_noted_too(site):
+    site.provision("www")
+    csr = Path(site.item("www")["request"]["path"]).read_text()
+    (second,) = site.controller.run("signed_certificates", requests=[csr], **site.settings)["results"]
+    site.refresh(certificates=[second["issued"]], reason="keyCompromise")
+    shutil.rmtree(site.records)
+    with pytest.raises(StateError, match=WITHHELD):
+        site.refresh(certificates=[second["issued"]])
+    site.refresh(certificates=[site.read("www")])
+    assert site.is_revoked("www")
+
+
 def test_an_outdated_backup_is_completed_from_the_published_crl(site, tmp_path):
     site.provision("stolen")
     shutil.copytree(site.records, tmp_path / "backup")
@@ -237,7 +269,7 @@ def test_the_same_notes_are_read_again_only_for_a_due_crl(site, monkeypatch):
     site.provision("stolen")
     site.compromise("stolen")
     assert not site.refresh()["changed"]
-    monkeypatch.setattr(certificate_standing, "list_revoked_in_incidents", pytest.fail)
+    monkeypatch.setattr(certificate_standing, "list_noted_as_revoked", pytest.fail)
     site.provision("www")
     assert not site.rotate("www").get("failed")
     site.controller.calls.clear()

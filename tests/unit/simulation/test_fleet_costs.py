@@ -333,7 +333,7 @@ def test_retiring_hosts_that_left_the_inventory_has_linear_cost(tmp_path: Path) 
         variables = {"keyops_host": fleet.names, "keyops_host_is_gone": True, "keyops_reason": "a test"}
         costs.append(measure(fleet, Run("retire_host", variables)))
         with SqliteVault(str(fleet.vault_path)) as vault:
-            assert len(certificate_standing.list_revoked_in_incidents(vault)) == 2 * size
+            assert len(certificate_standing.list_noted_as_revoked(vault)) == 2 * size
     small, large = costs
     assert large.vault <= 3 * small.vault
 

@@ -55,7 +55,7 @@ def test_a_stolen_key_that_the_backup_never_knew_stays_banned_and_revoked(simula
     succeed(world, "merge", keyops_vault_copy=newer, keyops_accept_rollback="disk failure")
 
     with open_vault({"path": str(world.vault_path)}) as vault:
-        assert len(certificate_standing.list_revoked_in_incidents(vault)) == 1
+        assert len(certificate_standing.list_noted_as_revoked(vault)) == 1
     Path(item["key"]).write_bytes(stolen)
     assert "permanently banned" in play(world, "provision").message
 

@@ -43,6 +43,9 @@ from .certificate_chains import Chain, Link, compute_identifiers, read_ca_id
 from .entries import key_notes, reported_revocations, revoked_cas
 from .entries.key_notes import KnownCertificate
 
+#: The notes of incidents and those of issuers. A CA signs no CRL that lacks the revocation in either kind.
+_NOTE_PREFIXES = (paths.REVOKED, paths.REPORTED_REVOCATIONS)
+
 
 class RevocationCause(enum.Enum):
     """Why a certificate counts as revoked. The value is the reason that a rotation gives."""
@@ -106,8 +109,8 @@ def find_revoked_in_incidents(vault: Vault, digests: Iterable[str]) -> set[str]:
 
     If it was killed before that, the run that publishes the revocation notes it instead (late_revocations.py).
 
-    Only these notes bind a CA. So an incident must still revoke and log a certificate that counts as revoked for
-    another cause. To decide whether a certificate may be used, call ``find_revoked``.
+    An incident must still revoke and log a certificate that counts as revoked for another cause.
+    To decide whether a certificate may be used, call ``find_revoked``.
     """
     existing = vault.exists(paths.revocation(digest) for digest in digests)
     return {path.removeprefix(paths.REVOKED) for path in existing}
@@ -132,21 +135,27 @@ def find_withheld(vault: Vault, digests: Collection[str]) -> set[str]:
 
 
 def has_revocations(vault: Vault) -> bool:
-    """Return whether the vault notes any revocation of an incident."""
-    return bool(vault.list(paths.REVOKED, limit=1))
+    """Return whether the vault notes any revocation."""
+    return any(vault.list(prefix, limit=1) for prefix in _NOTE_PREFIXES)
 
 
 def compute_revocations_digest(vault: Vault) -> str:
     """Return a digest that changes with each new note of a revocation, or "" if there is none. No note is read."""
-    note_paths = sorted(paging.walk_paths(vault, paths.REVOKED))
+    note_paths = sorted(map(paths.revocation, _list_noted_digests(vault)))
     return canonical.hash_bytes("\n".join(note_paths).encode()) if note_paths else ""
 
 
-def list_revoked_in_incidents(vault: Vault) -> list[bytes]:
-    """Return the DER of the unexpired certificates whose revocation an incident has logged."""
-    digests = {path.removeprefix(paths.REVOKED) for path in paging.walk_paths(vault, paths.REVOKED)}
-    revoked = key_notes.read_certificates_by_digest(vault, digests)
+def list_noted_as_revoked(vault: Vault) -> list[bytes]:
+    """Return the DER of the unexpired certificates that an incident or an issuer has noted as revoked."""
+    revoked = key_notes.read_certificates_by_digest(vault, _list_noted_digests(vault))
     return [certificate.der for certificate in unexpired_certificates.parse_unexpired(revoked)]
+
+
+def _list_noted_digests(vault: Vault) -> set[str]:
+    digests: set[str] = set()
+    for prefix in _NOTE_PREFIXES:
+        digests.update(path.removeprefix(prefix) for path in paging.walk_paths(vault, prefix))
+    return digests
 
 
 @dataclass(frozen=True)

@@ -59,7 +59,8 @@ REVOCATION = Risk(
 )
 REPORTED_REVOCATION = Risk(
     "`rotate` replaces the key, even a CA's. A CA's certificate blocks the chains that contain it, until the CA "
-    "has another",
+    "has another. A file or token CA signs no CRL until its operator "
+    "[dismisses the note](reference/crls.md#lost-records)",
     "It adds no entry to a CRL",
 )
 REVOKED_CA = Risk(

@@ -4,7 +4,8 @@
 
 """Note each revocation that an issuer reports, so that the status, the audit and rotations know of it.
 
-An incident also notes its revocations once it has logged them (key_notes.py). Only those notes bind a CA.
+The certificate is stored first, because a CA that has lost its records needs it to verify the note. An incident also
+notes its revocations once it has logged them (key_notes.py).
 
 A CA may record a revocation, and withhold its CRL. The certificate must no longer be used, but clients still accept it.
 It is therefore noted as revoked, and also listed as *withheld* until its revocation is confirmed.
@@ -15,12 +16,13 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 
 from .....module_utils._base.errors import VaultError
-from .....module_utils._base.formats import paths, times
+from .....module_utils._base.formats import canonical, paths, times
+from .....module_utils._pki.keys import certificate_parts
 from .....module_utils._protocol.issuer_types import RevocationRow
 from ...vault import journal
 from ...vault.contract import Vault
 from ...vault.open import EmptyVault
-from . import notes
+from . import key_notes, notes
 
 _FORMAT = "keyops-reported-revocation/1"
 _WITHHELD = "withheld"
@@ -48,18 +50,49 @@ def record(vault: Vault | None, digests: Collection[str]) -> list[str]:
     return []
 
 
-def record_answer(vault: Vault | None, rows: Collection[RevocationRow]) -> list[str]:
-    """Note an issuer's answer, with the revocations that it withholds or has now published. Return warnings."""
+def record_answer(
+    vault: Vault | None, rows: Collection[RevocationRow], certificates: Iterable[bytes], serials: Iterable[str] = ()
+) -> list[str]:
+    """Note an issuer's answer, with the revocations that it withholds or has now published. Return warnings.
+
+    Args:
+        certificates: The DER of the certificates that the issuer was asked to revoke.
+        serials: The hexadecimal serial numbers that it has added to its CRL.
+    """
     digests = list_digests(rows)
     if not digests or vault is None or isinstance(vault, EmptyVault):
         return []
     confirmed = {row["digest"] for row in rows if row["state"] == "revoked"}
+    known = filter(None, (key_notes.parse_certificate("", der) for der in certificates))
+    revoked = [certificate for certificate in known if canonical.hash_bytes(certificate.der) in digests]
     try:
-        # This comes first, so that a kill never leaves a withheld revocation noted as done.
+        key_notes.add_certificates(vault, revoked)
+        # This precedes the notes, so that a kill never leaves a withheld revocation noted as done.
         update_withheld(vault, withheld=set(digests) - confirmed, confirmed=confirmed)
+        related = _find_related(vault, revoked, serials)
     except VaultError as error:
         return [_explain_failure(digests, error)]
-    return record(vault, digests)
+    return record(vault, [*digests, *related])
+
+
+def _find_related(vault: Vault, revoked: Collection[key_notes.KnownCertificate], serials: Iterable[str]) -> set[str]:
+    """Return the digests of the keys' other stored certificates that the CA has revoked too, as for a compromise."""
+    serials_and_issuers = [_read_serial_and_issuer(certificate.der) for certificate in revoked]
+    other_serials = set(serials).difference(serial for serial, _issuer in serials_and_issuers)
+    if not other_serials:
+        return set()
+    issuers = {issuer for _serial, issuer in serials_and_issuers}
+    digests = set()
+    for certificate in key_notes.read_certificates(vault, {certificate.key_id for certificate in revoked}):
+        serial, issuer = _read_serial_and_issuer(certificate.der)
+        if serial in other_serials and issuer in issuers:
+            digests.add(canonical.hash_bytes(certificate.der))
+    return digests
+
+
+def _read_serial_and_issuer(certificate: bytes) -> tuple[str, bytes]:
+    serial, _algorithm, issuer, *_rest = certificate_parts.read(certificate, tolerant=True).fields
+    return serial.body.hex().lstrip("0"), issuer.whole
 
 
 def update_withheld(vault: Vault, withheld: Collection[str], confirmed: Collection[str]) -> None:
@@ -80,7 +113,10 @@ def read_withheld(vault: Vault) -> set[str]:
 
 
 def _explain_failure(digests: Collection[str], error: VaultError) -> str:
-    return f"the status and the audit may not show that {len(digests)} certificate(s) are revoked: {error}"
+    return (
+        f"the status and the audit may not show that {len(digests)} certificate(s) are revoked, and a CA that loses "
+        f"its records would forget it: {error}"
+    )
 
 
 def list_digests(rows: Iterable[RevocationRow]) -> list[str]:
