@@ -17,13 +17,13 @@ description:
     the C(agent.yml) that one agent created with C(keyops-agent enrol).
   - Everyone with a file in this directory can take part in recovering keys. Confirm each file with its agent before you
     add it.
-  - If a file contains several agents, only the last agent is returned, and a warning names the others.
+  - If a file contains several agents, no key is sealed to the agents of its directory. Other work goes on.
 options:
   _terms:
     description:
       - The directory.
       - A relative path starts at the working directory, which is the project in AWX and CI. If nothing is there, it
-        starts at the directory that contains the inventory.
+        starts at the directory that contains the inventory. If both exist and have different agents, no key is sealed.
     type: list
     elements: path
     required: true
@@ -52,9 +52,8 @@ from typing import Any
 
 import yaml
 from ansible.plugins.lookup import LookupBase
-from ansible.utils.display import Display
 
-from ..plugin_utils._ansible import agent_files, controller_paths
+from ..plugin_utils._ansible import agent_doubts, agent_files, controller_paths
 from ..plugin_utils._ansible.plugin_errors import LookupFailed
 
 _MEMBERS = {"name", "encryption_certificate", "signing_certificate", "wrapping_certificate", "post_quantum_certificate"}
@@ -68,22 +67,35 @@ class LookupModule(LookupBase):
     ) -> list[list[dict[str, Any]]]:
         """Return one list of recovery agents for each directory in ``terms``, which has one YAML file per agent."""
         inventories = (variables or {}).get("ansible_inventory_sources") or ()
-        return [_read_agents(_find_directory(str(term), inventories)) for term in terms]
+        return [_find_agents(str(term), inventories) for term in terms]
 
 
-def _find_directory(path: str, inventories: Iterable[str]) -> Path:
+def _find_agents(path: str, inventories: Iterable[str]) -> list[dict[str, Any]]:
     """Look in the working directory, and then next to the inventory, since a scheduled job may start anywhere."""
     directory = Path(controller_paths.resolve(path))
     nearby = {(Path(source).parent / path).resolve() for source in inventories if os.path.exists(source)}
     others = sorted(other for other in nearby if os.path.isdir(other) and other != directory.resolve())
     if not path or not others:
-        return directory
-    if os.path.lexists(directory):
-        Display().warning(f"agents: {directory} is used, and not {others[0]}; to choose, give an absolute path")
-        return directory
-    if len(others) > 1:
-        raise LookupFailed(f"agents: {path} may be {others[0]} or {others[1]}; give an absolute path")
-    return others[0]
+        return _read_agents(directory)
+    if not os.path.lexists(directory):
+        if len(others) > 1:
+            raise LookupFailed(f"agents: {path} may be {others[0]} or {others[1]}; give an absolute path")
+        return _read_agents(others[0])
+
+    agents = _read_agents(directory)
+    for other in others:
+        if not _has_agents(other, agents):
+            cause = f"the path {path} may be {directory} or {other}, which have different agents"
+            agent_doubts.note(agents, cause, "Give the lookup keyops.lifecycle.agents an absolute path.")
+    return agents
+
+
+def _has_agents(directory: Path, agents: list[dict[str, Any]]) -> bool:
+    """Return whether a directory is valid, and has exactly these agents."""
+    try:
+        return _read_agents(directory) == agents
+    except (LookupFailed, OSError):
+        return False
 
 
 def _read_agents(directory: Path) -> list[dict[str, Any]]:
@@ -124,10 +136,7 @@ def _read_agent(path: Path) -> dict[str, Any]:
     if not isinstance(agent, dict) or "name" not in agent or not set(agent) <= _MEMBERS:
         raise LookupFailed(f"agents: {path} is not a valid agent.yml from keyops-agent; remove it from the directory")
     if file.ignored_names:
-        # Returning the others would change the group of archived keys, and a refusal would stop renewals.
-        Display().warning(
-            f"agents: {path} contains several agents. Only {agent['name']!r} is read from it, and not "
-            f"{', '.join(map(repr, file.ignored_names))}. Save each agent's agent.yml as a separate file. "
-            "If that adds an agent to a group with archived keys, run the playbook keyops.lifecycle.agents."
-        )
+        names = ", ".join(map(repr, (*file.ignored_names, agent["name"])))
+        cause = f"{path} contains several agents: {names}"
+        agent_doubts.note([agent], cause, "Save each agent's agent.yml as a separate file.")
     return agent

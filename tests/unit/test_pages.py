@@ -94,8 +94,9 @@ def test_the_list_of_playbooks_names_variables_that_users_can_set() -> None:
 
 def test_every_refusal_of_a_key_is_in_the_table() -> None:
     classes = {cls.__name__ for cls in errors.ArchiveRefusal.__subclasses__()} - {"DestroyedRefused"}
-    assert "| `HandoverDeclinedRefused` |" in (CHECKOUT / "docs/reference/errors.md").read_text()
-    classes.remove("HandoverDeclinedRefused")  # not about usage, so only the list of all errors has it
+    for name in ("HandoverDeclinedRefused", "RecoveryGroupRefused"):
+        assert f"| `{name}` |" in (CHECKOUT / "docs/reference/errors.md").read_text()
+        classes.remove(name)  # not about usage, so only the list of all errors has it
     assert classes <= set(re.findall(r"\w+Refused|EvidenceNotReadable", page_tables.render_refusals()))
 
 

@@ -300,6 +300,10 @@ class HandoverDeclinedRefused(ArchiveRefusal):
     """Archiving the key again would give a share to a new agent whose handover was declined."""
 
 
+class RecoveryGroupRefused(ArchiveRefusal):
+    """The key would be sealed to recovery agents who may be the wrong ones."""
+
+
 class DestroyedRefused(ArchiveRefusal):
     """The key's archive was destroyed under dual control; its revision numbers are not reused."""
 

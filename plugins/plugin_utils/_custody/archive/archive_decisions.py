@@ -26,7 +26,7 @@ Only one host can seal a key that was generated in memory. For the other hosts o
 takes the place of the receipt in rule 3; they prove possession, and get a revision and a receipt of their own.
 
 If the handover to a new agent was declined, an archived key keeps its groups in rules 3 and 4. If it would be sealed
-again for another reason, it is refused.
+again for another reason, it is refused. ``withhold_sealing`` does the same for groups that are in doubt.
 """
 
 from __future__ import annotations
@@ -329,6 +329,23 @@ def _compare_with_archives(desired: ArchiveDecision, vault_facts: KeysInVault, s
     if own_archives:  # 7
         return replace(desired, outdated=differences[0])
     return desired
+
+
+def withhold_sealing(decision: ArchiveDecision, vault_facts: KeysInVault, host: str, reason: str) -> ArchiveDecision:
+    """Return what happens instead to a key that must not be sealed to the task's groups.
+
+    An archive that is otherwise up to date stays in use, so that the key's certificate can still be renewed.
+    """
+    if decision.outdated and {"recovery_groups", "certificates"}.issuperset(decision.outdated):
+        outdated = tuple(name for name in decision.outdated if name != "recovery_groups")
+        archives = vault_facts.list_intact(decision.key_id)
+        archive = [archive for archive in archives if archive.sealed_key == decision.row["receipt"]][-1]
+        if not outdated:
+            return replace(decision, state="archived", revision=archive, outdated=())
+        if archive.host == host:
+            return replace(decision, revision=archive, outdated=outdated)
+    refusal: ErrorRow = {"class": errors.RecoveryGroupRefused.__name__, "message": reason}
+    return ArchiveDecision(decision.index, decision.row, "refused", refusal)
 
 
 def find_new_agents(key_id: str, vault_facts: KeysInVault, agent_ids: Collection[str]) -> list[str]:

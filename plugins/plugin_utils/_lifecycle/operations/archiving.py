@@ -35,6 +35,7 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
+from ....module_utils._base import messages
 from ....module_utils._base.errors import OptionError, RecoveryGroupError
 from ....module_utils._base.formats import canonical, key_file_formats, times
 from ....module_utils._base.formats.record import Record
@@ -51,7 +52,7 @@ from ....module_utils._protocol import key_archive as protocol
 from ....module_utils._protocol.challenge import Challenge
 from ....module_utils._protocol.common import ErrorRow, RecoveryGroupOptions
 from ....module_utils._stores.age import item_options as age_options
-from ..._ansible import run_notes
+from ..._ansible import agent_doubts, run_notes
 from ..._ansible.host_reply import HostReply
 from ..._ansible.managed_host import KeyJob, ManagedHost, Placement
 from ..._custody.archive import (
@@ -77,6 +78,7 @@ from ..._custody.archive.archive_decisions import (
     list_invalid_records,
     list_to_register,
     list_to_seal,
+    withhold_sealing,
 )
 from ..._custody.archive.archive_plans import ReportedKeys, TaskPlan
 from ..._custody.archive.archive_results import Archived
@@ -313,8 +315,25 @@ def _decide(job: Archiving, facts: _Facts) -> _Decided:
     if being_destroyed:
         in_vault = replace(in_vault, destroyed=in_vault.destroyed | being_destroyed)
         decisions = decide(rows, certificates, in_vault, spec, key_owners)
+    decisions = _refuse_doubtful_groups(job, decisions, in_vault)
     warnings += [problem.warning for problem in list_invalid_records(decisions, in_vault)]
     return _Decided(decisions, items, replace(facts, in_vault=in_vault), warnings)
+
+
+def _refuse_doubtful_groups(
+    job: Archiving, decisions: list[ArchiveDecision], in_vault: KeysInVault
+) -> list[ArchiveDecision]:
+    """Return the decisions without any sealing to agents who may be the wrong ones."""
+    doubt = agent_doubts.find(job.settings["recovery_groups"] or [])
+    if doubt is None:
+        return decisions
+    messages.report(doubt)
+    return [
+        withhold_sealing(decision, in_vault, job.host.name, doubt.format())
+        if decision.state == "seal" and not decision.revision
+        else decision
+        for decision in decisions
+    ]
 
 
 def _read_spec(job: Archiving, facts: _Facts) -> tuple[ArchiveSpec, list[str]]:
@@ -524,8 +543,9 @@ def _record_absent_agents(host: ManagedHost, settings: RecoveryGroupOptions, rev
     These are the agents whom the inventory marks as having lost their keys, and those whom ``revisions`` (archive
     records) list, but the inventory no longer does.
     """
-    if not host.check_mode:
-        absence_recording.record_absent(host.required_vault, settings["recovery_groups"] or [], revisions)
+    groups = settings["recovery_groups"] or []
+    if not host.check_mode and not agent_doubts.find(groups):
+        absence_recording.record_absent(host.required_vault, groups, revisions)
 
 
 def _store_archives(

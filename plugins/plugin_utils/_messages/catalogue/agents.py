@@ -6,6 +6,14 @@
 
 from __future__ import annotations
 
-from .entry import Entry
+from .entry import Entry, Kind
 
-ENTRIES: tuple[Entry, ...] = ()
+ENTRIES: tuple[Entry, ...] = (
+    Entry(
+        "ambiguous-agents",
+        Kind.REFUSAL,
+        "A file has several agents, or a relative path leads to two directories with different agents",
+        "Save each agent's `agent.yml` as a separate file, or give the lookup `agents` an absolute path",
+        is_acceptable=False,
+    ),
+)

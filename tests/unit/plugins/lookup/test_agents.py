@@ -11,9 +11,9 @@ from pathlib import Path
 from unittest import mock
 
 import pytest
-from ansible.utils.display import Display
 
 from ansible_collections.keyops.lifecycle.plugins.lookup.agents import LookupModule
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import agent_doubts
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.plugin_errors import LookupFailed
 
 
@@ -26,34 +26,34 @@ def format_agent(name: str) -> str:
     return f"name: {name}\nencryption_certificate: {name}-e\nsigning_certificate: {name}-s\n"
 
 
-def read_with_warnings(folder: Path, text: str) -> tuple[list[dict[str, str]], list[str]]:
+def read_with_doubts(folder: Path, text: str) -> tuple[list[dict[str, str]], list[str]]:
     (folder / "joined.yml").write_text(text)
-    with mock.patch.object(Display(), "warning") as warning:
-        (agents,) = LookupModule().run([str(folder)])
-    return agents, [call.args[0] for call in warning.call_args_list]
+    (agents,) = LookupModule().run([str(folder)])
+    doubt = agent_doubts.find([{"agents": agents}])
+    return agents, [doubt.cause] if doubt else []
 
 
-def test_joined_files_keep_the_group_and_name_the_ignored_agents(tmp_path: Path) -> None:
-    agents, (warning,) = read_with_warnings(tmp_path, "".join(map(format_agent, ("anna", "ben", "cleo"))))
+def test_joined_files_are_in_doubt(tmp_path: Path) -> None:
+    agents, (doubt,) = read_with_doubts(tmp_path, "".join(map(format_agent, ("anna", "ben", "cleo"))))
     assert [agent["name"] for agent in agents] == ["cleo"]
-    assert "Only 'cleo' is read from it, and not 'anna', 'ben'." in warning
+    assert "contains several agents: 'anna', 'ben', 'cleo'" in doubt
 
 
 @pytest.mark.parametrize("member", ["wrapping_certificate", "post_quantum_certificate"])
 def test_an_agent_gets_no_certificate_of_another(tmp_path: Path, member: str) -> None:
-    agents, _warnings = read_with_warnings(tmp_path, f"{format_agent('anna')}{member}: anna-x\n{format_agent('ben')}")
+    agents, _doubts = read_with_doubts(tmp_path, f"{format_agent('anna')}{member}: anna-x\n{format_agent('ben')}")
     assert agents == [{"name": "ben", "encryption_certificate": "ben-e", "signing_certificate": "ben-s"}]
 
 
 def test_an_appended_certificate_replaces_the_former_one(tmp_path: Path) -> None:
-    agents, warnings = read_with_warnings(tmp_path, f"{format_agent('anna')}signing_certificate: renewed\n")
+    agents, doubts = read_with_doubts(tmp_path, f"{format_agent('anna')}signing_certificate: renewed\n")
     assert agents == [{"name": "anna", "encryption_certificate": "anna-e", "signing_certificate": "renewed"}]
-    assert not warnings
+    assert not doubts
 
 
 def test_joined_documents_are_refused(tmp_path: Path) -> None:
     with pytest.raises(LookupFailed, match="separate file"):
-        read_with_warnings(tmp_path, f"---\n{format_agent('anna')}---\n{format_agent('ben')}")
+        read_with_doubts(tmp_path, f"---\n{format_agent('anna')}---\n{format_agent('ben')}")
 
 
 def test_every_file_is_an_agent(tmp_path: Path) -> None:

@@ -731,7 +731,7 @@ def test_what_lies_below_a_searched_folder_and_is_not_looked_at_is_reported(work
 
 def test_every_class_of_refusal_has_a_row() -> None:
     classes = {cls.__name__ for cls in errors.ArchiveRefusal.__subclasses__()}
-    decided_on_the_controller = {"DestroyedRefused", "HandoverDeclinedRefused"}
+    decided_on_the_controller = {"DestroyedRefused", "HandoverDeclinedRefused", "RecoveryGroupRefused"}
     assert classes - {row.expected for row in REFUSED} == decided_on_the_controller
 
 
