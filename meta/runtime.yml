@@ -29,6 +29,7 @@ action_groups:
     - _sample_hosts
     - _validate_inventory
     - _check_duty
+    - _create_vault
     - _check_job
     - _require_reachable
     - _fail
@@ -89,6 +90,7 @@ action_groups:
   # The modules that take the option `vault`.
   vault:
     - _check_duty
+    - _create_vault
     - _run_errand
     - _people_keys
     - hsm_token

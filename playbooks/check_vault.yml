@@ -6,7 +6,7 @@
 #   ansible-playbook -i inventory keyops.lifecycle.check_vault
 # keyops_duty selects one of keyops_vault.logins; the default is archiver.
 # If it is set, the login must also have every right of that duty's policy.
-# The role schedule uses it to test each job. With --check, a vault that does not exist yet counts as empty.
+# The role schedule uses it to test each job.
 - name: Require any host within the limit
   ansible.builtin.import_playbook: imports/any_host.yml
 

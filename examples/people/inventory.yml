@@ -7,7 +7,7 @@ all:
   vars:
     keyops_strict: true
     keyops_vault:
-      path: "{{ lookup('ansible.builtin.env', 'HOME') }}/people-vault/vault.db"  # after the first run, add create: false
+      path: "{{ lookup('ansible.builtin.env', 'HOME') }}/people-vault/vault.db"
     keyops_recovery_groups:
       - name: office
         threshold: 2

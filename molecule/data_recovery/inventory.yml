@@ -8,6 +8,7 @@ all:
     sqlite_vault:
       backend: sqlite
       path: "{{ scenario_folder }}/vault/vault.db"
+      create: true
     keyops_vault: "{{ sqlite_vault }}"
     how_many_mails: 1000
   children:

@@ -28,6 +28,7 @@ all:
         keyops_settling_time: 0.1
         keyops_vault:
           path: "{{ work_folder }}/vault/vault.db"
+          create: true
         keyops_issuer:
           authority:
             key: "{{ work_folder }}/ca/issuing.key"

@@ -10,6 +10,7 @@ all:
     sqlite_vault:
       backend: sqlite
       path: "{{ scenario_folder }}/vault/vault.db"
+      create: true
     keyops_vault: "{{ sqlite_vault }}"
     restorers_vault: "{{ sqlite_vault }}"
     auditors_vault: "{{ sqlite_vault }}"

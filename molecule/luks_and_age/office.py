@@ -60,7 +60,9 @@ def _start_server(scene: story.Scene) -> Vaults:
 def _share_file(scene: story.Scene) -> Vaults:
     """Give everyone the same SQLite file."""
     agents = [agent.name for agent in scene.agents]
-    return {name: {"backend": "sqlite", "path": str(scene.vault_path)} for name in ["operator", *agents]}
+    return {
+        name: {"backend": "sqlite", "path": str(scene.vault_path), "create": True} for name in ["operator", *agents]
+    }
 
 
 def approve(directory: Path, *request_ids: str) -> None:

@@ -7,7 +7,8 @@ all:
     ansible_python_interpreter: "{{ ansible_playbook_python }}"
     ansible_remote_tmp: "{{ scenario_folder }}/tmp"
     people: ["{{ ansible_playbook_python }}", "{{ project_folder }}/molecule/ten_years/people.py"]
-    keyops_vault: "{{ lookup('ansible.builtin.env', 'TEN_YEARS_VAULT', default='{}') | from_json or {'path': scenario_folder ~ '/vault/vault.db'} }}"
+    keyops_vault: >-
+      {{ lookup('ansible.builtin.env', 'TEN_YEARS_VAULT', default='{}') | from_json or {'path': scenario_folder ~ '/vault/vault.db', 'create': true} }}
     keyops_deposit_key: "{{ scenario_folder }}/agency/owner.key"
     keyops_deposits: "{{ {'notary': scenario_folder ~ '/agency/deposit.db'} if keyops_deposit_key is file else {} }}"
     anna_is_lost: "{{ (scenario_folder ~ '/people/anna') is not exists }}"

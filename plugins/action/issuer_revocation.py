@@ -21,3 +21,4 @@ class ActionModule(LifecycleAction):
     process = staticmethod(run)
     accepts_read_only_vault = True
     accepts_missing_vault = True
+    reports_missing_vault = True

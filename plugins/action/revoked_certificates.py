@@ -22,6 +22,7 @@ class ActionModule(LifecycleAction):
     declared_guards = guards.Guards(destroys=(), policy=(guards.REVOCATION,))
     process = staticmethod(run)
     accepts_missing_vault = True
+    reports_missing_vault = True
     fails_if_unreachable = True
 
     def _validate_options(self) -> dict[str, Any]:

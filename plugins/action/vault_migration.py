@@ -27,5 +27,8 @@ class ActionModule(LifecycleAction):
 
     def _open_vault(self, name: str, options: dict[str, Any] | None) -> NamedVault:
         # A mistyped source must not count as an empty vault, but the destination is usually new.
-        vault = open_vault(options, self._is_check_mode, may_create=name == "destination")
+        is_destination = name == "destination"
+        if is_destination and options:
+            options = {**options, "create": True}
+        vault = open_vault(options, self._is_check_mode, may_create=is_destination)
         return NamedVault(vault, name, describe_address(options or {}))

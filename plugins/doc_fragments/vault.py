@@ -37,16 +37,15 @@ options:
       path:
         description:
           - For O(vault.backend=sqlite), path of the vault's file on the controller.
-          - A missing file is created with mode V(0600). A file that other users can read is rejected.
+          - The playbook C(vault) creates it, with mode V(0600). A file that other users can read is rejected.
         type: path
       create:
         description:
-          - Whether a task that generates or archives keys may create a missing SQLite vault. It announces that with a
-            warning.
-          - Set this to V(false) once the vault exists, so that a wrong O(vault.path) always fails.
-          - It has no effect on a vault server, which only the role C(vault) sets up.
+          - Whether a task that generates or archives keys may create a missing SQLite vault. This is for tests with a
+            temporary vault, because a wrong O(vault.path) then starts a second vault.
+          - It has no effect on a vault server, or on the destination of a migration.
         type: bool
-        default: true
+        default: false
         version_added: 1.1.0
       url:
         description:

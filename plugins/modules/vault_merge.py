@@ -33,7 +33,7 @@ options:
       - A reason for the event log. Accepts this vault for hosts whose receipts name none of its events, because their
         vault is lost or this one was restored from an older backup. Without that, tasks that would change such a
         host fail with the error class C(WrongVault).
-      - Creates a missing SQLite vault, unless O(vault.create=false).
+      - If a SQLite vault is lost, first create the new one with the playbook C(vault).
     type: str
     version_added: 1.1.0
   accept_rollback:

@@ -18,7 +18,7 @@ sys.path[:0] = [str(BUILD / "collections"), str(CHECKOUT / "tests" / "lib")]
 from agents import command
 
 AGENTS = ("agent-1", "agent-2", "agent-3")
-VAULT = {"backend": "sqlite", "path": str(FOLDER / "vault.db")}
+VAULT = {"backend": "sqlite", "path": str(FOLDER / "vault.db"), "create": True}
 _PASSPHRASE = secrets.token_hex(16)
 
 

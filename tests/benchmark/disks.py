@@ -54,7 +54,7 @@ class Trial:
 def _declare_keys(fleet: Fleet, ca: Path, scene: story.Scene) -> list[Path]:
     """Write an inventory with two keys for each host and a new vault, and return its sources."""
     job = Job(fleet, 2, ca)
-    vault = {"backend": "sqlite", "path": str(job.folder / "vault.db")}
+    vault = {"backend": "sqlite", "path": str(job.folder / "vault.db"), "create": True}
     return job.write_our_inventory(vault, scene.groups())
 
 

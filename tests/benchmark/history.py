@@ -80,7 +80,7 @@ def build_history(rotations: int, keep: str | None) -> History:
         "ansible_connection": "local",
         "ansible_python_interpreter": sys.executable,
         "keyops_issuer": issuer,
-        "keyops_vault": {"path": str(scene.vault_path)},
+        "keyops_vault": {"path": str(scene.vault_path), "create": True},
         "keyops_recovery_groups": scene.groups(),
     }
     if keep:

@@ -52,7 +52,7 @@ def play(scene: story.Scene, playbook: object, variables: dict, *arguments: str)
     """One run, with the CPU seconds of all its processes and the peak memory of the largest."""
     common = {
         "keyops_host": "office",
-        "keyops_vault": {"path": str(scene.vault_path)},
+        "keyops_vault": {"path": str(scene.vault_path), "create": True},
         "keyops_recovery_groups": scene.groups(),
         "keyops_state_dir": str(scene.folder / "state"),
         "ansible_connection": "local",

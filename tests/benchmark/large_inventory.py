@@ -73,7 +73,7 @@ class Site:
             "ansible_python_interpreter": sys.executable,
             "keyops_keys": keys,
             "keyops_issuer": {"authority": {"key": f"{ca}/ca.key", "certificate": f"{ca}/ca.pem", "days": 90}},
-            "keyops_vault": {"backend": "sqlite", "path": "{{ inventory_dir }}/../vault.db"},
+            "keyops_vault": {"backend": "sqlite", "path": "{{ inventory_dir }}/../vault.db", "create": True},
             "keyops_recovery_groups": [{"name": "office", "threshold": 2, "agents": agents}],
             "keyops_state_dir": f"{directory}/state",
             "keyops_audit_paths": [directory],

@@ -41,7 +41,10 @@ class Firm:
     def edit(self, names: str, **more: object) -> None:
         self.scene.agents = [story.Agent(name, self.office.people / name) for name in names.split()]
         groups = [{**self.scene.groups()[0], **more}]
-        variables = {"keyops_vault": {"path": str(self.scene.vault_path)}, "keyops_recovery_groups": groups}
+        variables = {
+            "keyops_vault": {"path": str(self.scene.vault_path), "create": True},
+            "keyops_recovery_groups": groups,
+        }
         inventory = {"all": {"vars": variables, "hosts": {"mail1": {"ansible_connection": "local"}}}}
         Path(self.office.inventory[0]).write_text(json.dumps(inventory))
 

@@ -125,7 +125,7 @@ class Station:
         self.firm.variables["keyops_issuer"]["authority"]["days"] = _CERTIFICATE_DAYS
         self._side = OURS
         self._days_passed = 0
-        vault: dict = {"path": str(self._directory / "vault.db")}
+        vault: dict = {"path": str(self._directory / "vault.db"), "create": True}
         if server:
             vault = {**create_mount(server, self._directory, ["restorer", "auditor"]), "url": server.url}
             vault["logins"] = {duty: create_login(server, name, duty) for duty in ("archiver", "restorer", "auditor")}

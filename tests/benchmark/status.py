@@ -50,7 +50,10 @@ def prepare(directory: Path, keys: int) -> None:
     scene = story.Scene(directory, [story.make_agent(directory / "agents", name) for name in ("anna", "ben", "cleo")])
     scene.vault_path.parent.mkdir(mode=0o700)
     filled_vault.fill(scene, keys)
-    variables = {"keyops_vault": {"path": str(scene.vault_path)}, "keyops_recovery_groups": scene.groups()}
+    variables = {
+        "keyops_vault": {"path": str(scene.vault_path), "create": True},
+        "keyops_recovery_groups": scene.groups(),
+    }
     hosts = {f"host{number}": {} for number in range(filled_vault.HOSTS)}
     (directory / "inventory.json").write_text(json.dumps({"all": {"hosts": hosts, "vars": variables}}))
     ping = {"hosts": "localhost", "gather_facts": False, "tasks": [{"ansible.builtin.ping": {}}]}

@@ -109,7 +109,7 @@ class Bench:
     def _create_vault(self, backend: str, folder: Path) -> dict:
         """An empty vault. In OpenBao it is a mount that the playbook ``vault`` prepares, with the archiver's login."""
         if backend == "sqlite":
-            return {"backend": backend, "path": str(folder / "vault.db")}
+            return {"backend": backend, "path": str(folder / "vault.db"), "create": True}
         assert self._cluster
         return create_mount(self._cluster, folder)
 

@@ -24,7 +24,7 @@ class Project:
     def __init__(self, name: str) -> None:
         self.directory = start_scenario(name)
         self.shared: dict[str, object] = {
-            "keyops_vault": {"path": str(self.directory / "vault/vault.db")},
+            "keyops_vault": {"path": str(self.directory / "vault/vault.db"), "create": True},
             "keyops_audit_crypttab": "",
         }
         self.hosts: dict[str, dict] = {}

@@ -62,7 +62,7 @@ class Fleet:
         self.hosts: dict[str, dict] = {}
         self.token_environments: dict[str, dict[str, str]] = {}
         self.shared = {
-            "keyops_vault": {"path": str(self.scene.vault_path)},
+            "keyops_vault": {"path": str(self.scene.vault_path), "create": True},
             "keyops_issuer": self.issuer,
             "keyops_recovery_groups": self.scene.groups(),
             "keyops_audit_crypttab": "",

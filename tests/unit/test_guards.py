@@ -125,7 +125,7 @@ def test_another_vault_than_the_host_s_is_noticed(bench, action):
     other.folder.mkdir()
     other.generate(other.machine("first"), usage="signature")
 
-    result = bench.run(action, {**options, "vault": {"path": str(other.vault_path)}})
+    result = bench.run(action, {**options, "vault": {"path": str(other.vault_path), "create": True}})
 
     if action in wrong_vaults.ONLY_WARN:
         assert "in a different vault" in read_messages(result)

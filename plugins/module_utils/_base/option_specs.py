@@ -15,7 +15,7 @@ VAULT = {
         "options": {
             "backend": {"type": "str", "choices": ["sqlite", "openbao"], "default": "sqlite"},
             "path": {"type": "path"},
-            "create": {"type": "bool", "default": True},
+            "create": {"type": "bool", "default": False},
             "url": {"type": "str"},
             "mount": {"type": "str", "default": "keyops"},
             "namespace": {"type": "str"},

@@ -66,7 +66,7 @@ from .._items import unknown_names
 from .._items.declarations import Declaration
 from .._state.vault.contract import Vault
 from .._state.vault.named import rename_option_in_errors
-from .._state.vault.open import build_creation_warning, find_path_to_create, open_vault
+from .._state.vault.open import describe_missing, find_path_to_create, open_vault
 from .._state.vault.required import MISSING_VAULT
 from .._state.vault.servers import outages
 from . import (
@@ -178,12 +178,14 @@ class LifecycleAction(ModuleRunner):
     only_reads_vault = False
     #: The task only adds notes that it can do without, so a vault that cannot be opened for writing is just read.
     accepts_read_only_vault = False
-    #: A missing vault is created. Only modules that start an archive do this, so that others notice a mistyped path.
+    #: With ``vault.create``, a missing vault is created. Only modules that start an archive do this.
     may_make_vault = False
-    #: In check mode a missing vault counts as an empty one: an earlier task of the same run would have created it.
+    #: With ``vault.create``, a missing vault counts as empty in check mode: an earlier task would have created it.
     presumes_vault = False
-    #: A missing vault always counts as an empty one; the entry file decides whether that can be right.
+    #: With ``vault.create``, a missing vault always counts as empty; the entry file decides whether that can be right.
     accepts_missing_vault = False
+    #: The task revokes certificates, which a missing vault must not stop. It is reported as a problem instead.
+    reports_missing_vault = False
     #: For modules that change a host: the class that first compares the vault with the host's receipts.
     vault_guard: ClassVar[type[Guard] | None] = None
     #: An unreachable host is a ``HostFailed``, so that the entry file can report what was not done.
@@ -382,11 +384,6 @@ class LifecycleAction(ModuleRunner):
         for vault in vaults.values():
             if isinstance(vault, Vault):
                 vault.evidence.is_authentic = is_authentic
-        if new_path:
-            self._option_warnings = [
-                *self._option_warnings,
-                build_creation_warning(new_path, self._is_check_mode),
-            ]
         expected = None
         if guard and not new_path:
             expected = guard.watch(vaults["vault"])
@@ -586,6 +583,11 @@ class LifecycleAction(ModuleRunner):
             if self.vault_required:
                 raise OptionError(MISSING_VAULT)
             return None
+        if self.reports_missing_vault and not options.get("create"):
+            options = {**options, "create": True}
+            missing_path = find_path_to_create(options)
+            if missing_path:
+                messages.report(describe_missing(missing_path))
         check_mode = self._is_check_mode
         make = self._may_create_vault() or (self.presumes_vault and check_mode)
         is_read_only = check_mode or self.only_reads_vault

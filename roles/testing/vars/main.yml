@@ -5,6 +5,7 @@
 __keyops_testing_vault:
   backend: sqlite
   path: "{{ keyops_testing_dir }}/vault.db"
+  create: true
 
 __keyops_testing_recovery_groups:
   - name: testing

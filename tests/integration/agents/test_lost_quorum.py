@@ -31,7 +31,7 @@ def write_inventory(firm):
     variables = {
         "ansible_connection": "local",
         "ansible_python_interpreter": sys.executable,
-        "keyops_vault": {"path": str(firm.path)},
+        "keyops_vault": {"path": str(firm.path), "create": True},
         "keyops_recovery_groups": firm.groups(),
     }
     mail1 = {

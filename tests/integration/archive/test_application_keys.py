@@ -63,7 +63,7 @@ class Site:
 
     def install_job(self) -> None:
         variables = {
-            "keyops_vault": {"path": str(self.scene.vault_path)},
+            "keyops_vault": {"path": str(self.scene.vault_path), "create": True},
             "keyops_recovery_groups": self.scene.groups(),
             "keyops_audit_paths": [KEYS],
         }

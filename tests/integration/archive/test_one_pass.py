@@ -77,7 +77,11 @@ class Fleet:
         return self.hosts[name]["keyops_keys"]
 
     def run(self, playbook, arguments=(), **variables):
-        common = {"ansible_connection": "local", "keyops_vault": {"path": str(self.scene.vault_path)}, **variables}
+        common = {
+            "ansible_connection": "local",
+            "keyops_vault": {"path": str(self.scene.vault_path), "create": True},
+            **variables,
+        }
         inventory = {"all": {"hosts": self.hosts, "vars": {**common, "keyops_recovery_groups": self.scene.groups()}}}
         (self.folder / "inventory.json").write_text(json.dumps(inventory))
         (self.folder / "calls").write_text("")

@@ -52,7 +52,10 @@ def test_the_play_of_the_page(tmp_path: Path) -> None:
     (tmp_path / "old-keys.yml").write_text(json.dumps({name: {str(path): text for path, text in passphrases.items()}}))
     (play,) = example("archive-old-keys.yml")
     state = str(host.folder / "state")
-    play["vars"] = {"keyops_vault": {"path": str(scene.vault_path)}, "keyops_recovery_groups": scene.groups()}
+    play["vars"] = {
+        "keyops_vault": {"path": str(scene.vault_path), "create": True},
+        "keyops_recovery_groups": scene.groups(),
+    }
     play["module_defaults"] = {"keyops.lifecycle.key_archive": {"state_dir": state}}
     playbook = tmp_path / "archive-old-keys.yml"
     playbook.write_text(json.dumps([{**play, "hosts": host.name}]))

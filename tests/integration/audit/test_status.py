@@ -37,7 +37,7 @@ def test_the_status_contacts_no_host_and_fails_for_a_key_that_is_not_recoverable
     firm.controller.run("key_hold", keys=[key_id], reason="{{ 6 * 7 }}")
 
     def show(*arguments):
-        own = {"keyops_vault": {"path": str(firm.path)}, "keyops_recovery_groups": firm.groups()}
+        own = {"keyops_vault": {"path": str(firm.path), "create": True}, "keyops_recovery_groups": firm.groups()}
         hosts = {"mail1": {**own, "ansible_connection": "there-is-no-such-plugin"}}
         return play(tmp_path, "status", {"hosts": hosts, "vars": {"keyops_strict": True}}, *arguments)
 
@@ -71,7 +71,11 @@ def test_decide_merge_and_deposit_fail_while_work_is_left(tmp_path):
     key_id = firm.archive("mail1")
 
     def run(name, variables):
-        own = {"keyops_vault": {"path": str(firm.path)}, "keyops_recovery_groups": firm.groups(), "keyops_strict": True}
+        own = {
+            "keyops_vault": {"path": str(firm.path), "create": True},
+            "keyops_recovery_groups": firm.groups(),
+            "keyops_strict": True,
+        }
         return play(tmp_path, name, {"hosts": {"mail1": {}}, "vars": own}, "-e", variables)
 
     firm.people["ben"].make_post_quantum_key()
@@ -102,6 +106,6 @@ def test_a_failed_proof_fails_the_answer_and_the_playbook_agents(tmp_path):
 
     answered = command.run(*command.list_answer_arguments(anna, firm.path, "prove"), status=1)
     assert "the step is incomplete, and your reply says so" in answered, answered
-    own = {"keyops_vault": {"path": str(firm.path)}, "keyops_recovery_groups": firm.groups()}
+    own = {"keyops_vault": {"path": str(firm.path), "create": True}, "keyops_recovery_groups": firm.groups()}
     code, text = play(tmp_path, "agents", {"hosts": {"mail1": {}}, "vars": own})
     assert code == 2 and "FAILED" in text.split("TASK [Show the progress]")[1].split("TASK [")[0], text

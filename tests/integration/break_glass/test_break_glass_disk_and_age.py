@@ -65,7 +65,7 @@ def test_an_age_identity_decrypts_its_files(scene, terminal):
     encrypted = run("age", "-r", run("age-keygen", "-y", stdin=original).strip(), stdin=b"a backup")
     (key,) = age.list_keys(age.read_lines(original)).values()
     archived_disks.archive(
-        {"backend": "sqlite", "path": str(scene.vault_path)}, scene.groups(), key, "db1", "/keys.txt"
+        {"backend": "sqlite", "path": str(scene.vault_path), "create": True}, scene.groups(), key, "db1", "/keys.txt"
     )
 
     decrypt(terminal, scene, key.facts.key_id)

@@ -70,7 +70,7 @@ def test_dns_validation_and_renewal_information(pebble: Pebble, tmp_path: Path) 
             "keyops.lifecycle.provision",
             "--check",
             "-e",
-            json.dumps({**variables, "keyops_vault": {"path": str(host.vault_path)}}),
+            json.dumps({**variables, "keyops_vault": {"path": str(host.vault_path), "create": True}}),
         ).finish()
         assert not front.seen
         controller.playbook(host, "provision", variables)

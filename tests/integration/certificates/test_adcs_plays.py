@@ -36,7 +36,7 @@ def play(fleet: NewFleet, playbook: str, *arguments: str) -> subprocess.Complete
         "ansible_python_interpreter": sys.executable,
         "keyops_audit_paths": [str(fleet.directory)],
         "keyops_audit_crypttab": "",
-        "keyops_vault": {"path": str(fleet.directory / "vault")},
+        "keyops_vault": {"path": str(fleet.directory / "vault"), "create": True},
     }
     inventory = fleet.directory / "inventory.json"
     inventory.write_text(json.dumps({"all": {"vars": variables, "hosts": fleet.hosts}}))

@@ -44,7 +44,7 @@ def create_ca_without_crl(folder: Path) -> CaFiles:
 
 def run_play(folder: Path, keys_by_host: dict[str, list[dict]], **keywords: object) -> str:
     local = {"ansible_connection": "local", "ansible_python_interpreter": sys.executable}
-    vault = {"path": str(folder / "vault" / "vault.db")}
+    vault = {"path": str(folder / "vault" / "vault.db"), "create": True}
     open_vault({"backend": "sqlite", **vault}).close()
     hosts = {
         name: {"keyops_keys": keys, "keyops_vault": vault, "keyops_state_dir": str(folder / name)}

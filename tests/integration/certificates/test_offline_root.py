@@ -32,7 +32,7 @@ def write_inventory(directory: Path, is_switched_off: bool = False, has_client: 
     variables = {
         "ansible_connection": "local",
         "ansible_python_interpreter": sys.executable,
-        "keyops_vault": {"path": f"{directory}/vault/vault.db"},
+        "keyops_vault": {"path": f"{directory}/vault/vault.db", "create": True},
         "keyops_state_dir": str(directory / "state-{{ inventory_hostname }}"),
         "keyops_audit_paths": [str(directory / "{{ inventory_hostname }}")],
     }

@@ -28,7 +28,7 @@ def _fleet(tmp_path, monkeypatch):
 
 def _build_variables(fleet):
     return {
-        "keyops_vault": {"path": str(fleet.directory / "vault/vault.db")},
+        "keyops_vault": {"path": str(fleet.directory / "vault/vault.db"), "create": True},
         "keyops_audit_paths": [str(fleet.directory / "web1")],
         "keyops_audit_crypttab": "",
         "keyops_audit_weak_keys": "off",

@@ -63,7 +63,9 @@ def test_the_certificate_of_every_purpose(tmp_path: Path, lint: Callable[..., No
             own = fleet.declare("a", f"own{number}", purpose, "self_signed", **options)
             signed.append((own, own))
     scene = story.create_scene(tmp_path, agents=3)
-    outcome = fleet.provision(keyops_vault={"path": str(scene.vault_path)}, keyops_recovery_groups=scene.groups())
+    outcome = fleet.provision(
+        keyops_vault={"path": str(scene.vault_path), "create": True}, keyops_recovery_groups=scene.groups()
+    )
     assert outcome.succeeded, outcome.message
 
     for signer, subject in signed:

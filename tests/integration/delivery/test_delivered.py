@@ -47,7 +47,7 @@ def test_a_delivered_key_is_not_made_again(scene: story.Scene) -> None:
             for key in (alice, bob, server)
         ],
         "keyops_exports": [exported(alice)],
-        "keyops_vault": {"path": str(scene.vault_path)},
+        "keyops_vault": {"path": str(scene.vault_path), "create": True},
         "keyops_recovery_groups": scene.groups(),
         "keyops_state_dir": f"{host.folder}/state",
         "keyops_strict": True,

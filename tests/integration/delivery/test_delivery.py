@@ -99,7 +99,7 @@ class Station:
         variables = {
             "keyops_exports": self.exports(),
             "keyops_key_owner": "alice@example.com",
-            "keyops_vault": {"path": str(self.scene.vault_path)},
+            "keyops_vault": {"path": str(self.scene.vault_path), "create": True},
             "keyops_state_dir": str(self.host.folder / "state"),
             "keyops_policy": {"usages": {"authentication": {"export": "token"}}},
         }

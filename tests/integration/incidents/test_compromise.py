@@ -73,7 +73,10 @@ class Fleet:
             for host, items in keys.items()
         }
         common = {"ansible_connection": "local", "ansible_python_interpreter": sys.executable, "keyops_strict": True}
-        common.update(keyops_vault={"path": str(self.scene.vault_path)}, keyops_recovery_groups=self.scene.groups())
+        common.update(
+            keyops_vault={"path": str(self.scene.vault_path), "create": True},
+            keyops_recovery_groups=self.scene.groups(),
+        )
         common.update(keyops_issuer=self.hosts["web1"].issuer)
         (self.directory / "inventory.json").write_text(json.dumps({"all": {"vars": common, "hosts": hosts}}))
         command = ["ansible-playbook", "-i", "inventory.json", f"keyops.lifecycle.{name}", *arguments]

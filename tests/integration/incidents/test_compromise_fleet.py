@@ -33,7 +33,10 @@ def start_file_ca(directory):
     """Variables, the root certificate, and a function that returns the CRL."""
     made = authority(directory / "ca")
     issuer = {"authority": {"key": str(made.key), "certificate": str(made.certificate)}}
-    variables = {"keyops_issuer": issuer, "keyops_vault": {"path": str(directory / "vault" / "vault.db")}}
+    variables = {
+        "keyops_issuer": issuer,
+        "keyops_vault": {"path": str(directory / "vault" / "vault.db"), "create": True},
+    }
     yield variables, made.certificate, lambda: next(made.folder.rglob("crl.pem")).read_text()
 
 
@@ -116,7 +119,7 @@ def test_a_ca_behind_ssh_revokes_on_its_own_host(fleet, tmp_path):
     root.write_text(fleet.shell("host2", "cat /srv/ca/ca.pem"))
     variables = {
         "keyops_issuer": {"authority": {"host": "host2", "key": "/srv/ca/ca.key", "certificate": "/srv/ca/ca.pem"}},
-        "keyops_vault": {"path": str(tmp_path / "vault" / "vault.db")},
+        "keyops_vault": {"path": str(tmp_path / "vault" / "vault.db"), "create": True},
         "keyops_audit_paths": ["/etc/nginx"],
     }
     fleet.write_inventory(variables, {"host1": {"keyops_keys": [{**describe_key(NAME), "reload": []}]}})

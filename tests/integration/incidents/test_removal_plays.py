@@ -47,22 +47,21 @@ def _add_archived_key(site: Site) -> str:
 
 
 @pytest.mark.full
-def test_a_reinstalled_host_under_another_account_announces_the_second_vault(site):
+def test_a_reinstalled_host_under_another_account_starts_no_second_vault(site):
     _add_archived_key(site)
     shutil.rmtree(site.host.folder / "state")
     Path(site.keys[0]["key"]).unlink()
     second = site.directory / "colleague" / "vault.db"
-    output = _succeed(site, "provision --check", keyops_vault={"path": str(second)})
-    assert f"vault would be created at {second}" in output
+    for command in ("provision --check", "provision"):
+        assert f"no vault at {second}" in _fail(site, command, "VaultUnavailable", keyops_vault={"path": str(second)})
     assert not second.parent.exists()
-    output = _succeed(site, "provision", keyops_vault={"path": str(second)})
-    assert f"vault was created at {second}" in output
+    assert not Path(site.keys[0]["key"]).exists()
 
 
 def test_a_mistyped_vault_fails_and_the_printed_command_accepts_a_new_one(site):
     _add_archived_key(site)
     new = Path(site.declare("new")["key"])
-    vault = {"path": str(site.firm.path.with_name("valut.db"))}
+    vault = {"path": str(site.firm.path.with_name("valut.db")), "create": True}
     output = _fail(site, "provision", "WrongVault", keyops_vault=vault)
     assert not new.exists()
     assert not Path(vault["path"]).exists()

@@ -64,7 +64,7 @@ def test_no_agent_approves_by_itself_elsewhere(tmp_path: Path) -> None:
     before = _content(real)
     new = {"keyops_testing_dir": str(tmp_path / "new")}
     hosts: dict[str, dict] = {
-        "in-fleet": {**new, "keyops_vault": {"path": str(scene.vault_path)}},
+        "in-fleet": {**new, "keyops_vault": {"path": str(scene.vault_path), "create": True}},
         "in-use": {**new, "keyops_state_dir": str(host.folder / "state")},
         "real-vault": {"keyops_testing_dir": str(real)},
         "real-agents": {

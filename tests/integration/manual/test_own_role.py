@@ -41,7 +41,7 @@ def project(tmp_path: Path) -> Project:
         shop_dir=str(project.keys),
         keyops_strict=True,
         keyops_issuer={"authority": {"key": str(ca.key), "certificate": str(ca.certificate)}},
-        keyops_vault={"path": f"{tmp_path}/vault/vault.db"},
+        keyops_vault={"path": f"{tmp_path}/vault/vault.db", "create": True},
         keyops_recovery_groups=[{"name": "office", "threshold": 2, "agents": agents}],
     )
     project.write_inventory().rename(tmp_path / "inventory.yml")

@@ -31,7 +31,7 @@ def write_inventory(scene: story.Scene) -> None:
         "ansible_python_interpreter": sys.executable,
         "keyops_strict": True,
         "keyops_state_dir": str(root / "state"),
-        "keyops_vault": {"path": str(scene.vault_path)},
+        "keyops_vault": {"path": str(scene.vault_path), "create": True},
         "keyops_recovery_groups": scene.groups(),
         "keyops_issuer": {"authority": {"key": str(root / "ca.key"), "certificate": str(root / "ca.pem")}},
     }

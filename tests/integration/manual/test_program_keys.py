@@ -100,7 +100,7 @@ class Site:
     def declare(self, items: list[dict], vouched: list[bytes], **variables: object) -> None:
         """Write the inventory, with the fingerprints of the PEM certificates in ``vouched``."""
         fleet = {
-            "keyops_vault": {"path": str(self.scene.vault_path)},
+            "keyops_vault": {"path": str(self.scene.vault_path), "create": True},
             "keyops_recovery_groups": self.scene.groups(),
             "keyops_vouched_certificates": [read_fingerprint(certificate) for certificate in vouched],
             **variables,

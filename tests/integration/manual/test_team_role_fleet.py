@@ -47,7 +47,7 @@ class Website:
         variables = {
             "ansible_become": True,
             "keyops_strict": True,
-            "keyops_vault": {"path": str(self.scene.vault_path)},
+            "keyops_vault": {"path": str(self.scene.vault_path), "create": True},
             "keyops_recovery_groups": self.scene.groups(),
             "keyops_issuer": {"authority": {"key": str(self.ca.key), "certificate": str(self.ca.certificate)}},
             "keyops_audit_paths": ["/etc/keyops"],

@@ -64,12 +64,12 @@ class Move:
     @property
     def first(self) -> dict:
         """The vault's file at the beginning."""
-        return {"backend": "sqlite", "path": str(self.scene.vault_path)}
+        return {"backend": "sqlite", "path": str(self.scene.vault_path), "create": True}
 
     @property
     def second(self) -> dict:
         """The file that it comes to at the end."""
-        return {"backend": "sqlite", "path": str(self.folder / "back" / "vault.db")}
+        return {"backend": "sqlite", "path": str(self.folder / "back" / "vault.db"), "create": True}
 
     def playbook(self, source: dict, destination: dict) -> str:
         """Run the playbook to its success; returns what it printed."""

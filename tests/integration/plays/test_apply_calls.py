@@ -19,7 +19,7 @@ OTHER_WAYS = re.compile(r"(playbook|[Rr]un|role|lifecycle\.) ?(provision|rotate)
 def project(tmp_path):
     """A team whose role ``site`` passes the key of its parameter ``site``, with the options ``site_options``."""
     project = Project(tmp_path)
-    project.variables["keyops_vault"] = {"path": f"{tmp_path}/vault/vault.db"}
+    project.variables["keyops_vault"] = {"path": f"{tmp_path}/vault/vault.db", "create": True}
     project.variables["keyops_issuer"] = {"self_signed": {"days": 90}}
     item = {"key": f"{project.keys}/{{{{ site }}}}.key", "purpose": "tls_server", "names": ["{{ site }}.example.com"]}
     project.write("roles/site/defaults/main.yml", {"site_item": item, "site_options": {}})

@@ -34,7 +34,7 @@ PIN = "user-pin-1"
 @pytest.fixture
 def project(tmp_path):
     project = Project(tmp_path)
-    project.variables["keyops_vault"] = {"path": f"{tmp_path}/vault/vault.db"}
+    project.variables["keyops_vault"] = {"path": f"{tmp_path}/vault/vault.db", "create": True}
     return project
 
 

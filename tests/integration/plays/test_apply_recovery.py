@@ -40,7 +40,7 @@ class Team:
         ca = authorities.authority(directory / "ca", days=900)
         group = {"name": "office", "threshold": 2, "agents": [agent.option() for agent in self.agents]}
         project.variables["keyops_issuer"] = {"authority": {"key": str(ca.key), "certificate": str(ca.certificate)}}
-        project.variables["keyops_vault"] = {"path": str(self.vault)}
+        project.variables["keyops_vault"] = {"path": str(self.vault), "create": True}
         project.variables["keyops_recovery_groups"] = [group]
         project.variables["keyops_settling_time"] = 0
         (directory / "systemctl").write_text(SYSTEMCTL)
@@ -176,7 +176,7 @@ def test_the_playbook_recovers_a_key_of_the_inventory_and_needs_the_restorers_lo
     for agent in team.agents:
         agent.approve(team.vault, re.search(r"Request ID: (\w+)", requested)[1], "web1")
 
-    only_archiver = {"keyops_vault": {"path": str(team.vault), "logins": {"archiver": {}}}}
+    only_archiver = {"keyops_vault": {"path": str(team.vault), "create": True, "logins": {"archiver": {}}}}
     refused = team.project.run("apply", *RECOVER, "-e", json.dumps(only_archiver)).require_failure()
     assert "logins.restorer: is missing" in refused
 

@@ -15,7 +15,7 @@ from plays.project import Project, read_certificate
 @pytest.mark.needs("faketime")
 def test_two_calls_replace_the_due_key_and_warn_last_of_a_key_without_an_item(tmp_path):
     project = Project(tmp_path)
-    project.variables["keyops_vault"] = {"path": f"{tmp_path}/vault/vault.db"}
+    project.variables["keyops_vault"] = {"path": f"{tmp_path}/vault/vault.db", "create": True}
     days = {"shop": 900, "blog": 90, "forgotten": 90}
 
     def build_call(*names):

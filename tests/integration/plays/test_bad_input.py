@@ -133,7 +133,7 @@ def _shown(bench: Bench) -> list[tuple[dict, str, tuple[str, ...]]]:
         provision("WrongPassphrase", "locked.key", "passphrase", key=bench.path("locked.key"), passphrase=SECRET[1:]),
         provision("FileError", "directory", key=bench.path("state")),
         archive("OptionError", "backend", "sqlite", vault={"backend": "floppy"}),
-        archive("NotAVault", "vault.path", vault={"path": bench.path("state")}),
+        archive("NotAVault", "vault.path", vault={"path": bench.path("state"), "create": True}),
         archive("OptionError", "key_owner", "missing", key_owner="{{ omit }}"),
         archive("RecoveryGroupError", "threshold", "lower", recovery_groups=[{**group, "threshold": 4}]),
         archive("OptionError", "threshold", recovery_groups=[{**group, "threshold": "two"}]),

@@ -80,6 +80,7 @@ def site(tmp_path_factory: pytest.TempPathFactory) -> Path:
     for agent in ("anna", "ben"):
         agent_command.enrol(site / "keyops" / agent, PASSPHRASE)
         (site / f"agents/{agent}.yml").write_text((site / f"keyops/{agent}/agent.yml").read_text())
+    play(site, "vault")
     play(site, "provision")
     return site
 

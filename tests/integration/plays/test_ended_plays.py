@@ -118,7 +118,7 @@ def test_a_retirement_that_its_own_task_has_ended_is_named(tmp_path):
     issuer = OpensslCa(tmp_path / "ca").issuer
     issuer["tasks"]["revoke"] = str(project.write("revoke.yml", [{"meta": "end_play"}]))
     item = {"key": f"{project.keys}/www.key", "purpose": "tls_server", "names": ["www.example.com"], "issuer": issuer}
-    project.variables.update(keyops_keys=[item], keyops_vault={"path": f"{tmp_path}/vault/vault.db"})
+    project.variables.update(keyops_keys=[item], keyops_vault={"path": f"{tmp_path}/vault/vault.db", "create": True})
     project.run("provision").require_success()
 
     output = project.run("retire_host", "-e", "keyops_host=web1 keyops_reason=replaced").require_success()

@@ -14,7 +14,7 @@ def project(tmp_path):
     """A project with a vault, whose host web1 has an archived key."""
     project = Project(tmp_path)
     agents = [story.make_agent(tmp_path, name, "EC:P-256").option() for name in ("anna", "ben")]
-    project.variables["keyops_vault"] = {"path": f"{tmp_path}/vault/vault.db"}
+    project.variables["keyops_vault"] = {"path": f"{tmp_path}/vault/vault.db", "create": True}
     project.variables["keyops_recovery_groups"] = [{"name": "office", "threshold": 2, "agents": agents}]
     item = {"key": f"{project.keys}/doc.key", "usage": "key_agreement", "algorithm": "ec-p256"}
     project.hosts["web1"]["keyops_keys"] = [item]

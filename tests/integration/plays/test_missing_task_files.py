@@ -22,7 +22,7 @@ def _project(tmp_path):
     key = f"{project.keys}/{{{{ inventory_hostname }}}}.key"
     project.variables["keyops_keys"] = [{"key": key, "purpose": "tls_server", "names": ["www.example.com"]}]
     project.variables["keyops_issuer"] = "self_signed"
-    project.variables["keyops_vault"] = {"path": f"{tmp_path}/vault/vault.db"}
+    project.variables["keyops_vault"] = {"path": f"{tmp_path}/vault/vault.db", "create": True}
     return project
 
 

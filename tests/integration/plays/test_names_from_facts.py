@@ -39,7 +39,7 @@ def test_only_provision_and_rotate_gather_facts(tmp_path: Path) -> None:
         "ansible_connection": "local",
         "ansible_python_interpreter": sys.executable,
         "keyops_state_dir": f"{tmp_path}/state-{{{{ inventory_hostname }}}}",
-        "keyops_vault": {"path": str(scene.vault_path)},
+        "keyops_vault": {"path": str(scene.vault_path), "create": True},
         "keyops_recovery_groups": scene.groups(),
         "keyops_audit_paths": [str(keys)],
         "keyops_audit_crypttab": "",

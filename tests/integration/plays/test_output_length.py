@@ -34,7 +34,7 @@ def run_playbook(tmp_path):
         "ansible_connection": "local",
         "ansible_python_interpreter": sys.executable,
         "keyops_state_dir": f"{tmp_path}/{{{{ inventory_hostname }}}}/state",
-        "keyops_vault": {"path": f"{tmp_path}/vault/vault.db"},
+        "keyops_vault": {"path": f"{tmp_path}/vault/vault.db", "create": True},
         "keyops_trusted_roots": [{"host": "root1", "certificate": f"{tmp_path}/root1/root.pem"}],
     }
     (tmp_path / "hosts.json").write_text(json.dumps({"all": {"hosts": hosts, "vars": shared}}))

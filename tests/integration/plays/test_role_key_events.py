@@ -136,7 +136,7 @@ class Fleet:
         }
         self.project.variables.update(
             keyops_strict=True,
-            keyops_vault={"path": str(self.vault)},
+            keyops_vault={"path": str(self.vault), "create": True},
             keyops_issuer=mail.issuer,
             keyops_trusted_roots=[str(mail.ca.certificate), str(wiki.ca.certificate)],
         )

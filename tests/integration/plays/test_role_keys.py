@@ -33,7 +33,7 @@ def certificate(project):
 
 def add_vault(project):
     agents = [story.make_agent(project.directory, name, "EC:P-256") for name in ("anna", "ben")]
-    project.variables["keyops_vault"] = {"path": f"{project.directory}/vault/vault.db"}
+    project.variables["keyops_vault"] = {"path": f"{project.directory}/vault/vault.db", "create": True}
     group = {"name": "office", "threshold": 2, "agents": [agent.option() for agent in agents]}
     project.variables["keyops_recovery_groups"] = [group]
 

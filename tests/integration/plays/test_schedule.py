@@ -225,7 +225,10 @@ def test_verified_and_then_the_log_is_cut(desk: ScheduleController) -> None:
 def test_a_playbook_that_expects_no_head_does_not_hide_the_cut(desk: ScheduleController) -> None:
     """The runner compares too. Needs the log that was cut above."""
     playbook = desk.folder / "unaware.json"
-    task = {"name": "Look", "keyops.lifecycle.lifecycle_log_info": {"vault": {"path": str(desk.scene.vault_path)}}}
+    task = {
+        "name": "Look",
+        "keyops.lifecycle.lifecycle_log_info": {"vault": {"path": str(desk.scene.vault_path), "create": True}},
+    }
     playbook.write_text(json.dumps([{"hosts": "mail1", "gather_facts": False, "tasks": [task]}]))
     desk.derive("unaware", playbook=str(playbook))
     kept = (desk.folder / "state/verify/state.json").read_text()

@@ -51,7 +51,7 @@ class Site:
             "ansible_connection": "local",
             "ansible_python_interpreter": sys.executable,
             "keyops_state_dir": str(self.folder / "host"),
-            "keyops_vault": {"path": str(self.folder / "vault/vault.db")},
+            "keyops_vault": {"path": str(self.folder / "vault/vault.db"), "create": True},
             "keyops_issuer": "self_signed",
             **variables,
         }

@@ -30,7 +30,7 @@ class Site:
         self.agents = [story.make_agent(directory, name, "EC:P-256") for name in ("anna", "ben")]
         ca = authorities.authority(directory / "ca", days=900)
         project.variables.update(
-            keyops_vault={"path": str(self.vault)},
+            keyops_vault={"path": str(self.vault), "create": True},
             keyops_issuer={"authority": {"key": str(ca.key), "certificate": str(ca.certificate)}},
             keyops_recovery_groups=[
                 {"name": "office", "threshold": 2, "agents": [agent.option() for agent in self.agents]}

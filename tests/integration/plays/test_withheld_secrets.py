@@ -21,7 +21,7 @@ def test_only_the_keys_with_relative_lookups_fail_in_rotate_and_recover(tmp_path
     project = Project(tmp_path)
     ca = authorities.authority(tmp_path / "ca", days=900)
     agents = [story.make_agent(tmp_path, name, "EC:P-256") for name in ("anna", "ben")]
-    vault = {"path": f"{tmp_path}/vault/vault.db"}
+    vault = {"path": f"{tmp_path}/vault/vault.db", "create": True}
     project.variables.update(
         keyops_issuer={"authority": {"key": str(ca.key), "certificate": str(ca.certificate)}},
         keyops_vault=vault,

@@ -58,7 +58,7 @@ def write_inventory(directory: Path, ca_host: str | None, **further: object) -> 
         "keyops_keys": keys,
         "keyops_recovery_groups": scene.groups(),
         "keyops_state_dir": "{{ directory }}/state",
-        "keyops_vault": {"path": str(scene.vault_path)},
+        "keyops_vault": {"path": str(scene.vault_path), "create": True},
         **further,
     }
     hosts = {name: {"directory": str(scene.machine(name).folder)} for name in HOSTS}

@@ -21,7 +21,7 @@ def test_a_crl_file_is_updated_with_the_roots_of_the_importing_playbook(tmp_path
     member = {"key": f"{project.keys}/www.key", "purpose": "tls_server", "names": ["www.example.com"]}
     member.update(issuer={"authority": authority}, crl_file=f"{project.keys}/crls.pem")
     project.hosts = {"ca1": {"keyops_keys": [root]}, "web1": {"keyops_keys": [member]}}
-    project.variables["keyops_vault"] = {"path": f"{tmp_path}/vault/vault.db"}
+    project.variables["keyops_vault"] = {"path": f"{tmp_path}/vault/vault.db", "create": True}
     roots = {"keyops_trusted_roots": [{"host": "ca1", "certificate": authority["certificate"]}]}
 
     project.run_imported("provision", roots).require_success()
@@ -46,7 +46,7 @@ class Incident:
         server["crl_file"] = self.crl_file = f"{keys}/crls.pem"
         self.project.hosts["web1"] = {"keyops_keys": [client]}
         self.project.variables.update(
-            keyops_vault={"path": f"{directory}/vault/vault.db"},
+            keyops_vault={"path": f"{directory}/vault/vault.db", "create": True},
             keyops_issuer={"authority": {"key": str(self.ca.key), "certificate": str(self.ca.certificate)}},
             keyops_trusted_roots=[str(self.ca.certificate)],
         )

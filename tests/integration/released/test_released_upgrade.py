@@ -36,7 +36,7 @@ def load_with_inventory(load: Load, scenario: str) -> Recording:
     if scenario == "token":
         token = old.attach_token()
         old.facts["shared"] = {
-            "keyops_vault": {"path": str(old.scene.vault_path)},
+            "keyops_vault": {"path": str(old.scene.vault_path), "create": True},
             "keyops_recovery_groups": old.scene.groups(),
             "keyops_audit_crypttab": "",
         }

@@ -28,7 +28,7 @@ def test_hosts_of_a_shared_hsm_try_a_wrong_pin_once(tmp_path, arguments):
     variables = {
         "ansible_connection": "local",
         "ansible_python_interpreter": sys.executable,
-        "keyops_vault": {"path": str(tmp_path / "vault/vault.db")},
+        "keyops_vault": {"path": str(tmp_path / "vault/vault.db"), "create": True},
         "keyops_state_dir": f"{tmp_path}/{{{{ inventory_hostname }}}}",
         "keyops_keys": [item],
     }

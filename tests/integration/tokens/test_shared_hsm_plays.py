@@ -38,7 +38,7 @@ def test_parallel_hosts_get_one_token_and_one_key_and_switch_together(tmp_path, 
     variables = {
         "ansible_connection": "local",
         "ansible_python_interpreter": sys.executable,
-        "keyops_vault": {"path": str(site.firm.path)},
+        "keyops_vault": {"path": str(site.firm.path), "create": True},
         "keyops_state_dir": f"{directory}/state",
         "keyops_issuer": {"authority": {"key": str(site.ca.key), "certificate": str(site.ca.certificate), "days": 20}},
         "keyops_tokens": [

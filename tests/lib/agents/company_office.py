@@ -25,7 +25,7 @@ def open_office(firm: Company) -> Office:
     for entry in group["agents"]:
         (site / "agents" / f"{entry['name']}.yml").write_text(json.dumps(entry))
     group["agents"] = "{{ lookup('keyops.lifecycle.agents', inventory_dir ~ '/agents') }}"
-    variables = {"keyops_vault": {"path": str(firm.path)}, "keyops_recovery_groups": [group]}
+    variables = {"keyops_vault": {"path": str(firm.path), "create": True}, "keyops_recovery_groups": [group]}
     (site / "group_vars/all.json").write_text(json.dumps(variables))
     (site / "inventory").write_text("mail1 ansible_connection=local\n")
 

@@ -284,7 +284,7 @@ def _write_inventory(world: PlantedFleet, agent: story.Agent, anchor: object) ->
     lost = {"ansible_host": "127.0.0.1", "ansible_port": 1, "ansible_python_interpreter": "/usr/bin/python3"}
     group = {"name": "office", "threshold": 1, "agents": [agent.option()]}
     variables = {
-        "keyops_vault": {"path": str(world.vault_path)},
+        "keyops_vault": {"path": str(world.vault_path), "create": True},
         "keyops_policy": POLICY,
         "ansible_become": True,
         "keyops_recovery_groups": [group],

@@ -271,7 +271,12 @@ OPTIONS = [
 VAULTS = [
     Row("unknown backend", "OptionError", ("backend", "sqlite"), lambda b: b.archive(vault={"backend": "floppy"})),
     Row("no path", "OptionError", ("vault.path", "absolute"), lambda b: b.archive(vault={"backend": "sqlite"})),
-    Row("a relative path", "OptionError", ("vault.path", "absolute"), lambda b: b.archive(vault={"path": "vault.db"})),
+    Row(
+        "a relative path",
+        "OptionError",
+        ("vault.path", "absolute"),
+        lambda b: b.archive(vault={"path": "vault.db", "create": True}),
+    ),
     Row("a directory", "NotAVault", ("vault.path", "file"), Bench.archive, vault_replaced(Path.mkdir)),
     Row("a FIFO", "NotAVault", ("vault.path", "file"), Bench.archive, vault_replaced(os.mkfifo)),
     Row("garbage", "NotAVault", ("vault.path", "database"), Bench.archive, vault_replaced(written(b"garbage" * 999))),
@@ -308,20 +313,24 @@ VAULTS = [
         "a file for a folder",
         "OptionError",
         ("vault.path", "not a directory"),
-        lambda b: b.archive(vault={"path": b.path("mail.key/vault.db")}),
+        lambda b: b.archive(vault={"path": b.path("mail.key/vault.db"), "create": True}),
     ),
     Row(
         "a read-only folder",
         "VaultForbidden",
         ("vault.path", "ead-only"),
-        lambda b: b.archive(vault={"path": b.path("disk/vault.db")}, state_dir=b.path("without-receipts")),
+        lambda b: b.archive(
+            vault={"path": b.path("disk/vault.db"), "create": True}, state_dir=b.path("without-receipts")
+        ),
         read_only_disk,
     ),
     Row(
         "a full disk",
         "VaultFull",
         ("vault.path", "space"),
-        lambda b: b.archive(vault={"path": b.path("disk/vault.db")}, state_dir=b.path("without-receipts")),
+        lambda b: b.archive(
+            vault={"path": b.path("disk/vault.db"), "create": True}, state_dir=b.path("without-receipts")
+        ),
         lambda b: b.small_disk("16k"),
     ),
 ]

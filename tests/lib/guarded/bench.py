@@ -92,7 +92,10 @@ class Bench:
     def run(self, action: str, options: dict, variables: dict | None = None, check_mode: bool = False) -> dict:
         """Run one task for the host, and return its result. ``variables`` are those of the host."""
         spec = modules.load_action(action).argument_spec
-        defaults = {"vault": {"path": str(self.vault_path)}, "state_dir": str(self.host.folder / "state")}
+        defaults = {
+            "vault": {"path": str(self.vault_path), "create": True},
+            "state_dir": str(self.host.folder / "state"),
+        }
         options = {**{name: value for name, value in defaults.items() if name in spec}, **options}
         own = {"inventory_hostname": "mail1", "groups": {"all": ["mail1"]}, **(variables or {})}
         site = runs.Site(self.directory / "inventory.yml", {}, {"mail1": own})

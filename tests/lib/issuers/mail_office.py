@@ -69,7 +69,7 @@ class MailOffice:
         self.world.clock.advance(minutes=1)
         return self.fleet.play(
             Run(playbook, variables, limit, check_mode=check_mode),
-            keyops_vault={"path": str(self.world.vault_path)},
+            keyops_vault={"path": str(self.world.vault_path), "create": True},
             keyops_recovery_groups=self.world.office.build_groups(),
             keyops_audit_weak_keys="off",
         )

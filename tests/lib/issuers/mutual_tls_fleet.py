@@ -22,7 +22,7 @@ class MutualTlsFleet(NewFleet):
         self.members = [self.add_member(host, host) for host in ("web1", "web2")]
         self.variables = {
             "keyops_trusted_roots": [{"host": "safe", "certificate": self.root["certificate"]}],
-            "keyops_vault": {"backend": "sqlite", "path": f"{directory}/vault.db"},
+            "keyops_vault": {"backend": "sqlite", "path": f"{directory}/vault.db", "create": True},
         }
         for host, variables in self.hosts.items():
             variables["keyops_audit_paths"] = [f"{directory}/{host}"]

@@ -72,7 +72,7 @@ def prepare(world: World) -> None:
         "inventory/group_vars/fleet.yml",
         {
             "ansible_become": True,
-            "keyops_vault": {"backend": "sqlite", "path": str(world.vault)},
+            "keyops_vault": {"backend": "sqlite", "path": str(world.vault), "create": True},
             "keyops_post_quantum": True,
             "keyops_wheels": str(post_quantum.download_wheels()),
             "keyops_minimum_threshold": 2,

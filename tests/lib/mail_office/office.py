@@ -53,6 +53,7 @@ class Office:
         )
         self._create_ca()
         self._fill_repository()
+        self._create_vault()
 
     def run_nightly(self, *options: str, fails: bool = False) -> str:
         """Run the nightly play with the issuer's login, and return its output."""
@@ -99,6 +100,10 @@ class Office:
         wait(lambda: "Root Token" in (home / "log").read_text(), "OpenBao stays sealed")
         environment = {**self._environment, "BAO_TOKEN": token}
         subprocess.run(["./create-ca.sh", _BAO_URL], cwd=self.repository, env=environment, check=True)
+
+    def _create_vault(self) -> None:
+        command = ["ansible-playbook", "keyops.lifecycle.vault"]
+        subprocess.run(command, cwd=self.repository, env=self._environment, stdin=subprocess.DEVNULL, check=True)
 
     def _fill_repository(self) -> None:
         (self.repository / "agents").mkdir()

@@ -51,7 +51,7 @@ class CountedFleet(NewFleet):
         scene = create_scene(directory, agents=2)
         self.vault_path = scene.vault_path
         self.shared = {
-            "keyops_vault": {"backend": "sqlite", "path": str(scene.vault_path)},
+            "keyops_vault": {"backend": "sqlite", "path": str(scene.vault_path), "create": True},
             "keyops_recovery_groups": scene.groups(),
             "keyops_audit_paths": [],
             "keyops_audit_crypttab": "",

@@ -81,7 +81,9 @@ class Controller:
             "hosts": host.name,
             "gather_facts": False,
             "tasks": tasks,
-            "module_defaults": {"group/keyops.lifecycle.vault": {"vault": {"path": str(host.vault_path)}}},
+            "module_defaults": {
+                "group/keyops.lifecycle.vault": {"vault": {"path": str(host.vault_path), "create": True}}
+            },
         }
         playbook = self.folder / f"{self.started + 1}-{host.name}.json"
         playbook.write_text(json.dumps([play]))
@@ -97,7 +99,11 @@ class Controller:
         They share one run of Ansible, because each start takes a second.
         """
         file = self.folder / f"{self.started + 1}-{host.name}.variables"
-        extra_vars = {"keyops_host": host.name, "keyops_vault": {"path": str(host.vault_path)}, **variables}
+        extra_vars = {
+            "keyops_host": host.name,
+            "keyops_vault": {"path": str(host.vault_path), "create": True},
+            **variables,
+        }
         file.write_text(json.dumps(extra_vars))
         playbooks = [f"keyops.lifecycle.{name}" for name in names.split()]
         return self.start_file(host, *playbooks, "-e", f"@{file}")

@@ -129,6 +129,8 @@ class Machine:
             declared = declarations.read_leniently(options.get("keys"))
             options = declared_keys.expand(options, declared, lambda _warning: None, skips_refused=True)
         vault_options = options.pop("vault", {"backend": "sqlite", "path": str(self.vault_path)})
+        if isinstance(vault_options, dict):
+            vault_options = {"create": True, **vault_options}  # a test's vault is temporary
         values, warnings = typed.read(spec, {"vault": vault_options, **options})
         validated = ArgumentSpecValidator(spec).validate(values)
         if validated.error_messages:

@@ -93,7 +93,11 @@ class WebFleet:
 
     def write_inventory(self, variables: dict, hosts: dict[str, dict]) -> None:
         """Write an inventory with the variables of all hosts and those of each host."""
-        common = {"ansible_become": True, "keyops_vault": {"path": str(self.folder / "vault/vault.db")}, **variables}
+        common = {
+            "ansible_become": True,
+            "keyops_vault": {"path": str(self.folder / "vault/vault.db"), "create": True},
+            **variables,
+        }
         (self.folder / "inventory.json").write_text(json.dumps({"all": {"vars": common, "hosts": hosts}}))
 
     def play(self, *arguments: object, code: int = 0) -> str:

@@ -288,7 +288,7 @@ class Site:
         host = {
             "ansible_connection": "local",
             "ansible_python_interpreter": sys.executable,
-            "keyops_vault": {"path": str(self.firm.path)},
+            "keyops_vault": {"path": str(self.firm.path), "create": True},
             "keyops_recovery_groups": self.firm.groups(),
             "keyops_key_owner": "owner",
             "keyops_state_dir": str(self.host.folder / "state"),

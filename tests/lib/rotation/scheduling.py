@@ -75,7 +75,7 @@ class ScheduleController:
 
     def inventory(self, host: story.Machine, names: list[str], vault_path: Path) -> Path:
         """Write an inventory of one host that archives the named key files, and return its path."""
-        vault = {"path": str(vault_path), "log_signing_key": str(self.log_key)}
+        vault = {"path": str(vault_path), "create": True, "log_signing_key": str(self.log_key)}
         vault["log_signing_key_passphrase"] = f"{{{{ lookup('ansible.builtin.env', '{self.vault_passphrase_name}') }}}}"
         python = {"ansible_connection": "local", "ansible_python_interpreter": sys.executable}
         variables = {

@@ -49,7 +49,7 @@ def read_status_file(world: World) -> dict:
     """Return all that the playbook ``status`` writes."""
     with _copy_scene(world) as scene:
         path = scene.folder / "status.json"
-        variables = {"keyops_vault": {"path": str(scene.vault_path)}, "keyops_status_file": str(path)}
+        variables = {"keyops_vault": {"path": str(scene.vault_path), "create": True}, "keyops_status_file": str(path)}
         outcome = playbooks.play(world.build_site(), Run("status", variables))
         assert path.exists(), outcome.message
         return json.loads(path.read_text())

@@ -208,7 +208,7 @@ def _mistype(typo: str, world: World, site: Site, run: Run) -> tuple[Site, Run]:
     """Return the inventory and the command with one typing error, which the operator corrects after the run."""
     site = replace(site, shared=copy.deepcopy(site.shared), hosts=copy.deepcopy(site.hosts))
     if typo == "vault":
-        site.shared["keyops_vault"]["path"] = str(world.mistyped_vault_path)
+        site.shared["keyops_vault"] = {"path": str(world.mistyped_vault_path)}  # without the tests' ``create``
     elif typo == "host":
         names = [name for name in ("keyops_host", "keyops_compromised_host") if name in run.variables]
         mistyped = {name: f"{run.variables[name]}x" for name in names} or {"keyops_hosts": "hots1"}

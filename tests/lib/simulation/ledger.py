@@ -234,7 +234,6 @@ class Ledger:
         revoked: By serial number, each certificate that was ever on the CRL.
         stopped_services: By host and key name, the host's ``boots`` when a run left the key's service stopped.
         chainless_files: The content of each certificate file that a recovery has written without a source of its chain.
-        misdirected_hosts: The hosts that a run with a mistyped vault has changed before they knew the right one.
         lost_token_keys: By token and label, the key that was in use when the token last lost it.
         token_users: By token and label, the names of the hosts that may have used the key, and have not given it up.
         rollbacks: Each restore of the vault, oldest first.
@@ -255,7 +254,6 @@ class Ledger:
         #: By each time given as ``keyops_renew_before``, the files that existed then.
         self.files_at_renewal: dict[str, dict[str, bytes]] = {}
         self.chainless_files: set[bytes] = set()
-        self.misdirected_hosts: set[Host] = set()
         self.lost_token_keys: dict[tuple[Token, str], Key] = {}
         self.token_users: dict[tuple[Token, str], set[str]] = {}
         self.rollbacks: list[Rollback] = []

@@ -199,7 +199,7 @@ class World:
             del hosts[name]
 
         shared = {
-            "keyops_vault": {"path": str(self.vault_path)},
+            "keyops_vault": {"path": str(self.vault_path), "create": True},
             "keyops_issuer": {"authority": {**authority, "days": 90}},
             "keyops_recovery_groups": self.office.build_groups(),
             "keyops_audit_crypttab": "",

@@ -27,7 +27,7 @@ def write_inventory(directory: Path, **hosts: dict) -> Path:
         "keyops_strict": True,
         "keyops_audit_paths": [f"{directory}/etc"],
         "keyops_state_dir": f"{directory}/state",
-        "keyops_vault": {"path": f"{directory}/vault/vault.db"},
+        "keyops_vault": {"path": f"{directory}/vault/vault.db", "create": True},
     }
     (directory / "inventory.json").write_text(json.dumps({"all": {"vars": variables, "hosts": hosts}}))
     return directory / "inventory.json"

@@ -116,7 +116,7 @@ def test_an_error_gives_one_failure_with_its_class_and_then_the_summary(tmp_path
         "ansible_python_interpreter": sys.executable,
         "keyops_host": "a",
         "keyops_reason": "a test",
-        "keyops_vault": {"path": str(tmp_path / "vault.db"), "mistyped": True},
+        "keyops_vault": {"path": str(tmp_path / "vault.db"), "create": True, "mistyped": True},
         "keyops_state_dir": str(tmp_path / "state"),
         "keyops_keys": [{"key": str(tmp_path / "mail.key"), "usage": "key_agreement"}],
         "keyops_recovery_groups": [],

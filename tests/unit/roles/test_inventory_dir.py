@@ -25,7 +25,10 @@ def test_plays_that_use_the_vault_on_the_controller_define_it() -> None:
 def test_the_vault_is_found_unless_the_directory_is_ambiguous(tmp_path: Path) -> None:
     for name in ("a", "b"):
         (tmp_path / name).mkdir()
-        hosts = {"hosts": {name: None}, "vars": {"keyops_vault": {"path": "{{ inventory_dir }}/vault.db"}}}
+        hosts = {
+            "hosts": {name: None},
+            "vars": {"keyops_vault": {"path": "{{ inventory_dir }}/vault.db", "create": True}},
+        }
         (tmp_path / name / "hosts.json").write_text(json.dumps({"all": hosts}))
 
     def run(*arguments: str) -> str:

@@ -146,7 +146,7 @@ def fleet(tmp_path: Path) -> Path:
     variables = {
         "ansible_connection": "local",
         "ansible_python_interpreter": sys.executable,
-        "keyops_vault": {"path": str(scene.vault_path)},
+        "keyops_vault": {"path": str(scene.vault_path), "create": True},
         "keyops_recovery_groups": scene.groups(),
         "keyops_audit_crypttab": "",
         "keyops_audit_paths": [str(tmp_path / "empty")],

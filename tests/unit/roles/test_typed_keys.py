@@ -25,7 +25,7 @@ def provision(folder: Path, **variables: object) -> tuple[int, str]:
         "ansible_connection": "local",
         "ansible_python_interpreter": sys.executable,
         "keyops_state_dir": f"{folder}/state",
-        "keyops_vault": {"path": f"{folder}/vault/vault.db"},
+        "keyops_vault": {"path": f"{folder}/vault/vault.db", "create": True},
         "keyops_recovery_groups": [{"name": "office", "agents": agents}],
     }
     (folder / "vault").mkdir()

@@ -47,7 +47,7 @@ class Site(NewFleet):
 
     def apply(self, check_mode=False, **variables):
         run = Run("apply", variables, check_mode=check_mode)
-        return self.play(run, keyops_vault={"path": f"{self.directory}/vault/vault.db"})
+        return self.play(run, keyops_vault={"path": f"{self.directory}/vault/vault.db", "create": True})
 
     def succeed(self, check_mode=False, **variables):
         outcome = self.apply(check_mode, **variables)

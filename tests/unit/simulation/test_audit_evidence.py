@@ -30,7 +30,7 @@ class Site(NewFleet):
     def run(self, playbook, limit=None, **variables):
         return self.play(
             Run(playbook, variables, limit),
-            keyops_vault={"path": str(self.directory / "vault" / "vault.db")},
+            keyops_vault={"path": str(self.directory / "vault" / "vault.db"), "create": True},
             keyops_audit_crypttab="",
             keyops_audit_weak_keys="off",
         )

@@ -31,7 +31,7 @@ class Fleet(NewFleet):
         outcome = self.play(
             Run(playbook, variables, None, check_mode),
             keyops_trusted_roots=[{"host": "ca1", "certificate": self.root["certificate"]}],
-            keyops_vault={"backend": "sqlite", "path": f"{self.directory}/vault.db"},
+            keyops_vault={"backend": "sqlite", "path": f"{self.directory}/vault.db", "create": True},
         )
         assert outcome.succeeded, outcome.message
         return outcome

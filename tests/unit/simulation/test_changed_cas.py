@@ -38,7 +38,7 @@ class Hierarchy:
         self.succeed("provision")
 
     def play(self, playbook, limit=None, check_mode=False, **variables):
-        vault = {"path": f"{self.fleet.directory}/vault/vault.db"}
+        vault = {"path": f"{self.fleet.directory}/vault/vault.db", "create": True}
         return self.fleet.play(Run(playbook, limit=limit, check_mode=check_mode), keyops_vault=vault, **variables)
 
     def succeed(self, playbook, **options):

@@ -271,7 +271,7 @@ def test_a_scheduled_job_counts_and_names_disks(disk_site, monkeypatch):
 def test_a_deposit_does_not_ask_to_archive_a_replaced_key(disk_site):
     [group] = disk_site.world.office.build_groups()
     disk_site.run("archive", recovery_groups=[{**group, "name": "notary"}])
-    options = {"backend": "sqlite", "path": str(disk_site.world.vault_path)}
+    options = {"backend": "sqlite", "path": str(disk_site.world.vault_path), "create": True}
     with contextlib.closing(open_vault(options, True, False)) as vault:
         keys, [warning] = escrow_deposit._choose_keys(read_survey(vault, []), "notary")
     assert len(keys) == 1

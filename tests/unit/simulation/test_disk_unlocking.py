@@ -24,7 +24,7 @@ def test_a_disk_key_is_recovered_to_another_host(simulation, monkeypatch):
         return playbooks.play(site, Run(playbook, {"keyops_host": "host1", **variables}))
 
     assert play("provision").succeeded
-    vault = {"backend": "sqlite", "path": str(world.vault_path)}
+    vault = {"backend": "sqlite", "path": str(world.vault_path), "create": True}
     _key_id, text = archived_disks.add_key(vault, site.shared["keyops_recovery_groups"])
     archived_disks.add_key(vault, site.shared["keyops_recovery_groups"], host="host1")
     restored = play("restore_host")

@@ -51,7 +51,7 @@ class Site:
     def play(self, playbook, limit=None, **variables):
         return self.fleet.play(
             Run(playbook, variables, limit),
-            keyops_vault={"backend": "sqlite", "path": str(self.scene.vault_path)},
+            keyops_vault={"backend": "sqlite", "path": str(self.scene.vault_path), "create": True},
             keyops_recovery_groups=self.scene.groups(),
             keyops_audit_crypttab="",
             keyops_audit_weak_keys="off",
@@ -312,7 +312,10 @@ def test_a_ca_on_a_token_keeps_its_former_name_and_its_key_with_a_rotation_dir(t
     issuing = fleet.declare("ca1", "issuing", "ca", build_issuer(root, "ca1", days=900), **options)
     crls = tmp_path / "web1" / "crls.pem"
     leaf = fleet.declare("web1", "www", "tls_client", build_issuer(issuing, "ca1"), crl_file=str(crls))
-    variables = {"keyops_vault": {"path": f"{tmp_path}/vault/vault.db"}, "keyops_trusted_roots": [root["certificate"]]}
+    variables = {
+        "keyops_vault": {"path": f"{tmp_path}/vault/vault.db", "create": True},
+        "keyops_trusted_roots": [root["certificate"]],
+    }
 
     def play(playbook, **extra):
         outcome = fleet.play(Run(playbook, extra), **variables)

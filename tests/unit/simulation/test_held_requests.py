@@ -34,7 +34,7 @@ class Site(NewFleet):
         self.certificate = Path(self.www["certificate"])
 
     def run(self, playbook, check_mode=False, **variables):
-        vault = {"path": f"{self.directory}/vault/vault.db"}
+        vault = {"path": f"{self.directory}/vault/vault.db", "create": True}
         search = {"keyops_audit_paths": [str(self.directory / "web1")], "keyops_audit_crypttab": ""}
         return self.play(Run(playbook, variables, check_mode=check_mode), keyops_vault=vault, **search)
 

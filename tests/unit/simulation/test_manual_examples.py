@@ -56,6 +56,7 @@ class Reader:
         self.write_host("ca1", intermediate)
         self.shared.update(self.load(shared))
         self.shared["keyops_vault"]["path"] = str(self.world.vault_path)
+        self.run("vault")
 
     def run(self, playbook, **variables):
         site = Site(self.world.desk / "inventory.yml", self.shared, self.hosts)
@@ -96,6 +97,7 @@ def test_the_readme_serves_a_certificate_and_then_archives_a_key(reader):
     # The player has no lookups; test_tutorial.py runs them.
     reader.shared["keyops_vault"]["path"] = str(reader.world.vault_path)
     reader.shared["keyops_recovery_groups"][0]["agents"] = reader.world.office.build_groups()[0]["agents"]
+    reader.run("vault")
     reader.run("apply")
 
     assert "1 recoverable" in reader.run("status").screen

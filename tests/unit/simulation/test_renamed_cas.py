@@ -29,7 +29,7 @@ class Fleet(NewFleet):
 
     def run(self, playbook, **variables):
         roots = [{"host": "ca1", "certificate": self.root["certificate"]}]
-        vault = {"path": f"{self.directory}/vault/vault.db"}
+        vault = {"path": f"{self.directory}/vault/vault.db", "create": True}
         outcome = self.play(Run(playbook, variables), keyops_trusted_roots=roots, keyops_vault=vault)
         assert outcome.succeeded, outcome.message
         return outcome

@@ -31,7 +31,10 @@ class _Site:
     def __init__(self, directory):
         self.ca = OpensslCa(directory / "ca")
         self.fleet = NewFleet(directory, "web1", "web2")
-        self.variables = {"keyops_vault": {"path": str(directory / "vault/vault.db")}, "keyops_audit_crypttab": ""}
+        self.variables = {
+            "keyops_vault": {"path": str(directory / "vault/vault.db"), "create": True},
+            "keyops_audit_crypttab": "",
+        }
         for name, variables in self.fleet.hosts.items():
             variables.update(keyops_audit_paths=[str(directory / name)], keyops_audit_weak_keys="off")
 

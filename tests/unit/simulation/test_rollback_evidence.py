@@ -135,7 +135,9 @@ def test_head_from_an_earlier_task_of_the_run_does_not_replace_the_expected_head
 def test_another_vault_expects_only_its_own_heads(jobs):
     jobs.world.add_host("www")
     staging = jobs.world.add_host("www").name
-    jobs.host_variables[staging] = {"keyops_vault": {"path": str(jobs.world.directory / "staging" / "vault.db")}}
+    jobs.host_variables[staging] = {
+        "keyops_vault": {"path": str(jobs.world.directory / "staging" / "vault.db"), "create": True}
+    }
     jobs.succeed("provision")
     heads = [jobs.lose_events(1)]
 

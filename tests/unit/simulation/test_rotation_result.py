@@ -30,7 +30,9 @@ class Site(NewFleet):
 
     def succeed(self, playbook, **variables):
         self.results.clear()
-        outcome = self.play(Run(playbook, variables), keyops_vault={"path": f"{self.directory}/vault/vault.db"})
+        outcome = self.play(
+            Run(playbook, variables), keyops_vault={"path": f"{self.directory}/vault/vault.db", "create": True}
+        )
         assert outcome.succeeded, outcome.message
 
 

@@ -30,7 +30,7 @@ class Fleet:
 
     def play(self, playbook, limit=None, **variables):
         site = self.world.build_site()
-        site.hosts[self.staging.name]["keyops_vault"] = {"path": str(self.staging_vault)}
+        site.hosts[self.staging.name]["keyops_vault"] = {"path": str(self.staging_vault), "create": True}
         with mock.patch.dict(os.environ, self.world.build_environment()):
             return playbooks.play(site, Run(playbook, variables, limit))
 

@@ -312,7 +312,9 @@ def test_a_mistyped_vault_does_not_make_a_host_the_last_user(simulation):
     cluster, key_id = start(simulation, TOKEN_TLS_KEY)
     cluster.hosts[0].items[cluster.name]["state"] = "absent"
 
-    outcome = cluster.run("provision", "host1", keyops_vault={"path": str(simulation.world.mistyped_vault_path)})
+    outcome = cluster.run(
+        "provision", "host1", keyops_vault={"path": str(simulation.world.mistyped_vault_path), "create": True}
+    )
 
     assert cluster.read_keys() == {cluster.name: key_id}
     assert "also in use on host2" in outcome.screen

@@ -76,7 +76,7 @@ class TwoTiers:
     def play(self, playbook, limit=None, **variables):
         return self.fleet.play(
             Run(playbook, variables, limit),
-            keyops_vault={"backend": "sqlite", "path": str(self.scene.vault_path)},
+            keyops_vault={"backend": "sqlite", "path": str(self.scene.vault_path), "create": True},
             keyops_recovery_groups=self.scene.groups(),
             keyops_audit_crypttab="",
             keyops_audit_weak_keys="off",

@@ -47,7 +47,7 @@ def revoke(simulation, item, module="revoked_certificates", has_vault=True):
         ca if module == "revoked_certificates" else {"issuer": {"authority": ca}, "reason": "cessationOfOperation"}
     )
     if has_vault:
-        options["vault"] = {"path": str(world.vault_path)}
+        options["vault"] = {"path": str(world.vault_path), "create": True}
     options["certificates"] = [Path(item["certificate"]).read_text()]
     # The action plugin itself runs, because it decides whether the vault can be written.
     variables = Variables({"inventory_hostname": "localhost", "playbook_dir": str(world.directory)})

@@ -6,6 +6,14 @@
 
 from __future__ import annotations
 
-from .entry import Entry
+from .entry import Entry, Kind
 
-ENTRIES: tuple[Entry, ...] = ()
+ENTRIES: tuple[Entry, ...] = (
+    Entry(
+        "missing-vault",
+        Kind.REFUSAL,
+        "There is no SQLite vault at `vault.path`",
+        "Correct the path, or restore a backup. The playbook `vault` creates a new vault, which recovers no old key",
+        is_acceptable=False,
+    ),
+)

@@ -10,7 +10,7 @@ import importlib.util
 import os
 from collections.abc import Mapping
 
-from ....module_utils._base import portability
+from ....module_utils._base import messages, portability
 from ....module_utils._base.errors import OptionError, VaultReadOnly, VaultUnavailable
 from ....module_utils._base.remedy_rows import offer
 from . import backends, sqlite_file
@@ -31,7 +31,8 @@ def open_vault(
     """Open and return the vault that the option ``vault`` specifies.
 
     Args:
-        options: The validated value of the option ``vault``.
+        options: The validated value of the option ``vault``. If its ``create`` is false, as it is by default, a missing
+            vault is always an error. A caller that names a file of its own, such as a deposit, omits ``create``.
         check_mode: Open the vault read-only, and create nothing.
         may_create: Create a missing SQLite vault; in check mode, treat it as empty. If false, the vault must exist, so
             that a mistyped path is not mistaken for an empty vault.
@@ -99,10 +100,7 @@ def _open_sqlite(options: Mapping[str, object], check_mode: bool, may_create: bo
         return SqliteVault(path, writable=not check_mode)
 
     if options.get("create") is False:
-        raise VaultUnavailable(
-            f"vault.path: there is no vault at {path}, and vault.create is false. Correct the path; only to start a "
-            "new, empty vault there, set create: true in keyops_vault"
-        )
+        raise explain_missing(path)
     if allow_missing or (may_create and check_mode):
         return EmptyVault()
     if not may_create:
@@ -113,19 +111,21 @@ def _open_sqlite(options: Mapping[str, object], check_mode: bool, may_create: bo
     return SqliteVault(path)
 
 
-def build_creation_warning(path: str, check_mode: bool) -> str:
-    """Return the warning that a task has created a new, empty vault, or would create one in check mode."""
-    action = "would be created" if check_mode else "was created"
-    return (
-        f"A new, empty vault {action} at {path}. If you have a vault already, stop and correct keyops_vault. "
-        "Otherwise add create: false to keyops_vault once it exists, so that a wrong path fails"
+def describe_missing(path: str) -> messages.Message:
+    """Return the message for a SQLite vault that does not exist."""
+    correct = offer("Correct the path, or restore the vault from a backup", "correct")
+    create = offer("Only if you want a new vault, run the playbook vault", "run", playbook="vault")
+    return messages.Message(
+        "missing-vault",
+        f"vault.path: there is no vault at {path}. A new vault cannot recover the keys that an old one has archived",
+        f"{correct}. {create} (docs/reference/vault.md#the-right-vault)",
+        place=path,
     )
 
 
 def explain_missing(path: str) -> VaultUnavailable:
     """Return the error for a SQLite vault that does not exist."""
-    remedy = offer("specify the one that key_archive created", "correct")
-    return VaultUnavailable(f"vault.path: there is no vault at {path}; {remedy}")
+    return VaultUnavailable(describe_missing(path).format())
 
 
 class EmptyVault(Vault):

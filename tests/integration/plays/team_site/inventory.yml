@@ -9,7 +9,7 @@ all:
     host_dir: "{{ site_dir }}/{{ inventory_hostname }}"
     keyops_state_dir: "{{ host_dir }}/state"
     keyops_audit_paths: ["{{ host_dir }}"]
-    keyops_vault: {path: "{{ site_dir }}/vaults/production.db"}
+    keyops_vault: {path: "{{ site_dir }}/vaults/production.db", create: true}
     keyops_issuer:
       authority: {key: "{{ ca_key }}", certificate: "{{ ca_certificate }}"}
     tls_key:
@@ -28,7 +28,7 @@ all:
           keyops_keys: ["{{ tls_key }}"]
     staging:
       vars:
-        keyops_vault: {path: "{{ site_dir }}/vaults/staging.db"}
+        keyops_vault: {path: "{{ site_dir }}/vaults/staging.db", create: true}
       hosts:
         stage1:
           keyops_keys:

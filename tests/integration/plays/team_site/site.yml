@@ -11,7 +11,7 @@
   ansible.builtin.import_playbook: keyops.lifecycle.provision
   vars:
     keyops_hosts: staging
-    keyops_vault: {path: "{{ site_dir }}/vaults/billing.db"}
+    keyops_vault: {path: "{{ site_dir }}/vaults/billing.db", create: true}
     keyops_keys:
       - {key: "{{ host_dir }}/billing.key", usage: key_agreement, algorithm: ec-p256}
   tags: [keys, billing]

@@ -6,7 +6,7 @@ all:
     ansible_connection: local
     ansible_python_interpreter: "{{ ansible_playbook_python }}"
     keyops_strict: true
-    keyops_vault: {path: "{{ folder }}/vault.db"}
+    keyops_vault: {path: "{{ folder }}/vault.db", create: true}
     keyops_state_dir: "{{ folder }}/{{ inventory_hostname }}/state"
   hosts:
     station:

@@ -15,7 +15,6 @@ from collections.abc import Callable, Iterator
 from cryptography.hazmat.primitives.serialization import pkcs12
 
 from simulation import locations, pki
-from simulation.checks import messages
 from simulation.checks.transition import Transition, require
 from simulation.ledger import Copy, Key
 
@@ -71,8 +70,6 @@ def _list_items(step: Transition, copy: Copy) -> list[dict]:
 def _is_banned(step: Transition, copy: Copy) -> bool:
     if copy.key.is_ca and step.run.playbook != "compromise":
         return False
-    if messages.is_banned_in_mistyped_vault(step, copy.key):
-        return True
     return step.after.vault.has(f"freezes/ban/{copy.key.key_id}")
 
 
@@ -99,7 +96,7 @@ def _asks_for_removal(step: Transition, copy: Copy, item: dict) -> bool:
 
 def _is_recoverable(step: Transition, copy: Copy) -> bool:
     agents = step.world.office.list_current()
-    return step.after.vault.can_open(copy.key.key_id, agents) or messages.is_in_mistyped_vault(step, copy.key, agents)
+    return step.after.vault.can_open(copy.key.key_id, agents)
 
 
 def _is_delivered(step: Transition, copy: Copy) -> bool:

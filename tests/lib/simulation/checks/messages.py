@@ -6,15 +6,13 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Collection, Iterator
 
-from simulation import drill, locations, pki
+from simulation import drill, pki
 from simulation.checks.transition import Transition, require
 from simulation.hosts import is_for_decryption
 from simulation.ledger import Key, Ledger, State
 from simulation.people import Agent
-from simulation.vault_reader import VaultContents
 from simulation.world import World
 
 
@@ -30,7 +28,7 @@ def check_nothing_is_lost(step: Transition) -> Iterator[str]:
             continue
         for agents in (office.list_current(), not_lost):
             if _is_available(key, step.before, agents):
-                is_kept = _is_available(key, step.after, agents) or is_in_mistyped_vault(step, key, agents)
+                is_kept = _is_available(key, step.after, agents)
                 require(is_kept, "1: no loss", f"nobody can decrypt the messages to {key.name} any more")
         if step.before.is_on_a_host(key):
             yield "1: a removed key is recoverable"
@@ -43,7 +41,7 @@ def check_archived_before_certified(step: Transition) -> Iterator[str]:
     everyone = step.world.office.agents.values()
     for key, certificate in step.list_new_certificates():
         if not pki.allows_signing(certificate) and not key.is_loss_accepted:
-            is_archived = step.after.vault.can_open(key.key_id, everyone) or is_in_mistyped_vault(step, key, everyone)
+            is_archived = step.after.vault.can_open(key.key_id, everyone)
             require(is_archived, "1: certified first", f"{key.name} has a new certificate, and is not archived")
             yield "1: a key is archived before it is certified"
 
@@ -72,46 +70,21 @@ def _list_declared_decryption_keys(step: Transition) -> Iterator[Key]:
 
 
 def check_mistyped_vault(step: Transition) -> Iterator[str]:
-    """Require that a run with a mistyped vault changes no key of a host whose declared keys have receipts."""
-    if not step.is_mistyped or step.fault.detail != "vault" or step.run.playbook in ("recover", "restore_host"):
+    """Require that a run with a wrong path of the vault starts no second vault, and changes no key or receipt."""
+    if not step.is_mistyped or step.fault.detail != "vault":
+        return
+    require(not step.world.mistyped_vault_path.exists(), "1: wrong vault", "the run has created a second vault")
+    if step.run.playbook in ("recover", "restore_host"):
         return
     changed = step.list_changed_files()
     for host in step.world.hosts:
-        receipts = f"{host.disk}/state/receipts/"
-        changes = [path for path in changed if path.startswith((receipts, str(host.keys_dir)))]
-        declared = {locations.get_name(item["key"]) for item in host.items.values()}
-        has_receipt = not declared.isdisjoint(_list_receipt_locations(step.before, receipts))
-        if has_receipt and changes and step.run.playbook == "import_keys":
-            # An import names none of the host's own keys, and a host may use several vaults.
-            is_warned = "in a different vault" in step.outcome.screen or host in step.ledger.misdirected_hosts
-            require(is_warned, "1: wrong vault", "an import into another vault has given no warning")
-            step.ledger.misdirected_hosts.add(host)
-        elif has_receipt and host not in step.ledger.misdirected_hosts:
-            require(not changes, "1: wrong vault", f"the run has changed {changes}")
-            yield "1: a mistyped vault changes no key"
-        elif changes:
-            step.ledger.misdirected_hosts.add(host)
-
-
-def _list_receipt_locations(state: State, directory: str) -> Iterator[str]:
-    """Yield the key file that each receipt in a directory names."""
-    for path, content in state.files.items():
-        if path.startswith(directory) and path.endswith(".json"):
-            yield locations.get_name(json.loads(content)["place"].partition("#")[0])
+        changes = [path for path in changed if path.startswith((f"{host.disk}/state/receipts/", str(host.keys_dir)))]
+        require(not changes, "1: wrong vault", f"the run has changed {changes}")
+    yield "1: a mistyped vault changes no key"
 
 
 def _is_available(key: Key, state: State, agents: Collection[Agent]) -> bool:
     return state.is_on_a_host(key) or state.vault.can_open(key.key_id, agents)
-
-
-def is_in_mistyped_vault(step: Transition, key: Key, agents: Collection[Agent]) -> bool:
-    """Return whether a run with a typing error has used another vault, from which these agents recover a key."""
-    return step.is_mistyped and VaultContents(step.world.mistyped_vault_path).can_open(key.key_id, agents)
-
-
-def is_banned_in_mistyped_vault(step: Transition, key: Key) -> bool:
-    """Return whether a run with a typing error has used another vault, which bans a key."""
-    return step.is_mistyped and VaultContents(step.world.mistyped_vault_path).has(f"freezes/ban/{key.key_id}")
 
 
 class StatusCheck:

@@ -18,7 +18,7 @@ from simulation.player.runs import Run
 
 @pytest.mark.system
 def test_the_report_gives_the_command_whose_serial_number_ends_the_incident(tmp_path):
-    vault = {"path": str(tmp_path / "vault")}
+    vault = {"path": str(tmp_path / "vault"), "create": True}
     fleet = NewFleet(tmp_path, "web1")
     with start_adcs(tmp_path / "adcs") as adcs:
         item = fleet.declare("web1", "www", "tls_server", {"adcs": adcs.build_settings()})

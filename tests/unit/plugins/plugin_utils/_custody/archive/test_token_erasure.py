@@ -36,7 +36,7 @@ def build_item(site, **options):
 def erase(site, item=None, **options):
     """Run hsm_token as the role provision does."""
     options.setdefault("protected_keys", [key["key"] for key in site.keys])
-    options.setdefault("vault", {"path": str(site.firm.path)} if site.firm.path.exists() else None)
+    options.setdefault("vault", {"path": str(site.firm.path), "create": True} if site.firm.path.exists() else None)
     return site.host.run("hsm_token", tokens=[item or build_item(site)], **options)
 
 

@@ -431,7 +431,7 @@ def test_playbook_retires_all_users_at_once(first, monkeypatch):
     variables = {
         "ansible_connection": "local",
         "ansible_python_interpreter": sys.executable,
-        "keyops_vault": {"path": str(first.firm.path)},
+        "keyops_vault": {"path": str(first.firm.path), "create": True},
         "keyops_keys": first.keys,
     }
     inventory = first.directory / "both.json"

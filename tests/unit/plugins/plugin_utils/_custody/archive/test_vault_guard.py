@@ -226,7 +226,7 @@ def test_a_migrated_vault_is_the_same_vault(site):
 def test_create_false_refuses_a_missing_vault_also_for_a_new_host(tmp_path, module, check_mode):
     site = Site(tmp_path)
     site.declare()
-    with pytest.raises(VaultUnavailable, match=r"vault\.create is false.*set create: true"):
+    with pytest.raises(VaultUnavailable, match=r"there is no vault at .*cannot recover"):
         getattr(site, module)(vault={"path": str(site.firm.path), "create": False}, check_mode=check_mode)
     assert not site.firm.path.parent.exists()
     assert site.read_files() == {}

@@ -33,7 +33,7 @@ class Rescue:
         self.scene = story.create_scene(directory)
         self.host = self.scene.machine("rescue1")
         self.file = self.host.folder / "disk.key"
-        self.vault = {"backend": "sqlite", "path": str(self.scene.vault_path)}
+        self.vault = {"backend": "sqlite", "path": str(self.scene.vault_path), "create": True}
         self.scene.generate(self.host, "signing.key", "signature")
         self.key_id, self.text = self.add_key()
         self.request_id = None

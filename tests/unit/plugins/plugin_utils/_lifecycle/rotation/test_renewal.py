@@ -177,7 +177,7 @@ def test_a_scheduled_job_reports_each_key(site, tmp_path):
         "ansible_python_interpreter": sys.executable,
         "keyops_keys": [good, bad, idle],
         "keyops_issuer": {"authority": {**site.issuer["authority"], "days": 40}},
-        "keyops_vault": {"path": str(site.host.vault_path)},
+        "keyops_vault": {"path": str(site.host.vault_path), "create": True},
         "keyops_state_dir": str(site.host.folder / "state"),
         "keyops_rotate_key_ids": [read_id(good)],
     }

@@ -31,7 +31,7 @@ SERVER, FILE = "openbao https://vault.example.com:8200 mount keyops", "sqlite /s
 
 def migrate(source: Path, destination: Path) -> None:
     options = {
-        name: {"backend": "sqlite", "path": str(path)}
+        name: {"backend": "sqlite", "path": str(path), "create": True}
         for name, path in (("source", source), ("destination", destination))
     }
     vaults = {name: NamedVault(open_vault(vault), name, describe_address(vault)) for name, vault in options.items()}

@@ -278,7 +278,7 @@ def test_a_predecessor_on_a_token_is_removed(site):
 
 
 def _create_other_vault(site: Site) -> dict:
-    options = {"backend": "sqlite", "path": str(site.directory / "other.db")}
+    options = {"backend": "sqlite", "path": str(site.directory / "other.db"), "create": True}
     open_vault(options).close()
     return options
 
