@@ -15,4 +15,11 @@ ENTRIES: tuple[Entry, ...] = (
         "A file in an import's list does not open, and may show that a key in another file signs",
         "Correct its row or the file. Until then, nothing is archived",
     ),
+    Entry(
+        "unmapped-departure-column",
+        Kind.REFUSAL,
+        "A column that is not mapped may show that a person has left, or that their account is disabled",
+        "Map the column in `keyops_people_columns`, or decline it with `enabled: []` or `left: []`",
+        is_acceptable=False,
+    ),
 )

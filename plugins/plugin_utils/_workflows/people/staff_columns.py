@@ -5,7 +5,8 @@
 """Find the columns of the list of people among its headers, which may be the keys of a dictionary.
 
 ``keyops_people_columns`` names the headers of a column. Other columns are recognized by their usual headers, except a
-status and ``upn``: those revoke keys or permit logins, so they are read only if they are mapped.
+status and ``upn``: those revoke keys or permit logins, so they are applied only if they are mapped. A row whose
+unmapped column may show a departure gets no keys.
 """
 
 from __future__ import annotations
@@ -17,6 +18,8 @@ from dataclasses import dataclass
 
 from ....module_utils._base.errors import OptionError
 from ....module_utils._base.formats import names
+from ....module_utils._base.messages import Message
+from ....module_utils._base.remedy_rows import offer
 
 VARIABLE = "keyops_people_columns"
 REQUIRED = ("id", "name", "email")
@@ -73,6 +76,15 @@ class Match:
     found: Columns
     missing: Sequence[str]
     repeated: Sequence[str]
+
+
+@dataclass(frozen=True)
+class Unmapped:
+    """A header that resembles one of the ``DEPARTURES``, and the refusal for the rows that it marks."""
+
+    column: str
+    header: str
+    refusal: Message
 
 
 def read_mapping(written: object) -> Columns:
@@ -156,8 +168,8 @@ def explain_missing(headers: Sequence[str], mapping: Columns) -> str:
     )
 
 
-def list_warnings(headers: Sequence[str], mapping: Columns) -> list[str]:
-    """Return a warning for each header that seems to show departures, but is not read."""
+def list_unmapped(headers: Sequence[str], mapping: Columns) -> list[Unmapped]:
+    """Return the headers that seem to show departures, but that the mapping neither names nor declines."""
     found = match(headers, mapping).found
     used = {header for group in found.values() for header in group}
     unused = [header for header in headers if header not in used]
@@ -165,15 +177,22 @@ def list_warnings(headers: Sequence[str], mapping: Columns) -> list[str]:
     if not settled.isdisjoint(STATUSES):
         settled.update(STATUSES)
 
-    warnings = []
+    unmapped = []
     for column in DEPARTURES:
-        if column not in settled and (similar := _suggest(column, unused)):
-            condition = "it has the last day" if column == "left" else "a disabled account means a departure"
-            warnings.append(
-                f"its column {similar[0]} is not read, so nobody leaves because of it. If {condition}, set "
-                f"{_format_mapping({**mapping, column: similar})}; otherwise map {column} to []"
-            )
-    return [names.escape_controls(warning) for warning in warnings]
+        if column not in settled:
+            similar = [header for header in unused if _suggest(column, [header])]
+            unmapped += [Unmapped(column, header, _build_refusal(column, header, mapping)) for header in similar]
+    return unmapped
+
+
+def _build_refusal(column: str, header: str, mapping: Columns) -> Message:
+    condition = "it has the last day" if column == "left" else "a disabled account means a departure"
+    remedy = f"If {condition}, set {_format_mapping({**mapping, column: (header,)})}; otherwise map {column} to []"
+    return Message(
+        "unmapped-departure-column",
+        f"the column {header} is not mapped, and may show a departure or a disabled account, so the row gets no keys",
+        offer(remedy, "correct"),
+    )
 
 
 def _find_mapped(wanted: str, headers: Sequence[str]) -> list[str]:

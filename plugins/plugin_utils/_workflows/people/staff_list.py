@@ -6,6 +6,7 @@
 
 - A person with a mistake has no row, and blocks no other person. All mistakes are reported at once.
 - With mail domains, other addresses are left out, and so are rows without any. A departure is never left out.
+- A row that an unmapped column may mark as gone counts as a mistake, unless a mapped column shows its departure.
 - Other columns may be confidential, so no message quotes their cells.
 """
 
@@ -136,8 +137,7 @@ def _build_readers(records: Sequence[Record], mapping: staff_columns.Columns, do
     }
     for column in staff_columns.STATUSES:
         if headers := mapping.get(column):
-            has_flags = staff_columns.simplify(headers[0]) == "useraccountcontrol"
-            readers[column] = partial(staff_cells.read_is_gone, column, has_flags=has_flags)
+            readers[column] = partial(staff_cells.read_is_gone, column, has_flags=_has_flags(headers[0]))
     return readers
 
 
@@ -172,13 +172,40 @@ def _check_records(
         places = places_by_id[owner_spellings.normalize(record.written_id)]
         if record.written_id and len(places) > 1:
             problems.append(f"id: it is in {names.join_first(places, _MAX_LISTED)}; keep one row for each person")
+        has_left = row is not None and row.left is not None and row.left < today
+        refusals = [] if has_left else _list_refusals(record, today)
         if problems:
-            mistakes.append(_build_mistake(record, problems))
+            mistakes.append(_build_mistake(record, [*problems, *refusals[:1]]))
+        elif row and refusals:  # without the line, so that the failure names all such people in one sentence
+            mistakes.append(Mistake(record.written_id, names.escape_controls(f"{_VARIABLE}: {refusals[0]}")))
         elif row:
             rows.append(row)
         else:
             outsiders.append(record.written_id[:_MAX_SHOWN_ID_LENGTH] or record.place)
     return rows, mistakes, outsiders
+
+
+def _list_refusals(record: Record, today: datetime.date) -> list[str]:
+    """Return the refusal of each unmapped column according to which a person may be gone."""
+    refusals = []
+    for unmapped, cell in record.unmapped:
+        if staff_cells.list_values(cell) and _may_show_departure(unmapped, cell, today):
+            refusals.append(f"{unmapped.refusal.cause}. {unmapped.refusal.remedy}")
+    return refusals
+
+
+def _may_show_departure(unmapped: staff_columns.Unmapped, cell: object, today: datetime.date) -> bool:
+    """Return whether a cell shows a departure, or cannot be understood."""
+    try:
+        if unmapped.column == "left":
+            return any(day < today for day in staff_cells.read_left(cell, notations=()))
+        return staff_cells.read_is_gone(unmapped.column, cell, _has_flags(unmapped.header))
+    except OptionError:
+        return True
+
+
+def _has_flags(header: str) -> bool:
+    return staff_columns.simplify(header) == "useraccountcontrol"
 
 
 def _parse_record(

@@ -14,7 +14,7 @@ from ....module_utils._base.errors import OptionError
 from ....module_utils._base.formats import csv_tables, names
 from ....module_utils._base.fs import safe_files
 from . import staff_cells, staff_columns
-from .staff_columns import Columns
+from .staff_columns import Columns, Unmapped
 
 _MAX_BYTES = 64 * 1024 * 1024
 _MAX_PEOPLE = 100_000
@@ -31,6 +31,7 @@ class Record:
         flaw: Why its cells cannot be trusted.
         is_short: Whether it has fewer cells than the header.
         is_cut_off: Whether the file seems to end in the middle of it.
+        unmapped: Its cells under the headers that seem to show departures, but are not mapped.
     """
 
     place: str
@@ -38,6 +39,7 @@ class Record:
     flaw: str = ""
     is_short: bool = False
     is_cut_off: bool = False
+    unmapped: Sequence[tuple[Unmapped, object]] = field(default=(), repr=False)
 
     @property
     def written_id(self) -> str:
@@ -74,9 +76,11 @@ def read_file(path: str, mapping: Columns) -> Source:
         raise OptionError(
             f"the header in line {table.header_line} has {' and '.join(match.repeated)} twice; rename one"
         )
-    records = _list_filled(_convert_csv_record(record, match.found) for record in table.records)
+    column_names = dict(zip(table.headers, table.columns, strict=True))
+    unmapped = {found: column_names[found.header] for found in staff_columns.list_unmapped(table.headers, mapping)}
+    records = _list_filled(_convert_csv_record(record, match.found, unmapped) for record in table.records)
 
-    warnings = staff_columns.list_warnings(table.headers, mapping)
+    warnings = []
     if not is_unicode:
         warnings.append("it is not UTF-8 and was read as Windows-1252; if names are wrong, save it as CSV UTF-8")
     ends_with_address = table.columns[-1] in match.found["email"]
@@ -92,15 +96,18 @@ def read_file(path: str, mapping: Columns) -> Source:
 
 def read_dictionaries(items: Sequence[object], mapping: Columns) -> Source:
     """Read dictionaries, or raise OptionError. Directories omit empty attributes, so any item may lack a key."""
-    records = _list_filled(_convert_dictionary(f"item {number}", item, mapping) for number, item in enumerate(items, 1))
     headers = list(dict.fromkeys(str(key) for item in items if isinstance(item, Mapping) for key in item))
+    unmapped = staff_columns.list_unmapped(headers, mapping)
+    records = _list_filled(
+        _convert_dictionary(f"item {number}", item, mapping, unmapped) for number, item in enumerate(items, 1)
+    )
     match = staff_columns.match(headers, mapping)
     mapped = mapping.keys() - {staff_columns.DATE_ORDER}
     needed = ("id",) if "left" in match.found and not mapped else staff_columns.REQUIRED  # a leaver needs only an ID
     if headers and any(column not in match.found for column in needed):
         raise OptionError(staff_columns.explain_missing(headers, mapping))
 
-    warnings = staff_columns.list_warnings(headers, mapping)
+    warnings = []
     absent = [column for column in match.missing if column in mapping]
     for column in absent:
         warnings.append(
@@ -148,15 +155,19 @@ def _ends_with_partial_domain(records: Sequence[Record]) -> bool:
     return last not in others and any(other.startswith(last) for other in others)
 
 
-def _convert_csv_record(record: csv_tables.Record, columns: Columns) -> Record:
+def _convert_csv_record(record: csv_tables.Record, columns: Columns, unmapped: Mapping[Unmapped, str]) -> Record:
+    """Convert a row. ``unmapped`` has the name of each such header in the table."""
     cells = {}
     for column, headers in columns.items():
         cells[column] = [csv_tables.clean_cell(record.cells.get(header, "")) for header in headers]
     flaw = "it has more cells than the header; put quotes around a cell that has the delimiter"
-    return Record(f"line {record.line}", cells, flaw if record.has_surplus else "", record.is_short)
+    unmapped_cells = [(found, csv_tables.clean_cell(record.cells.get(name, ""))) for found, name in unmapped.items()]
+    return Record(
+        f"line {record.line}", cells, flaw if record.has_surplus else "", record.is_short, unmapped=unmapped_cells
+    )
 
 
-def _convert_dictionary(place: str, item: object, mapping: Columns) -> Record:
+def _convert_dictionary(place: str, item: object, mapping: Columns, unmapped: Sequence[Unmapped]) -> Record:
     if not isinstance(item, Mapping):
         return Record(place, {}, "it is not a dictionary; give id, name and email")
     values = {str(key): value for key, value in item.items()}
@@ -166,4 +177,4 @@ def _convert_dictionary(place: str, item: object, mapping: Columns) -> Record:
         return Record(place, cells, f"it has {' and '.join(match.repeated)} twice; remove one")
     if item and not cells:
         return Record(place, cells, "it has no id, name and email; rename its keys")
-    return Record(place, cells)
+    return Record(place, cells, unmapped=[(found, values.get(found.header)) for found in unmapped])

@@ -92,12 +92,13 @@ def test_export_is_read_with_the_mapping_of_the_manual(read, source):
 
 
 @pytest.mark.parametrize("source", ["Google Workspace", "ldap_search"])
-def test_mappings_in_the_refusal_and_the_warning_can_be_pasted(read, source):
+def test_mappings_in_the_refusals_can_be_pasted(read, source):
     with pytest.raises(OptionError, match=r"no header for name.*Its headers are") as refusal:
         read(EXPORTS[source])
     staff = read(EXPORTS[source], find_mapping(str(refusal.value)))
     assert not any(row.left for row in staff.rows)
-    anna, ben = read(EXPORTS[source], find_mapping(staff.warnings[-1])).rows
+    [message] = [mistake.message for mistake in staff.mistakes if "is not mapped" in mistake.message]
+    anna, ben = read(EXPORTS[source], find_mapping(message)).rows
     assert anna.name == "Anna Müller"
     assert ben.left
 
@@ -107,14 +108,40 @@ def test_refusal_quotes_no_row(read):
         read("1,Anna,anna@example.com,90000\n")
 
 
+@pytest.mark.parametrize("is_file", [True, False])
 @pytest.mark.parametrize(
-    ("header", "column"), [("Enabled", "enabled"), ("Suspended", "disabled"), ("Last day of work", "left")]
+    ("header", "column", "present", "marked"),
+    [
+        ("Enabled", "enabled", "True", "False"),
+        ("Status", "enabled", "", "gesperrt"),
+        ("userAccountControl", "enabled", "512", "514"),
+        ("Suspended", "disabled", "no", "yes"),
+        ("Last day of work", "left", "2999-01-01", "2001-01-01"),
+    ],
 )
-def test_unread_departures_are_warned_of_until_declined(read, header, column):
-    text = f"id,name,email,{header}\n1,Anna,anna@example.com,\n"
-    assert find_mapping(read(text).warnings[0]) == {column: header}
-    declined = read(text, {column: []})
-    assert (declined.warnings, declined.has_departures) == ([], False)
+def test_row_that_an_unmapped_column_marks_gets_no_keys_until_that_is_declined(
+    read, is_file, header, column, present, marked
+):
+    source = [{**ANNA, "id": "1", header: present}, {**ANNA, "id": "2", header: marked}]
+    if is_file:
+        source = f"id,name,email,{header}\n1,Anna,anna@example.com,{present}\n2,Ben,ben@example.com,{marked}\n"
+    staff = read(source)
+    [mistake] = staff.mistakes
+    assert ([row.id for row in staff.rows], mistake.person_id) == (["1"], "2")
+    assert find_mapping(mistake.message) == {column: header}
+    assert marked not in mistake.message
+
+    declined = read(source, {column: []})
+    assert (len(declined.rows), declined.mistakes, declined.warnings) == (2, [], [])
+
+
+def test_unmapped_status_holds_up_no_departure(read):
+    [row] = read("id,name,email,left,Enabled\n1,Anna,anna@example.com,2001-01-01,False\n").rows
+    assert row.left
+
+
+def test_list_with_a_declined_status_shows_no_departures(read):
+    assert not read("id,name,email,Enabled\n1,Anna,anna@example.com,\n", {"enabled": []}).has_departures
 
 
 @pytest.mark.parametrize("column", ["left", "enabled", "disabled"])
@@ -137,8 +164,8 @@ def test_status_stands_for_a_departure(read, column, cell, has_left):
 @pytest.mark.parametrize(
     ("column", "cell"), [("enabled", ""), ("enabled", "Fal"), ("enabled", "3"), ("upn", "CORP\\a")]
 )
-def test_cell_is_a_mistake_only_if_it_is_mapped(read, column, cell):
-    assert not read([{**ANNA, column: cell}]).mistakes
+def test_cell_is_no_mistake_if_its_column_is_declined(read, column, cell):
+    assert not read([{**ANNA, column: cell}], {column: []}).mistakes
     assert f"{column}:" in read([{**ANNA, column: cell}], {column: column}).mistakes[0].message
 
 

@@ -159,8 +159,8 @@ def test_all_mistakes_are_reported_with_their_lines(tmp_path: Path) -> None:
 
 def test_departures_in_another_column_are_not_ignored_in_silence(tmp_path: Path) -> None:
     staff = read(tmp_path, "id,name,email,Leaving date\n1,A,a@example.com,2024-01-31\n")
-    assert staff.rows[0].left is None
-    assert "{left: 'Leaving date'}" in staff.warnings[0]
+    assert not staff.rows
+    assert "{left: 'Leaving date'}" in staff.mistakes[0].message
 
 
 @pytest.mark.parametrize(
