@@ -9,7 +9,6 @@ keyops_people_keys:
     issuer:
       pki: {role: mail-encryption, vault: "{{ pki_login }}"}
   - purpose: smime_signing
-    algorithm: rsa-3072  # Thunderbird would offer an elliptic-curve certificate for encryption too
     issuer:
       pki: {role: mail-signing, vault: "{{ pki_login }}"}
 

@@ -195,7 +195,7 @@ def test_rotate_replaces_a_key_that_was_denied_for_its_size(world, adcs):
 def test_corrected_entry_has_its_former_certificate_revoked(world, adcs):
     staff = world.add_staff()
     staff.hire()
-    signing = {"purpose": "smime_signing", "issuer": world.variables.pop("keyops_issuer")}
+    signing = {"purpose": "smime_signing", "algorithm": "ec-p256", "issuer": world.variables.pop("keyops_issuer")}
     encryption = {"purpose": "smime_encryption", "algorithm": "ec-p256"}
     _play(world, "people", keyops_people_keys=[encryption, signing])
     adcs.approve(1)

@@ -35,6 +35,8 @@ from .staff_list import Row
 
 _VARIABLE = "keyops_people_keys"
 _DEFAULT = ({"purpose": "smime_encryption"},)
+#: Thunderbird would offer an elliptic-curve signing certificate for encryption too.
+_ALGORITHM_BY_ENTRY = {"smime_signing": "rsa-3072"}
 OPTIONS = ("purpose", "usage", "algorithm", "issuer", "request")
 REQUEST_OPTIONS = ("extended_key_usage", "extensions", "subject")
 #: The list gives the commonName and the emailAddress.
@@ -206,7 +208,9 @@ class _EntryCheck:
 
         sample = Sample(key=items["private_key"][0], request=items["csr"][0])
         usage = str(sample.key["usage"])
-        algorithm = sample.key["algorithm"] or algorithms.DEFAULT_BY_USAGE[usage]
+        oids = usages.list_extended_key_usages(usage, sample.request["extended_key_usage"])
+        name = _choose_name(usage, oids, "purpose" in options)
+        algorithm = sample.key["algorithm"] or _ALGORITHM_BY_ENTRY.get(name) or algorithms.DEFAULT_BY_USAGE[usage]
         _check_algorithm(algorithm, usage)
         sample.key["algorithm"] = algorithm
         for error in item_mistakes.find(items, None).values():
@@ -247,8 +251,16 @@ def _build_entry(options: Mapping[str, Any], sample: Sample, position: int) -> K
         shape = [usage, algorithm, sorted(oids), request["extensions"], request["subject"]]
         fingerprints[algorithm] = canonical.hash_bytes(json.dumps(shape, sort_keys=True, default=str).encode())
     name = _choose_name(usage, oids, "purpose" in options)
-    fingerprint = fingerprints[str(sample.key["algorithm"])]
-    return KeyEntry(name, usage, oids, fingerprint, position, options, tuple(fingerprints.values()))
+    chosen = str(sample.key["algorithm"])
+    return KeyEntry(
+        name,
+        usage,
+        oids,
+        fingerprints[chosen],
+        position,
+        {**options, "algorithm": chosen},
+        tuple(fingerprints.values()),
+    )
 
 
 def _choose_name(usage: str, oids: Sequence[str], has_purpose: bool) -> str:

@@ -40,6 +40,20 @@ def test_the_default_is_the_encryption_key_alone() -> None:
     assert key_entries.read(None, "self_signed", None) == (read(MAIL), [])
 
 
+@pytest.mark.parametrize(
+    ("written", "algorithm"),
+    [
+        (SIGNING, "rsa-3072"),
+        ({"usage": "signature", "extended_key_usage": "emailProtection"}, "rsa-3072"),
+        ({**SIGNING, "algorithm": "ec-p256"}, "ec-p256"),
+        (VPN, "ec-p256"),
+    ],
+)
+def test_a_mail_signing_key_is_rsa_by_default(written: dict, algorithm: str) -> None:
+    [entry] = read(written)
+    assert entry.build_item(Row("007", "Anna", ADDRESSES), KeyPaths.from_stem("/work/key"))["algorithm"] == algorithm
+
+
 def test_entries_are_named_after_what_they_are_for() -> None:
     assert [(entry.name, entry.usage, entry.position) for entry in read(MAIL, SIGNING, EFS, VPN)] == [
         ("smime_encryption", "key_transport", 0),
@@ -68,7 +82,7 @@ def test_the_fingerprint_depends_on_the_algorithm_but_not_on_the_spelling() -> N
 )
 def test_a_name_stays_text_in_the_csr(scene: story.Scene, name: str, common_name: str) -> None:
     host = scene.machine("station")
-    [entry] = read({**SIGNING, "request": {"subject": {"O": "Example"}}})
+    [entry] = read({**SIGNING, "algorithm": "ec-p256", "request": {"subject": {"O": "Example"}}})
     item = entry.build_item(Row("007", name, ADDRESSES), KeyPaths.from_stem(f"{host.folder}/{entry.name}"))
     for module in ("private_key", "csr"):
         host.run(module, keys=declared_keys.select([Declaration(item)], module, None, False, pytest.fail))
