@@ -6,6 +6,9 @@
 
 No other file puts a value into ``-e`` or ``--limit``. A shell and then Ansible read each value, and both split at
 spaces: ``--limit 'Clone of web1'`` selects ``web1``.
+
+Ansible evaluates templates in extra variables, and a host or an archiver may have chosen a value. So each text that
+could be a template is marked as data, in the form that ``ansible-inventory`` uses for ``!unsafe`` in JSON.
 """
 
 from __future__ import annotations
@@ -25,7 +28,22 @@ _MISREAD_NAME = re.compile(r"^[!&@\s-]|,|\s$")
 
 def is_plain(value: str) -> bool:
     """Return whether Ansible reads this value unchanged from ``-e name=value``, even in a comma-separated list."""
-    return _PLAIN_VALUE.fullmatch(value) is not None
+    return _PLAIN_VALUE.fullmatch(value) is not None and not _may_be_template(value)
+
+
+def _may_be_template(text: str) -> bool:
+    return "{" in text or "#jinja2:" in text  # that header chooses other delimiters
+
+
+def _mark_as_data(value: object) -> object:
+    """Return a JSON value in which Ansible evaluates no text."""
+    if isinstance(value, str):
+        return {"__ansible_unsafe": value} if _may_be_template(value) else value
+    if isinstance(value, Mapping):
+        return {name: _mark_as_data(member) for name, member in value.items()}
+    if isinstance(value, Sequence):
+        return [_mark_as_data(member) for member in value]
+    return value
 
 
 def format_variable(name: str, value: str | Sequence[str]) -> str:
@@ -42,7 +60,7 @@ def format_variable(name: str, value: str | Sequence[str]) -> str:
 
 def format_variables(variables: Mapping[str, object]) -> str:
     """Return extra variables of any type as one ``-e`` takes them."""
-    return json.dumps(variables)
+    return json.dumps(_mark_as_data(variables))
 
 
 def format_options(*variables: str) -> str:

@@ -10,6 +10,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
+from ansible import template
 from ansible.cli.arguments import option_helpers
 from ansible.inventory.manager import InventoryManager
 from ansible.parsing.dataloader import DataLoader
@@ -49,6 +50,9 @@ def read_command(command):
 
 
 def read_variable(argument):
+    """Read the argument of ``-e`` as Ansible does, which trusts its templates."""
+    if hasattr(template, "trust_as_template"):  # since ansible-core 2.19
+        argument = template.trust_as_template(argument)
     return DataLoader().load(argument) if argument.startswith("{") else parse_kv(argument)
 
 
@@ -79,6 +83,22 @@ def test_plain_values_are_not_quoted():
 def test_a_list_with_an_odd_member_stays_a_list():
     places = ["/etc/a,b.key", "/etc/my keys/c.key"]
     assert read_variable(commands.format_variable("places", places)) == {"places": places}
+
+
+@pytest.mark.parametrize(
+    "text", ["{{ 7 * 191 }}", "{% if 1 %}a{% endif %}", "{# b #}", "#jinja2:trim_blocks:True\na"]
+)
+def test_ansible_evaluates_no_value(text):
+    values = {"host": text, "places": ["/a.key", text], "keys": [{"key": text}]}
+    variables = [commands.format_variable(name, values[name]) for name in ("host", "places")]
+    variables.append(commands.format_variables({"keys": values["keys"]}))
+
+    arguments = read_command(commands.format_command([], "request", *variables)).extra_vars
+
+    templar = template.Templar(DataLoader())
+    assert [templar.template(read_variable(argument)) for argument in arguments] == [
+        {name: value} for name, value in values.items()
+    ]
 
 
 #: An option, a variable or a command that is followed by a computed value, which stands here as ``{}``.
