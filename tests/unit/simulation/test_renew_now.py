@@ -153,12 +153,13 @@ def test_time_is_read_like_that_of_a_rotation(fleet, playbook):
 
 
 @pytest.mark.parametrize(("playbook", "period"), [("rotate", "30d"), ("rotate", 30), ("apply", "720h")])
-def test_period_in_the_users_own_variable_of_that_name_only_warns(fleet, playbook, period):
+def test_a_period_in_place_of_the_time_is_refused(fleet, playbook, period):
     fleet.add_tls()
     fleet.run("provision")
     fleet.pass_time()
 
-    outcome = fleet.run(playbook, keyops_renew_before=period)
+    outcome = fleet.run(playbook, succeeds=False, keyops_renew_before=period)
 
     assert not outcome.changed
-    assert "keyops_renew_before is ignored" in outcome.screen
+    assert "keyops_renew_before: it takes a time, not a period" in outcome.message
+    assert "keyops_rotate_ahead" in outcome.message

@@ -75,6 +75,7 @@ class Apply(Routine[Inputs]):
 
     def proceed(self) -> None:
         options = self.inputs["options"]
+        self._rotate.check_times()
         role_calls.check_for_apply(self.run, self._declared, options["disks"], options["issuer"])  # 1
         self._warn_of_regenerate()
         self._provision.create_tokens()

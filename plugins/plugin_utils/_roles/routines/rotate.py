@@ -60,7 +60,6 @@ class Rotate(Routine[Inputs]):
     def __init__(self, run: Run, inputs: Inputs) -> None:
         super().__init__(run, inputs)
         self._options: calls.RotateOptions = inputs["options"]
-        self._ignore_renewal_period()
         self._declared = declarations.read_leniently(self._options["keys"])  # rotated_keys refuses anything else
         #: These three are from the latest result of rotated_keys. It has no progress if nothing is left to do.
         self._values: RotatedValues = {}
@@ -86,13 +85,13 @@ class Rotate(Routine[Inputs]):
             self._crl_tickets = []
             self._switch_shared_keys()
             return
+        self.check_times()
         role_calls.check(self.run, self._declared)
         self.begin()
         self.finish()
 
     def plan(self, skipped: list[str]) -> ApplyPlan:
         """Return the plan for the role apply. If that is idle, this call has taken the place of ``begin``."""
-        self._check_times()
         self._options = {**self._options, "_apply": {"plans": True, "skipped": skipped}}
         with self._renewing_crls_if_down():
             self._call({})
@@ -101,7 +100,6 @@ class Rotate(Routine[Inputs]):
 
     def begin(self, limits: ApplyOptions | None = None) -> None:
         """Make the first call of the first pass. The role apply gives the ``limits``."""
-        self._check_times()
         if limits is not None:
             self._options = {**self._options, "_apply": limits}
         with self._renewing_crls_if_down():
@@ -117,24 +115,18 @@ class Rotate(Routine[Inputs]):
         if not self.inputs.get("defers_shared_keys"):
             self._switch_shared_keys()  # 4
 
-    def _ignore_renewal_period(self) -> None:
-        """Warn of a period in ``keyops_renew_before``, which is easily mistaken for ``keyops_rotate_ahead``."""
-        if not typed_times.resembles_period(str(self._options.get("renew_before"))):
-            return
-        self._options = self._options.copy()
-        del self._options["renew_before"]
-        self.run.warn(
-            "keyops_renew_before is ignored, because it is a period and not a time. To renew certificates that long "
-            "before they expire, set keyops_rotate_ahead. If the variable is your own, use a prefix other than keyops_"
-        )
-
-    def _check_times(self) -> None:
+    def check_times(self) -> None:
         """Refuse a wrong time under its variable's name. The module would name its own option."""
         if before := self._options.get("before"):
             variable = "keyops_rotate_before"
             due_dates.read_before(typed_times.read_timestamp(str(before), variable), variable)
         if before := self._options.get("renew_before"):
             variable = "keyops_renew_before"
+            if typed_times.resembles_period(str(before)):
+                raise OptionError(
+                    f"{variable}: it takes a time, not a period. To renew certificates that long before they expire, "
+                    "set keyops_rotate_ahead instead. If the variable is your own, use a prefix other than keyops_"
+                )
             due_dates.read_before(typed_times.read_timestamp(str(before), variable), variable, due_dates.RENEWAL)
 
     @contextmanager
