@@ -24,6 +24,7 @@
             so_pin: "{{ lookup('ansible.builtin.password', agent_folder ~ '/so-pin', length=8) }}"
             pin: "{{ card_pin }}"
         state_dir: "{{ agent_folder }}/state"
+        vault: null  # an agent's card is not a host's token
       environment: "{{ card_environment }}"
 
 - name: Enrol the agents

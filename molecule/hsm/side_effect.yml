@@ -27,6 +27,7 @@
       keyops.lifecycle.private_key_info:
         keys: "{{ keyops_keys | keyops.lifecycle.key_options('private_key_info') }}"
         tokens: "{{ keyops_tokens | map('dict2items') | map('rejectattr', 'key', 'eq', 'so_pin') | map('items2dict') }}"
+        vault: null
       register: before_loss
 
     - name: Judge what it told of them

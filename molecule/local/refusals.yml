@@ -14,6 +14,8 @@
   module_defaults:
     group/keyops.lifecycle.all:
       state_dir: "{{ keyops_state_dir }}"
+    group/keyops.lifecycle.policy:
+      policy: null  # these refusals need no policy
     group/keyops.lifecycle.vault:
       vault: "{{ keyops_vault }}"
   tasks:

@@ -55,8 +55,7 @@ options:
       - In a dictionary, C(extends) names a profile, and C(usages) and C(all_usages) override individual rules.
       - The policy is evaluated on the controller and is not sent to hosts. See C(docs/reference/policy.md) for the
         format.
-      - If omitted, no policy is enforced. A module that changes keys then warns if the host has C(keyops_policy),
-        unless this option is V(null).
+      - If omitted, the host's variable C(keyops_policy) is used. V(null) means no policy.
     type: raw
 """
 
@@ -78,7 +77,8 @@ options:
     description:
       - The key policy, a dictionary or the name of a built-in profile. It never stops a recovery.
       - A destination that violates a rule on how keys are stored causes a warning, and the event records the rule.
-        Disk keys are exempt. Omit this option for a drill or a data recovery. See C(docs/reference/policy.md).
+        Disk keys are exempt. See C(docs/reference/policy.md).
+      - If omitted, the host's variable C(keyops_policy) is used. Set V(null) for a drill or a data recovery.
     type: raw
     version_added: 1.2.0
 """

@@ -23,8 +23,8 @@ options:
   vault:
     description:
       - Connection settings of the central vault. They are used only on the controller and are never sent to a host.
-      - Set it once for all modules with C(module_defaults) and the action group C(group/keyops.lifecycle.vault).
-      - If it is omitted although the host has C(keyops_vault), a module that changes keys warns. V(null) prevents that.
+      - If omitted, the host's variable C(keyops_vault) is used, with only the login of the module's duty. V(null) means
+        no vault. A deposit, and the login of an agent or an administrator, must always be given.
     type: dict
     suboptions:
       backend:

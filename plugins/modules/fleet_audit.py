@@ -59,7 +59,8 @@ options:
   policy:
     description:
       - The policy, a dictionary or the name of a built-in profile. Findings cite the rule and its source.
-      - Without one, the audit finds only what is wrong under every policy.
+      - The default is the variable C(keyops_policy). Without a policy, the audit finds only what is wrong under every
+        policy.
     type: raw
   trust_anchors:
     description:

@@ -81,10 +81,10 @@ from . import (
     host_remedies,
     hsm_keys,
     id_file,
-    ignored_variables,
     key_lists,
     log_signers,
     named_hosts,
+    omitted_options,
     role_drift,
     run_heads,
     run_logins,
@@ -208,6 +208,7 @@ class LifecycleAction(ModuleRunner):
     _user_options: dict[str, Any]
     #: Warnings about options that may not mean what the user typed, and about a newly created vault.
     _option_warnings: Sequence[str] = ()
+    _policy_warnings: Sequence[str] = ()
     _guard_warnings: Sequence[str] = ()
     _attribute_warnings: Sequence[str] = ()
     _vaults: Sequence[Any] = ()
@@ -273,6 +274,7 @@ class LifecycleAction(ModuleRunner):
                 resources.callback(_imports.report)
                 self._attribute_warnings = resources.enter_context(extended_attributes.collect_warnings())
                 require_evaluated(self._user_options)
+                self._inherit_options()
                 require_libraries()
                 if self._requires_connection:
                     self._require_pipelining()
@@ -348,7 +350,6 @@ class LifecycleAction(ModuleRunner):
         The vaults are registered with ``open_vaults``, which closes them.
         """
         params = self._validate_options()
-        self._option_warnings = [*self._option_warnings, *self._warn_of_ignored_variables()]
         vault_options = {name: params.pop(name, None) for name in option_specs.list_vault_options(self.argument_spec)}
         signing_key = _load_log_signing_key(vault_options)
         host = self._get_target_host()
@@ -524,7 +525,7 @@ class LifecycleAction(ModuleRunner):
         is_empty = self._user_options.get("policy", {}) in (None, "")
         if is_empty and self._uses_from_yaml("policy", self._variables):
             if not self.policy_only_warns:
-                raise PolicyError("policy: the policy file is empty; restore it. For no policy, omit the option")
+                raise PolicyError("policy: the policy file is empty; restore it. For no policy, set policy: null")
             self._option_warnings = [*self._option_warnings, advisory_policy.EMPTY_FILE_WARNING]
             params["policy"] = None
         if params.get("_reads_policy") and advisory_policy.VARIABLE in self._variables:
@@ -535,15 +536,23 @@ class LifecycleAction(ModuleRunner):
                 params[name] = controller_paths.resolve(params[name])
         return params
 
-    def _warn_of_ignored_variables(self) -> list[str]:
-        """Return warnings if the user's own task changes keys without its host's policy or vault."""
+    def _inherit_options(self) -> None:
+        """Add the host's vault and policy to the options of a user's task that omits them."""
+        module = self._action_name.rpartition(".")[2]
         omitted = self.argument_spec.keys() - self._user_options.keys()
-        if self.vault_required:  # its absence is an error
-            omitted.discard("vault")
-        warnings = ignored_variables.list_warnings(self._action_name, omitted, self._variables)
-        if not warnings or self.is_called or not ignored_variables.changes_keys(self.declared_guards):
-            return []
-        return [] if ignored_variables.is_own_task(self._task_file) else warnings
+        names = omitted_options.list_inherited(module, omitted, self._variables)
+        if not names or self.is_called or omitted_options.is_own_task(self._task_file):
+            return
+        omitted_options.refuse_facts(names, self._variables)
+
+        values = {}
+        if "vault" in names:
+            values["vault"] = omitted_options.read_vault(self._templar, self._variables, module)
+        if "policy" in names and self.policy_only_warns:
+            values["policy"], self._policy_warnings = advisory_policy.read(self._templar, self._variables)
+        elif "policy" in names:
+            values["policy"] = omitted_options.read_policy(self._templar, self._variables)
+        self._user_options = self._user_options | {name: value for name, value in values.items() if value is not None}
 
     def _gather_names(self, declared: Sequence[Declaration]) -> dict[str, unknown_names.Names]:
         """Return, by key reference, the declared names that need the host's facts.
@@ -622,6 +631,7 @@ class LifecycleAction(ModuleRunner):
         result["invocation"] = {"module_args": self._mask(self._user_options)}
 
         warnings = list(supported.list_version_warnings("the controller", supported.CONTROLLERS))
+        warnings += self._policy_warnings
         warnings += self._option_warnings
         warnings += self._guard_warnings
         warnings += self._attribute_warnings

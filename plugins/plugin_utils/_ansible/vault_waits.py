@@ -16,7 +16,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from .._state.vault.servers import outages
-from . import ignored_variables, scheduled_run
+from . import omitted_options, scheduled_run
 
 
 @dataclass(frozen=True)
@@ -48,10 +48,10 @@ def identify_task(origin: TaskOrigin, variables: Mapping[str, Any]) -> outages.T
     run = scheduled_run.read(variables)
     if run and variables.get("__keyops_role") == "rotate":
         return outages.Task("scheduled rotation", job=outages.Job(run.start, run.start + run.time_limit))
-    if origin.is_only_playbook and ignored_variables.is_own_task(str(variables.get("playbook_dir", ""))):
+    if origin.is_only_playbook and omitted_options.is_own_task(str(variables.get("playbook_dir", ""))):
         return outages.Task("playbook")
     return outages.Task(name)
 
 
 def _is_own(position: str) -> bool:
-    return ignored_variables.is_own_task(position.rpartition(":")[0])
+    return omitted_options.is_own_task(position.rpartition(":")[0])

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The play of modules.md, and the warning of a task that ignores its host's policy or vault."""
+"""The play of modules.md, and which tasks use their host's policy."""
 
 from __future__ import annotations
 
@@ -48,14 +48,13 @@ def test_the_example_changes_nothing_in_a_second_run(fleet: NewFleet, tmp_path: 
     plays = [build_play("mail", include("testing")), example]
 
     first = run(fleet, *plays)
-    assert " ignores keyops_" not in first
     assert re.search(r"\[Add the certificate to the archive\] \*+ changed", first)
     story.openssl("verify", "-CAfile", tmp_path / "testing/ca.pem", tmp_path / "mail/mail.pem")
     assert " changed=0 " in run(fleet, *plays)
 
 
 @pytest.mark.full
-def test_only_the_users_task_without_an_option_warns(fleet: NewFleet, tmp_path: Path) -> None:
+def test_only_the_users_task_without_an_option_uses_the_policy(fleet: NewFleet, tmp_path: Path) -> None:
     (tmp_path / "policy.yml").write_text(yaml.safe_dump(POLICY))
     item = {"key": str(tmp_path / "mail/mail.key"), "usage": "key_agreement", "algorithm": "ec-p384"}
     policy = "{{ lookup('ansible.builtin.file', 'policy.yml') | from_yaml }}"
@@ -69,13 +68,9 @@ def test_only_the_users_task_without_an_option_warns(fleet: NewFleet, tmp_path: 
     roles = [include("testing"), include("provision"), lose, include("recovery")]
     request = task("csr", keys=[{"key": keys[0]["key"], "path": str(tmp_path / "mail/jwt.csr"), "subject": "CN=jwt"}])
     request["keyops.lifecycle.csr"]["state_dir"] = options["state_dir"]
+    request.update(register="refused", failed_when=refused["failed_when"])
     exempt = task("private_key", **options, vault=None, policy=None)
 
-    output = run(
-        fleet, build_play("mail", *roles, refused, exempt, module_defaults=defaults), build_play("mail", request)
-    )
+    run(fleet, build_play("mail", *roles, refused, exempt, module_defaults=defaults), build_play("mail", request))
 
-    assert set(re.findall(r"keyops\.lifecycle\.(\w+) ignores (keyops_\w+)", output)) == {
-        ("csr", "keyops_vault"),
-        ("csr", "keyops_policy"),
-    }
+    assert (tmp_path / "mail/jwt.key").exists() and not (tmp_path / "mail/jwt.csr").exists()

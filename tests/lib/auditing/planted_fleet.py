@@ -303,12 +303,13 @@ def _archive_with_modules(world: PlantedFleet) -> None:
     """Generate and archive one key on a test host with a real playbook, and note its key ID in ``world``."""
     world.vault_path.parent.mkdir(mode=0o700)
     tasks = [
-        {"keyops.lifecycle.private_key": {"keys": "{{ keyops_keys[2:] }}", "vault": "{{ keyops_vault }}"}},
+        # The audit is to find the violations of the policy.
+        {"keyops.lifecycle.private_key": {"keys": "{{ keyops_keys[2:] }}", "policy": None}},
         {
             "keyops.lifecycle.key_archive": {
                 "keys": [{"key": "/srv/real.key"}],
                 "key_owner": "host1",
-                "vault": "{{ keyops_vault }}",
+                "policy": None,
                 "recovery_groups": "{{ keyops_recovery_groups }}",
                 "minimum_threshold": 1,
             },
