@@ -58,8 +58,10 @@ options:
     elements: str
     default: []
   crl_url:
-    description: URL where you publish C(crl.der). The certificates name it as their CRL distribution point.
-    type: str
+    description:
+      - URL where you publish C(crl.der). The certificates name it as their CRL distribution point.
+      - V(false) states that they need none. The playbook C(people) requires a URL, O(ocsp_url) or V(false).
+    type: raw
   ca_issuers_url:
     description: URL where you publish the CA's certificate, for the authority information access extension.
     type: str

@@ -217,7 +217,7 @@ SIGNING_CA: ArgumentSpec = {
     "requests": {"type": "list", "elements": "str", "required": True},
     "days": {"type": "int", "default": 365},
     "extensions": {"type": "list", "elements": "str", "default": []},
-    "crl_url": {"type": "str"},
+    "crl_url": {"type": "raw"},
     "ca_issuers_url": {"type": "str"},
     "ocsp_url": {"type": "str"},
     "on_refusal": {"type": "str", "choices": ["fail", "skip"], "default": "fail"},

@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from typing import TypedDict
+from typing import Literal, TypedDict
 
 from .common import PolicyOptions
 from .issuer_types import CaOptions, IssuedRow
@@ -17,7 +17,7 @@ from .step import Step
 class UrlOptions(TypedDict):
     """The URLs that the CA puts into certificates."""
 
-    crl_url: str | None
+    crl_url: str | Literal[False] | None
     ca_issuers_url: str | None
     ocsp_url: str | None
 

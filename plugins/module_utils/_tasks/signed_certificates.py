@@ -52,7 +52,7 @@ class _Revocations:
         self._former_compromise_times: dict[str, str] = {}
         formers = former_keys.find(task.params, ca, self.warnings)
         for former in formers:
-            self._read_former_records(former, task.params["crl_url"])
+            self._read_former_records(former, task.params["crl_url"] or None)
         if _has_fresh_crl(ca, records, task.params) and revocation_index.is_current(records):
             return
         self._update = CrlUpdate(ca, records, task.params, [former.ca for former in formers])

@@ -33,7 +33,13 @@ def write_inventory(scene: story.Scene) -> None:
         "keyops_state_dir": str(root / "state"),
         "keyops_vault": {"path": str(scene.vault_path), "create": True},
         "keyops_recovery_groups": scene.groups(),
-        "keyops_issuer": {"authority": {"key": str(root / "ca.key"), "certificate": str(root / "ca.pem")}},
+        "keyops_issuer": {
+            "authority": {
+                "key": str(root / "ca.key"),
+                "certificate": str(root / "ca.pem"),
+                "crl_url": "http://ca.example.com/ca.crl",
+            }
+        },
     }
     (root / "inventory.yml").write_text(yaml.safe_dump({"all": {"hosts": {"station": station}}}))
 

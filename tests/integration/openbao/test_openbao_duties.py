@@ -177,7 +177,7 @@ def test_agents_answer_an_order_for_several_people_on_the_server(team: Team) -> 
         "keyops_people": str(team.directory / "staff.csv"),
         "keyops_people_keys": [{"purpose": "smime_encryption", "algorithm": "ec-p256"}],
         "keyops_people_plaintext_pages": True,
-        "keyops_issuer": {"authority": {"key": f"{ca}.key", "certificate": f"{ca}.pem", "days": 365}},
+        "keyops_issuer": {"authority": {"key": f"{ca}.key", "certificate": f"{ca}.pem", "days": 365, "crl_url": False}},
         "keyops_people_new_device": "1,2",
         "keyops_reason": "laptops",
     }

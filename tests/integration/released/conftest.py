@@ -14,6 +14,7 @@ import pytest
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
 
+from . import stations
 from .private_mount import ROOT, mount_at_root
 from .recordings import ARCHIVES, Load, Recording
 
@@ -35,6 +36,8 @@ def _load(scenarios: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> I
         monkeypatch.setattr(times, "now", lambda: recording.now)
         monkeypatch.setenv("XDG_STATE_HOME", str(recording.directory / "controller-state"))
         monkeypatch.delenv("KEYOPS_ID_FILE", raising=False)
+        if name.startswith("person-"):
+            stations.state_missing_crls(recording)
         return recording
 
     with mount_at_root(tmp_path):

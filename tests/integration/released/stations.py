@@ -12,6 +12,7 @@ from pathlib import Path
 from cryptography import x509
 from cryptography.hazmat.primitives.serialization import pkcs12
 from plays.story import openssl
+from simulation.staff import accept_unrevocable
 
 from .recordings import Recording
 
@@ -43,3 +44,13 @@ def read_certificates(old: Recording, file: Path) -> set[x509.Certificate]:
     password = re.search(rb"Password: +(\S+)", text)[1]
     _key, first, others = pkcs12.load_key_and_certificates(file.read_bytes(), password)
     return {certificate for certificate in (first, *others) if certificate.subject != certificate.issuer}
+
+
+def state_missing_crls(old: Recording) -> None:
+    """Take the porting guide's step for a station whose CAs name no CRL in their certificates."""
+    shared = old.facts["shared"]
+    if "authority" in shared["keyops_issuer"]:
+        shared["keyops_issuer"]["authority"]["crl_url"] = False
+    entries = old.facts["hosts"]["station"]["keyops_people_keys"]
+    if any("tasks" in entry.get("issuer", shared["keyops_issuer"]) for entry in entries):
+        shared["keyops_audit_accepted"] = [*shared.get("keyops_audit_accepted", ()), *accept_unrevocable(old.now)]

@@ -139,7 +139,7 @@ class Bench:
         return {
             "people": [{"id": "e1", "name": "Erika Berg", "email": "erika@example.com"}],
             "keys": [{"purpose": "smime_encryption", "algorithm": "ec-p256"}],
-            "issuer": self.issuer,
+            "issuer": {"authority": {**self.issuer["authority"], "crl_url": False}},
             "plaintext_pages": True,
             "recovery_groups": self.firm.groups(),
         }

@@ -61,7 +61,7 @@ class MailOffice:
         """Create an intermediate CA, make it the holder's issuer, and return its item."""
         ca = self.fleet.declare("ca1", name, "ca", build_issuer(self.root, self._ca_host, days=days))
         self.succeed("provision", "ca1")
-        self.variables["keyops_issuer"] = build_issuer(ca, self._ca_host, days=365)
+        self.variables["keyops_issuer"] = build_issuer(ca, self._ca_host, days=365, crl_url=False)
         return ca
 
     def play(self, playbook: str, limit: str | None = None, check_mode: bool = False, **variables: object) -> Outcome:

@@ -120,7 +120,7 @@ def _make_issuer(world: World, inventory_file: Path) -> dict:
     command = ["openssl", "req", "-x509", *new, "-subj", "/CN=CA", "-addext", "keyUsage=keyCertSign", "-days", "900"]
     subprocess.run([*command, "-out", certificate], input=text.encode() + b"\n", capture_output=True, check=True)
     world.add_key("file CA", key.read_bytes(), text)
-    return {"authority": {"key": str(key), "key_passphrase": text, "certificate": str(certificate)}}
+    return {"authority": {"key": str(key), "key_passphrase": text, "certificate": str(certificate), "crl_url": False}}
 
 
 def look_at_keys(world: World) -> None:

@@ -31,7 +31,7 @@ class Firm:
             "keyops_people": str(self._list),
             "keyops_people_keys": [{"purpose": purpose, "algorithm": "ec-p256"} for purpose in purposes],
             "keyops_people_passwords_to": str(help_desk),
-            "keyops_issuer": {"authority": issuer},
+            "keyops_issuer": {"authority": {**issuer, "crl_url": False}},
             "keyops_state_dir": str(directory / "state"),
         }
 

@@ -43,7 +43,7 @@ class DeclaredCa:
 
     def build_issuer(self, days: int) -> dict:
         """Return the CA as an item's ``issuer``."""
-        return {"authority": {**self.build_reference(), "key": self.item["key"], "days": days}}
+        return {"authority": {**self.build_reference(), "key": self.item["key"], "days": days, "crl_url": False}}
 
 
 class Mesh:

@@ -176,6 +176,13 @@ class Staff:
         return str(self._spreadsheet)
 
 
+def accept_unrevocable(now: datetime.datetime) -> list[dict[str, str]]:
+    """Return the entries of ``keyops_audit_accepted`` for another issuer whose certificates name no CRL."""
+    expiry = str(now.date() + datetime.timedelta(days=300))
+    entry = {"id": "people-without-revocation-source", "reason": "the CA publishes no CRL", "expires": expiry}
+    return [{**entry, "place": purpose} for purpose in (ENCRYPTION, SIGNING)]
+
+
 def _build_row(employee: Employee) -> dict[str, str]:
     return {
         "id": employee.id,

@@ -200,7 +200,7 @@ class World:
 
         shared = {
             "keyops_vault": {"path": str(self.vault_path), "create": True},
-            "keyops_issuer": {"authority": {**authority, "days": 90}},
+            "keyops_issuer": {"authority": {**authority, "days": 90, "crl_url": False}},
             "keyops_recovery_groups": self.office.build_groups(),
             "keyops_audit_crypttab": "",
             "keyops_audit_weak_keys": "off",

@@ -15,6 +15,7 @@ from simulation import history, runner
 from simulation.clock import RealClock
 from simulation.player import playbooks
 from simulation.player.runs import Run
+from simulation.staff import accept_unrevocable
 
 pytestmark = pytest.mark.system
 
@@ -33,6 +34,7 @@ def _world(adcs):
         runner.start(directory, RealClock(), playbooks.play, print) as started,
     ):
         started.world.variables["keyops_issuer"] = {"adcs": adcs.build_settings(NEEDS_APPROVAL)}
+        started.world.variables["keyops_audit_accepted"] = accept_unrevocable(started.world.clock.now())
         yield started.world
 
 
@@ -171,9 +173,7 @@ def test_corrected_entry_keeps_the_other_request(world, adcs, purpose, number):
     assert [request.key_size for request in adcs.requests] == [256, 256, 384]
     assert len(staff.list_waiting("files")) == 1
     assert not list(staff.work_directory.glob("*/*.key"))
-    assert outcome.screen.count("neither a CRL") == 1
-    again = _play(world, "people")
-    assert not again.changed and "neither a CRL" not in again.screen
+    assert not _play(world, "people").changed
 
 
 @pytest.mark.full

@@ -69,7 +69,7 @@ def has_fresh_crl(fleet, host):
 
 @pytest.mark.parametrize("host", ["ca1", None])
 def test_people_renews_the_crls_of_the_issuer_and_the_root(fleet, clock, host):
-    fleet.hosts["web2"]["keyops_issuer"] = build_issuer(fleet.issuing, host)
+    fleet.hosts["web2"]["keyops_issuer"] = build_issuer(fleet.issuing, host, crl_url=False)
     deliver(fleet, "people")
     clock.advance(days=15)
 
@@ -84,7 +84,7 @@ def test_people_renews_the_crls_of_the_issuer_and_the_root(fleet, clock, host):
 @pytest.mark.parametrize("is_noted", [True, False])
 def test_a_former_issuer_renews_its_crl_while_it_is_declared(fleet, clock, is_noted):
     deliver(fleet, "people", is_noted)
-    fleet.hosts["web2"]["keyops_issuer"] = build_issuer(fleet.root, "safe")
+    fleet.hosts["web2"]["keyops_issuer"] = build_issuer(fleet.root, "safe", crl_url=False)
     clock.advance(days=15)
 
     assert "Keep that CA declared" not in fleet.run("people").screen
@@ -125,7 +125,7 @@ def test_an_expired_crl_is_reported_and_rotate_renews_it(fleet, clock, playbook,
 @pytest.mark.parametrize("is_noted", [True, False])
 @pytest.mark.parametrize("playbook", ["people", "deliver"])
 def test_a_rebuilt_root_stays_until_delivered_certificates_expire(fleet, clock, monkeypatch, playbook, is_noted):
-    fleet.hosts["web2"]["keyops_issuer"] = build_issuer(fleet.root, "safe", days=20)
+    fleet.hosts["web2"]["keyops_issuer"] = build_issuer(fleet.root, "safe", days=20, crl_url=False)
     del fleet.hosts["ca1"]
     # Until its host is retired, the intermediate's certificate needs the root too.
     fleet.run("retire_host", keyops_host="ca1", keyops_reason="scrapped", keyops_host_is_gone=True)
@@ -196,7 +196,7 @@ def test_members_get_the_crl_of_an_issuer_that_only_an_entry_for_people_names(fl
 
 @pytest.mark.parametrize("has_member", [False, True])
 def test_a_due_crl_that_no_certificate_names_fails_the_run_only_for_a_member(fleet, clock, has_member):
-    fleet.hosts["web2"]["keyops_issuer"] = build_issuer(fleet.issuing, "ca1")
+    fleet.hosts["web2"]["keyops_issuer"] = build_issuer(fleet.issuing, "ca1", crl_url=False)
     deliver(fleet, "people")
     if has_member:
         fleet.hosts["web1"]["keyops_keys"] = [{**fleet.members[0], "issuer": build_issuer(fleet.root, "safe")}]

@@ -224,7 +224,7 @@ def test_hosts_that_are_retired_together_revoke_a_shared_certificate_once(site):
 @pytest.mark.parametrize("event", ["left", "lost_device", "departed_owner"])
 def test_the_certificates_of_a_person_are_revoked(staff_site, event):
     world = staff_site.simulation.world
-    world.variables["keyops_issuer"] = task_issuer.write_task_files(world)
+    world.variables["keyops_issuer"] = task_issuer.write_task_files(world, "http://ca.example.com/ca.crl")
     person = staff_site.supply()
     (parcel,) = staff_site.list_parcels(person)
 

@@ -147,7 +147,7 @@ def test_an_unlisted_root_is_dropped_although_its_successor_has_the_same_name(fl
 def add_station(fleet, host):
     """Have the intermediate certify one person on a host, and run provision and people."""
     fleet.hosts[host].update(
-        keyops_issuer=build_issuer(fleet.issuing, "ca1"),
+        keyops_issuer=build_issuer(fleet.issuing, "ca1", crl_url=False),
         keyops_people=[{"id": "1001", "name": "Anna Berg", "email": "anna@example.com"}],
         keyops_people_keys=[{"purpose": "smime_signing", "algorithm": "ec-p256"}],
         keyops_people_plaintext_pages=True,

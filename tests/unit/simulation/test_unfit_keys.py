@@ -11,7 +11,7 @@ from unittest import mock
 import pytest
 from cryptography import x509
 from issuers.mail_office import HOST, PERSON, MailOffice
-from simulation import pki
+from simulation import pki, staff
 from simulation.player.runs import Run
 from simulation.runner import Manner
 from simulation.steps import agents
@@ -70,7 +70,12 @@ def issue_signing_certificates(office):
         return {"results": [{"issued": reply.decode(), "issued_by": None, "error": None}]}
 
     office.variables["keyops_issuer"] = {
-        "authority": {"key": str(authority.key_path), "certificate": str(authority.certificate_path), "days": 90}
+        "authority": {
+            "key": str(authority.key_path),
+            "certificate": str(authority.certificate_path),
+            "days": 90,
+            "crl_url": False,
+        }
     }
     with mock.patch.object(AuthorityIssuer, "issue", issue_dual_use):
         yield issued
@@ -141,6 +146,7 @@ def test_only_people_with_a_former_ca_are_named_and_moved(office, kind):
     office.supply()
     if kind == "self_signed":
         office.variables["keyops_issuer"] = kind
+        office.variables["keyops_audit_accepted"] = staff.accept_unrevocable(times.now())
     else:
         office.add_ca("second")
     office.variables["keyops_people"].append({"id": "ben", "name": "Ben", "email": "ben@example.com"})

@@ -67,7 +67,7 @@ def add_ca_and_people(simulation, host):
     succeed(simulation, "provision")
 
     staff = world.add_staff()
-    staff.station.variables["keyops_issuer"] = {"authority": authority}
+    staff.station.variables["keyops_issuer"] = {"authority": {**authority, "crl_url": False}}
     for _person in range(3):
         last = staff.hire()
     succeed(simulation, "people")

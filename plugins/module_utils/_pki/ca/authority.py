@@ -318,11 +318,11 @@ def build_url_extensions(options: UrlOptions, key_id: str = "") -> list[x509.Ext
     return extensions
 
 
-def _parse_url(option: str, url: str | None, key_id: str) -> x509.UniformResourceIdentifier | None:
+def _parse_url(option: str, url: object, key_id: str) -> x509.UniformResourceIdentifier | None:
     """Return a URL option as a general name, or None if it is not set. Raise OptionError if it is invalid."""
     if not url:
         return None
-    if not re.fullmatch(r"[a-z]+://[!-~]+", url):
+    if not isinstance(url, str) or not re.fullmatch(r"[a-z]+://[!-~]+", url):
         raise OptionError(f"{option}: not an ASCII URL, such as http://pki.example.com/ca.crl")
     return x509.UniformResourceIdentifier(key_id_placeholder.fill(url, key_id))
 

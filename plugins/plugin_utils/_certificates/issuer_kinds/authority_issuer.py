@@ -58,7 +58,9 @@ class AuthorityIssuer(Issuer):
 
     kind = "authority"
     copies_ca_limits = True
-    revocation_source_remedy = "Set issuer.authority.crl_url, and publish the CRL there"
+    revocation_source_remedy = (
+        "Set issuer.authority.crl_url and publish the CRL there, or set it to false to do without"
+    )
     lifetime_remedy = "Set issuer.authority.days to 365 or more, and renew the CA if it expires sooner"
     options: ClassVar[ArgumentSpec] = {**_SIGNING_OPTIONS, "host": {"type": "str"}}
     has_own_records = True
@@ -71,6 +73,9 @@ class AuthorityIssuer(Issuer):
 
     def omits_revocation_source(self) -> bool:
         return not (self.settings.get("crl_url") or self.settings.get("ocsp_url"))
+
+    def declines_revocation_source(self) -> bool:
+        return self.settings.get("crl_url") is False
 
     def identify(self) -> str:
         if "host" in self.settings:

@@ -282,6 +282,10 @@ class Issuer(ABC):
         """Return whether the settings show that new certificates name neither a CRL nor an OCSP responder."""
         return False
 
+    def declines_revocation_source(self) -> bool:
+        """Return whether the settings state that certificates need name neither of them."""
+        return False
+
     def list_own_keys(self) -> list[str]:
         """Return the issuer's own keys that a play may generate, and that cannot be checked before it has."""
         return []

@@ -22,4 +22,17 @@ ENTRIES: tuple[Entry, ...] = (
         "Map the column in `keyops_people_columns`, or decline it with `enabled: []` or `left: []`",
         is_acceptable=False,
     ),
+    Entry(
+        "people-without-crl-url",
+        Kind.REFUSAL,
+        "The collection's own CA would give people certificates that name neither a CRL nor an OCSP responder",
+        "Set the issuer's `crl_url`, or `crl_url: false`. Until then, nobody gets a first file",
+        is_acceptable=False,
+    ),
+    Entry(
+        "people-without-revocation-source",
+        Kind.REFUSAL,
+        "Another issuer gives people certificates that name neither a CRL nor an OCSP responder",
+        "Have the CA add one. Until then, nobody gets a first file. The `place` is the entry, such as `smime_signing`",
+    ),
 )

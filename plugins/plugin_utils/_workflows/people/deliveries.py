@@ -16,7 +16,7 @@ from ..._lifecycle.operations import archiving
 from ..._lifecycle.provisioning import first_certificates
 from ..._state.ledger.owner_spellings import normalize
 from ..._state.ledger.person import FOR_DEVICES, Delivery, Person, Stage
-from . import issuer_warnings, new_keys, packing, summary
+from . import issuer_warnings, new_keys, packing, revocation_sources, summary
 from .histories import Histories
 from .new_keys import WaitingCsrs
 from .people_run import PeopleRun
@@ -32,7 +32,10 @@ def deliver_new_keys(run: PeopleRun, issuer_problems: Mapping[str, str] | None) 
     packing.release(run, _list_written(run, unfinished))
 
     started = _start(run, unfinished)
-    started = [pair for pair in started if not pair[1].is_history and pair[0].id not in run.progress["problems"]]
+    started = [pair for pair in started if not pair[1].is_history]
+    for person, delivery in started:
+        revocation_sources.check_settings(run, person, delivery)
+    started = [pair for pair in started if pair[0].id not in run.progress["problems"]]
 
     csrs = WaitingCsrs()
     shows_progress = len(started) >= _MIN_PEOPLE_FOR_PROGRESS
@@ -87,6 +90,7 @@ def predict(run: PeopleRun) -> list[protocol.HistoryRequest]:
         if has_new_keys and not delivery.has_file:
             for entry in sorted(refusals.keys() & delivery.entries):
                 run.record_problem(person.id, refusals[entry])
+            revocation_sources.check_settings(run, person, delivery)
             for entry in delivery.entries:
                 issuer = run.settings.entries[entry].get_issuer(run.settings.issuer)
                 run.warnings += issuer_warnings.predict(issuer)

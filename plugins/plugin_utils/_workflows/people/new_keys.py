@@ -36,7 +36,7 @@ from ..._state.ledger.entries import owner_notes
 from ..._state.ledger.held_request import HeldRequest
 from ..._state.ledger.key_evidence import KeyEvidence
 from ..._state.ledger.person import Delivery, Person
-from . import archived_keys, certified_addresses, issuer_warnings
+from . import archived_keys, certified_addresses, issuer_warnings, revocation_sources
 from .key_entries import KeyPaths
 from .packing import Parcel
 from .people_run import PeopleRun
@@ -224,10 +224,13 @@ def _build_parcel(
     for paths in job.paths.values():
         key_id = key_ids.get(paths.key, "")
         more += certified_addresses.select_deliverable(known.get(key_id, []), key_id, job.delivery.addresses)
-    errors = certified_addresses.list_errors(job.paths, installed, job.delivery.addresses)
-    for error in errors:
+    for error in certified_addresses.list_errors(job.paths, installed, job.delivery.addresses):
         run.record_problem(job.person.id, error)
-    if errors:
+    for entry, paths in job.paths.items():
+        if pem := installed.get(paths.key):
+            revocation_sources.check_certificate(run, job.person, job.delivery, entry, pem, paths.certificate)
+            more = revocation_sources.omit_held_back(more, pem)
+    if job.person.id in run.progress["problems"]:
         return None
 
     delivered = []

@@ -76,7 +76,7 @@ def _run_until_approved(simulation: Simulation, run: Run, is_denied: bool) -> bo
     return is_issued
 
 
-def write_task_files(world: World) -> dict:
+def write_task_files(world: World, crl_url: str | None = None) -> dict:
     """Write the files that certify and revoke with the fleet's CA, and return the issuer that names them.
 
     If the variable ``ca_answer`` is set, the CA leaves that line instead of a certificate. A request that is
@@ -85,7 +85,8 @@ def write_task_files(world: World) -> dict:
     ca = {"key": str(world.authority.key_path), "certificate": str(world.authority.certificate_path)}
     ca["vault"] = "{{ keyops_vault }}"
     csr = "{{ lookup('ansible.builtin.file', keyops_to_certify.request) }}"
-    sign = {"keyops.lifecycle.signed_certificates": {**ca, "days": 90, "requests": [csr]}, "register": "signed"}
+    urls = {"crl_url": crl_url} if crl_url else {}
+    sign = {"keyops.lifecycle.signed_certificates": {**ca, **urls, "days": 90, "requests": [csr]}, "register": "signed"}
     answer = {"dest": "{{ keyops_to_certify.certificate }}", "content": "{{ signed.results[0].issued }}"}
     is_still_pending = "keyops_to_certify.reference and ca_answer.startswith('pending')"
     line = "{{ 'pending ' ~ keyops_to_certify.reference if " + is_still_pending + " else ca_answer }}"

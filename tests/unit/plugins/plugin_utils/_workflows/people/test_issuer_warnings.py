@@ -2,30 +2,19 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The warnings about issuers whose certificates serve people badly."""
+"""The warnings about issuers whose certificates expire too soon for people."""
 
 import pytest
 from issuers.authorities import authority, create_csr, signed_by_openssl
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._workflows.people import issuer_warnings
 
-CRL = "crlDistributionPoints=URI:http://pki.example.com/ca.crl"
-OCSP = "authorityInfoAccess=OCSP;URI:http://pki.example.com/ocsp"
-CA_ISSUERS = "authorityInfoAccess=caIssuers;URI:http://pki.example.com/ca.cer"
-
 
 @pytest.mark.parametrize(
-    ("kind", "extension", "days", "remedies"),
-    [
-        ("authority", CRL, 180, []),
-        ("pki", OCSP, 365, []),
-        ("authority", CA_ISSUERS, 365, ["crl_url"]),
-        ("pki", CA_ISSUERS, 32, ["ocsp_servers", "ttl"]),
-        ("adcs", CRL, 179, ["template's validity"]),
-    ],
+    ("kind", "days", "remedies"), [("authority", 180, []), ("pki", 32, ["ttl"]), ("adcs", 179, ["template's validity"])]
 )
-def test_each_warning_has_the_remedy_of_its_issuer(tmp_path, kind, extension, days, remedies):
-    csr = create_csr(tmp_path, "anna", extension)
+def test_each_warning_has_the_remedy_of_its_issuer(tmp_path, kind, days, remedies):
+    csr = create_csr(tmp_path, "anna")
     certificate = signed_by_openssl(authority(tmp_path / "ca"), csr, "-days", str(days))
     warnings = issuer_warnings.inspect({kind: {}}, certificate)
     assert all(remedy in warning for remedy, warning in zip(remedies, warnings, strict=True))
@@ -34,11 +23,11 @@ def test_each_warning_has_the_remedy_of_its_issuer(tmp_path, kind, extension, da
 @pytest.mark.parametrize(
     ("issuer", "count"),
     [
-        ({"authority": {"days": "90"}}, 2),
-        ({"authority": {"ocsp_url": "http://pki.example.com"}}, 0),
+        ({"authority": {"days": "90"}}, 1),
+        ({"authority": {"days": 365}}, 0),
         ({"pki": {"role": "mail"}}, 0),
         ({"tasks": "certify.yml"}, 0),
-        ("self_signed", 1),
+        ("self_signed", 0),
     ],
 )
 def test_check_mode_warns_only_of_what_the_settings_show(issuer, count):
