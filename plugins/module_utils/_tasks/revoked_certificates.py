@@ -19,6 +19,7 @@ import os
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
+from .._base import messages
 from .._base.errors import (
     FileError,
     FormatError,
@@ -259,14 +260,21 @@ def _revoke(
         _apply(task, ca, update)  # 3
 
     warnings += creation_warnings + update.warnings
-    if update.refusal:
-        # A task that fails as a whole returns no warnings, and they may explain why a CRL was not imported.
-        raise _CrlWithheld(". ".join([update.refusal, *update.warnings]))
+    if update.is_withheld:
+        raise _CrlWithheld(_explain_withheld(update))
     serials = [revocation.serial for revocation in unlisted]
     result = protocol.CrlResult(crl=update.crl.path, next_update=update.crl.next_update, serials=serials)
     if update.late_revocations:
         return update.is_due, unlisted, {**result, "late_revocations": update.late_revocations}
     return update.is_due, unlisted, result
+
+
+def _explain_withheld(update: CrlUpdate) -> str:
+    # A task that fails as a whole returns no warnings, and they may explain why a CRL was not imported.
+    lines = [". ".join([update.refusal or "No CRL is signed", *update.warnings])]
+    for doubt in update.doubts:
+        lines += [doubt.format(), messages.explain_acceptance(doubt)]
+    return "\n".join(lines)
 
 
 def _record_former_names(ca: CertificateAuthority, records: Records, certificates: Sequence[x509.Certificate]) -> None:

@@ -6,7 +6,7 @@
 1. Before anything is signed, every CSR is checked against the CA's limits (ca/authority.py) and against the keys that
    were revoked as compromised. Check mode stops here.
 2. The certificates are recorded before they are returned, and the CRL is refreshed if that is due. A CRL that would
-   undo a revocation is withheld with a warning (_pki/ca/crl_update.py).
+   undo a revocation is withheld and reported (_pki/ca/crl_update.py).
 
 If the default directory of the records is read-only, step 2 is skipped with a warning. All revocations are read only
 if the CRL is due, or their index (_pki/ca/revocation_index.py) is not current.
@@ -19,6 +19,7 @@ from __future__ import annotations
 import contextlib
 from typing import Any
 
+from .._base import messages
 from .._base.errors import IssuerRefused, KeyopsError, record_missing_library
 from .._base.host_task import AnyFlowResult, FlowResult, HostTask
 from .._base.remedy_rows import offer
@@ -63,6 +64,8 @@ class _Revocations:
         self.warnings += self._update.warnings
         if self._update.refusal:
             self.warnings.append(self._update.refusal)
+        for doubt in self._update.doubts:
+            messages.report(doubt)
         self._compromise_times = revocation_index.collect_compromise_times(self._update.revocations.values())
 
     def _read_former_records(self, former: former_keys.FormerKey, crl_url: str | None) -> None:
@@ -92,7 +95,7 @@ class _Revocations:
         if self._update is None:
             return False
         self._update.apply(key)
-        return self._update.is_due and not self._update.refusal
+        return self._update.is_due and not self._update.is_withheld
 
 
 def _has_fresh_crl(ca: CertificateAuthority, records: Records, params: protocol.Options) -> bool:

@@ -17,6 +17,7 @@ from ..._base import algorithms
 from ..._base.errors import record_missing_library
 from ..._base.formats import times
 from ..._base.formats.names import escape_controls
+from ..._base.messages import Message
 from . import crl_dates, crl_search
 from .authority import CertificateAuthority, get_utc_time
 from .ca_records import REASONS, Revocation
@@ -41,23 +42,25 @@ class EarlierCrls:
     Attributes:
         revocations: The entries by the path of their file. They have no key IDs.
         number: The greatest CRL number.
+        doubts: One for each file or directory that may have further revocations.
     """
 
     revocations: dict[str, list[Revocation]] = field(default_factory=dict)
     number: int = 0
+    doubts: list[Message] = field(default_factory=list)
     warnings: list[str] = field(default_factory=list)
 
 
 def read(ca: CertificateAuthority, directory: str, others: Sequence[CertificateAuthority]) -> EarlierCrls:
-    """Read the CA's CRLs in a directory. One that names the CA as its issuer and is unusable causes a warning.
+    """Read the CA's CRLs in a directory. One that names the CA as its issuer and is unusable is a doubt.
 
     The CRLs of the CA's other keys have the same issuer name, and are ignored.
     """
     earlier = EarlierCrls()
-    for path, encoded in crl_search.find_crls(directory, earlier.warnings):
-        problem = _add_crl(earlier, ca, path, encoded)
-        if problem and not any(_has_signed(other, encoded) for other in others):
-            earlier.warnings.append(escape_controls(f"The CRL {path} names this CA as its issuer, but {problem}"))
+    for path, encoded in crl_search.find_crls(directory, earlier.doubts):
+        defect = _add_crl(earlier, ca, path, encoded)
+        if defect and not any(_has_signed(other, encoded) for other in others):
+            earlier.doubts.append(crl_search.describe_file(path, f"names this CA as its issuer, but {defect}"))
     return earlier
 
 
@@ -70,21 +73,21 @@ def _has_signed(ca: CertificateAuthority, encoded: bytes) -> bool:
 
 
 def _add_crl(earlier: EarlierCrls, ca: CertificateAuthority, path: str, encoded: bytes) -> str | None:
-    """Add the entries of a DER CRL if it is the CA's. Return what is wrong with it, if it claims to be."""
+    """Add the entries of a DER CRL if it is the CA's. Return why it is unusable, if it claims to be."""
     subject = ca.chain[0].subject
     names_ca = crl_dates.read_issuer(encoded) == subject.public_bytes()
     try:
         crl = x509.load_der_x509_crl(encoded)
         names_ca = names_ca or crl.issuer == subject
-        if not names_ca:
+        if not names_ca or (_names_another_key(crl, ca) and not _has_signed(ca, encoded)):
             return None
         _verify(crl, ca.chain[0].public_key())
         revocations = _read_entries(crl)
         number = read_number(crl)
     except InvalidSignature:
-        return "its signature does not verify with the CA's key, so it was not imported"
+        return "its signature does not verify with the CA's key"
     except (ValueError, TypeError, UnsupportedAlgorithm, x509.InvalidVersion, x509.DuplicateExtension) as error:
-        return f"it cannot be read ({error}), so it was not imported" if names_ca else None
+        return f"it cannot be read ({error})" if names_ca else None
 
     if number + 1 < _NUMBER_LIMIT:
         earlier.number = max(earlier.number, number)
@@ -95,11 +98,20 @@ def _add_crl(earlier: EarlierCrls, ca: CertificateAuthority, path: str, encoded:
         else:
             invalid_serials.append(revocation.serial)
     if invalid_serials:
-        return (
-            f"no new CRL can list its serial number(s) {', '.join(invalid_serials)}, which RFC 5280 forbids. If those "
-            "certificates have not expired, replace the CA"
+        warning = (
+            f"No new CRL can list the serial number(s) {', '.join(invalid_serials)}, which RFC 5280 forbids, of the "
+            f"CRL {path}. If those certificates have not expired, replace the CA"
         )
+        earlier.warnings.append(escape_controls(warning))
     return None
+
+
+def _names_another_key(crl: x509.CertificateRevocationList, ca: CertificateAuthority) -> bool:
+    """Return whether a CRL's authority key identifier is not the CA's, as that of a removed former key."""
+    for extension in crl.extensions:
+        if isinstance(extension.value, x509.AuthorityKeyIdentifier):
+            return extension.value.key_identifier not in (None, ca.build_key_identifier().key_identifier)
+    return False
 
 
 def _verify(crl: x509.CertificateRevocationList, key: Any) -> None:

@@ -6,8 +6,8 @@
 1. The records take over the revocations of the CA's other keys, and must have every entry of the current CRL.
 2. The vault's notes are requested only if a CRL is due, or they have changed since the last comparison.
 3. Earlier CRLs are imported before the first CRL, and whenever the records lack a noted revocation.
-4. If they still lack one, the CRL is withheld. New revocations are recorded nevertheless, so that lost ones can be
-   repeated one by one.
+4. If they still lack one, the CRL is withheld. So is a first CRL that may lack the entries of an earlier one. New
+   revocations are recorded nevertheless, so that lost ones can be repeated one by one.
 5. A CRL that lists an earlier run's revocation for the first time is reported, because that run may have been killed
    before it told the vault.
 """
@@ -19,6 +19,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from typing import Any
 
+from ..._base import messages
 from ..._base.errors import record_missing_library
 from ..._base.formats.names import escape_controls
 from ..._protocol.issuer_types import CaOptions
@@ -54,13 +55,29 @@ def has_new_notes(records: Records, notes: Notes | None) -> bool:
     return notes is not None and records.has_new_notes(notes["digest"])
 
 
+def predict_doubts(
+    ca: CertificateAuthority, params: CaOptions, others: Sequence[CertificateAuthority]
+) -> list[messages.Message]:
+    """Return the doubts that would withhold the first CRL of a CA, without reading its records."""
+    return _list_doubts(crl_import.read(ca, _locate_ca_directory(params), others))
+
+
+def _list_doubts(earlier: crl_import.EarlierCrls) -> list[messages.Message]:
+    return [doubt for doubt in earlier.doubts if not messages.is_accepted(doubt)]
+
+
+def _locate_ca_directory(params: CaOptions) -> str:
+    return os.path.realpath(os.path.dirname(params["certificate"]))
+
+
 class CrlUpdate:
     """A CA's revocations and CRL: call ``add``, ``plan`` and ``apply``, in this order, while the records are locked.
 
     Attributes:
         revocations: By serial number, including those that are not recorded yet.
         is_due: Whether a new CRL is needed.
-        refusal: Why the due CRL is withheld, or None.
+        refusal: Which noted revocations the due CRL would lack, or None.
+        doubts: Why the first CRL may lack other revocations, unless the operator has accepted that.
         late_revocations: After ``apply``, the extra result of that name.
     """
 
@@ -71,11 +88,12 @@ class CrlUpdate:
         self._ca = ca
         self._records = records
         self._others = others
-        self._ca_directory = os.path.realpath(os.path.dirname(params["certificate"]))
+        self._ca_directory = _locate_ca_directory(params)
         self.crl = Crl(ca, records, params["crl_days"], params.get("offline", False))
         self.revocations = records.read_revocations()
         self.is_due = False
         self.refusal: str | None = None
+        self.doubts: list[messages.Message] = []
         self.warnings: list[str] = []
         self.late_revocations: list[LateRevocations] = []
         self._added_serials: set[str] = set()
@@ -98,6 +116,11 @@ class CrlUpdate:
                 self._changed_serials.add(revocation.serial)
                 count += 1
         return count
+
+    @property
+    def is_withheld(self) -> bool:
+        """Whether ``plan`` has found that the due CRL must not be signed."""
+        return bool(self.refusal or self.doubts)
 
     def check_complete(self) -> None:
         """Raise StateError if the records lack an entry of the current CRL."""
@@ -128,7 +151,7 @@ class CrlUpdate:
         if self._unrecorded:
             noted_revocations.keep(self._records, self._unrecorded)
         self._records.add_revocations(self.revocations[serial] for serial in sorted(self._changed_serials))
-        if self.refusal:
+        if self.is_withheld:
             return
         if self.is_due:
             unlisted = self.crl.find_unlisted(self.revocations)
@@ -154,6 +177,10 @@ class CrlUpdate:
         earlier = crl_import.read(self._ca, self._ca_directory, self._others)
         self._imported_number = earlier.number
         self.warnings += earlier.warnings
+        if self.crl.next_update is None:  # 4
+            self.doubts = _list_doubts(earlier)
+        else:  # only the notes decide, but this may explain why a restored CRL has not helped
+            self.warnings += [doubt.format() for doubt in earlier.doubts]
         if not earlier.revocations:
             return
 

@@ -11,6 +11,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any, cast
 
+from ....module_utils._base import messages
 from ....module_utils._base.errors import KeyopsError
 from ....module_utils._base.fs import safe_directories
 from ....module_utils._base.host_task import FlowResult, HostTask
@@ -74,6 +75,18 @@ def renew(settings: Mapping[str, Any], context: CrlContext) -> list[str]:
     if not outcome.changed:
         return []
     return cast("list[str]", outcome.extra.get("renewed_crls") or [outcome.extra["crl"]])
+
+
+def predict_first_crl(params: Options, ca: CertificateAuthority, records: Records) -> None:
+    """Report the doubts for which an issuance would withhold the CA's first CRL."""
+    if not ca.may_sign_crls or crl_dates.describe(ca, records)["next_update"]:
+        return
+    # Not at the top: a run with nothing to sign does not need it.
+    from ....module_utils._pki.ca import crl_update
+
+    others = [former.ca for former in former_keys.find(params, ca, [])]
+    for doubt in crl_update.predict_doubts(ca, params, others):
+        messages.report(doubt)
 
 
 def _has_former_key_to_attend(params: Options, ca: CertificateAuthority, context: CrlContext) -> bool:

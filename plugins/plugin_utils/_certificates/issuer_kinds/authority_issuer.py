@@ -147,7 +147,11 @@ class AuthorityIssuer(Issuer):
         params, _warnings = issuer_settings.read_ca_options(self.settings, playbook_dir)
         ca = ca_settings.load_ca(params)
         records = Records(params["records"], params["certificate"], ca.key_id)
-        return ca_settings.check_records(records, params) or records.warn_if_new(check_mode=True)
+        warnings = ca_settings.check_records(records, params)
+        if warnings:
+            return warnings
+        authority_crls.predict_first_crl(params, ca, records)
+        return records.warn_if_new(check_mode=True)
 
     def needs_tasks(self) -> bool:
         settings = issuer_settings.require_dictionary(self.settings)

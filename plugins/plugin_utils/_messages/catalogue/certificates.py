@@ -6,6 +6,13 @@
 
 from __future__ import annotations
 
-from .entry import Entry
+from .entry import Entry, Kind
 
-ENTRIES: tuple[Entry, ...] = ()
+ENTRIES: tuple[Entry, ...] = (
+    Entry(
+        "unread-earlier-crl",
+        Kind.REFUSAL,
+        "A CA signs no first CRL, because a file that may be an earlier CRL of it is damaged or unreadable",
+        "Replace the file with an intact copy, or move it out of the directory of the CA certificate",
+    ),
+)

@@ -9,6 +9,7 @@ from __future__ import annotations
 import json
 import os
 import re
+import shutil
 from pathlib import Path
 
 import pytest
@@ -17,9 +18,11 @@ from issuers.authorities import CaFiles, authority, verify_with_openssl
 from plays import story
 from plays.story import openssl
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import IssuerRefused
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import messages
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import IssuerRefused, StateError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.host_task import FlowResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.ca import crl_search
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
 
 USAGE = "keyUsage=critical,digitalSignature"
 REVOKED_AT = "240102030405Z"
@@ -124,19 +127,46 @@ def test_a_key_is_refused_once_its_imported_revocation_is_repeated(ca: CaFiles, 
         run("signed_certificates", ca, requests=[csr])
 
 
-def test_only_a_crl_that_claims_to_be_the_cas_causes_a_warning(ca: CaFiles, tmp_path: Path) -> None:
+def test_only_a_crl_that_claims_to_be_the_cas_withholds_the_first(ca: CaFiles, tmp_path: Path) -> None:
     (tmp_path / "other").mkdir()
     entries = {"1A": REVOKED_AT}
     (ca.folder / "forged.crl").write_bytes(write_crl(authority(tmp_path / "other" / "ca"), entries))
     (ca.folder / "root.crl").write_bytes(write_crl(authority(tmp_path / "root"), entries))
     (ca.folder / "cut.crl").write_bytes(openssl("crl", "-outform", "DER", stdin=write_crl(ca, entries))[:-9])
     (ca.folder / "ca.der").write_bytes(openssl("x509", "-in", ca.certificate, "-outform", "DER"))
-    warnings = run("revoked_certificates", ca).warnings[1:]
-    assert re.findall(r"(\w+\.crl) names this CA", " ".join(warnings)) == ["cut.crl", "forged.crl"]
-    assert len(warnings) == 2 and not show_entries(find_crl(ca).read_bytes())
+    (tmp_path / "former").mkdir()
+    former = authority(tmp_path / "former" / "ca")
+    shutil.copy(run("revoked_certificates", former).extra["crl"], ca.folder / "former.crl")
+    with pytest.raises(StateError) as refusal:
+        run("revoked_certificates", ca)
+    assert re.findall(r"(\w+\.crl) names this CA", str(refusal.value)) == ["cut.crl", "forged.crl"]
+    assert not list(ca.folder.glob("ca-records/*/crl.*"))
+
+    (ca.folder / "cut.crl").unlink()
+    with messages.collect([{"id": "unread-earlier-crl", "place": str(ca.folder / "forged.crl"), "key_id": ""}]):
+        run("revoked_certificates", ca)
+    assert not show_entries(find_crl(ca).read_bytes())
+
+
+def test_a_damaged_crl_stops_neither_issuance_nor_the_record_of_a_revocation(
+    ca: CaFiles, tmp_path: Path, reported: list[messages.Message]
+) -> None:
+    earlier = openssl("crl", "-outform", "DER", stdin=write_crl(ca, {"1A": REVOKED_AT}))
+    (ca.folder / "earlier.crl").write_bytes(earlier[:-9])
+    assert registry.load({"authority": {"key": str(ca.key), "certificate": str(ca.certificate)}}).predict_warnings("/")
+    (row,) = run("signed_certificates", ca, requests=[authorities.create_csr(tmp_path, "laptop", USAGE)]).results
+    predicted, real = reported
+    assert predicted == real and (real.id, real.place) == ("unread-earlier-crl", str(ca.folder / "earlier.crl"))
+    assert run("revoked_certificates", ca, certificates=[row["issued"]]).results[0]["recorded"]
+    assert not list(ca.folder.glob("ca-records/*/crl.*"))
+
+    (ca.folder / "earlier.crl").write_bytes(earlier)
+    run("revoked_certificates", ca)
+    assert len(show_entries(find_crl(ca).read_bytes())) == 2
 
 
 @pytest.mark.parametrize("limit", ["_MAX_FILES", "_MAX_TOTAL_SIZE"])
-def test_an_incomplete_search_is_reported(ca: CaFiles, monkeypatch: pytest.MonkeyPatch, limit: str) -> None:
+def test_an_incomplete_search_withholds_the_first_crl(ca: CaFiles, monkeypatch: pytest.MonkeyPatch, limit: str) -> None:
     monkeypatch.setattr(crl_search, limit, 1)
-    assert "too large to search" in " ".join(run("revoked_certificates", ca).warnings)
+    with pytest.raises(StateError, match="too large to search"):
+        run("revoked_certificates", ca)
