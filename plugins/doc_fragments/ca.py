@@ -31,6 +31,7 @@ options:
       - Directory for the CA's records of issued and revoked certificates, and for its CRL. Each CA key has a
         subdirectory, named after the first 16 digits of its key ID.
       - The default is C(ca-records) in the directory of O(certificate).
+      - Give an absolute path. With a relative one, the CA signs no first CRL.
     type: path
   crl_days:
     description: Days from the signing of a CRL to its C(nextUpdate). A new CRL is due after a third of this period.

@@ -35,10 +35,12 @@ def read_ca_options(
     if params["certificate"]:
         params["certificate"] = controller_paths.resolve_near_playbook(params["certificate"], playbook_dir)
     if params["records"] and not os.path.isabs(params["records"]):
-        params["records"] = controller_paths.resolve_near_playbook(params["records"], playbook_dir)
+        records = controller_paths.resolve_near_playbook(params["records"], playbook_dir)
+        # The path stays relative, because the CA signs no first CRL in a directory that depends on the run.
+        params["records"] = os.path.relpath(records, controller_paths.resolve(os.curdir))
         warnings.append(
             "issuer.authority.records: a run from another directory would not find the CA's records; set it to "
-            f"{params['records']}"
+            f"{records}"
         )
     return params, warnings
 

@@ -22,6 +22,7 @@ from typing import Any
 from ..._base import messages
 from ..._base.errors import record_missing_library
 from ..._base.formats.names import escape_controls
+from ..._base.remedy_rows import offer
 from ..._protocol.issuer_types import CaOptions
 from ..._protocol.revocation_notes import LateRevocations, Notes
 from ..keys import identity
@@ -59,11 +60,23 @@ def predict_doubts(
     ca: CertificateAuthority, params: CaOptions, others: Sequence[CertificateAuthority]
 ) -> list[messages.Message]:
     """Return the doubts that would withhold the first CRL of a CA, without reading its records."""
-    return _list_doubts(crl_import.read(ca, _locate_ca_directory(params), others))
+    return _list_doubts(params, crl_import.read(ca, _locate_ca_directory(params), others))
 
 
-def _list_doubts(earlier: crl_import.EarlierCrls) -> list[messages.Message]:
-    return [doubt for doubt in earlier.doubts if not messages.is_accepted(doubt)]
+def _list_doubts(params: CaOptions, earlier: crl_import.EarlierCrls) -> list[messages.Message]:
+    doubts = list(earlier.doubts)
+    if params["records"] and not os.path.isabs(params["records"]):
+        doubts.append(_describe_relative_records(params["certificate"], os.path.abspath(params["records"])))
+    return [doubt for doubt in doubts if not messages.is_accepted(doubt)]
+
+
+def _describe_relative_records(certificate: str, directory: str) -> messages.Message:
+    cause = (
+        f"The CA {certificate} has no CRL in {directory}. Its option records is a relative path, so an earlier run may "
+        "have recorded revocations elsewhere"
+    )
+    remedy = offer("Set records to the absolute path of the CA's records.", "correct")
+    return messages.Message("relative-ca-records", escape_controls(cause), remedy, place=certificate)
 
 
 def _locate_ca_directory(params: CaOptions) -> str:
@@ -88,6 +101,7 @@ class CrlUpdate:
         self._ca = ca
         self._records = records
         self._others = others
+        self._params = params
         self._ca_directory = _locate_ca_directory(params)
         self.crl = Crl(ca, records, params["crl_days"], params.get("offline", False))
         self.revocations = records.read_revocations()
@@ -178,7 +192,7 @@ class CrlUpdate:
         self._imported_number = earlier.number
         self.warnings += earlier.warnings
         if self.crl.next_update is None:  # 4
-            self.doubts = _list_doubts(earlier)
+            self.doubts = _list_doubts(self._params, earlier)
         else:  # only the notes decide, but this may explain why a restored CRL has not helped
             self.warnings += [doubt.format() for doubt in earlier.doubts]
         if not earlier.revocations:

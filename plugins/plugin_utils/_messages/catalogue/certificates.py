@@ -15,4 +15,10 @@ ENTRIES: tuple[Entry, ...] = (
         "A CA signs no first CRL, because a file that may be an earlier CRL of it is damaged or unreadable",
         "Replace the file with an intact copy, or move it out of the directory of the CA certificate",
     ),
+    Entry(
+        "relative-ca-records",
+        Kind.REFUSAL,
+        "A CA signs no first CRL, because its option `records` is relative, and its revocations may be elsewhere",
+        "Set `records` to an absolute path",
+    ),
 )

@@ -52,7 +52,7 @@ def test_files_of_a_ca_next_to_the_playbook_take_precedence(work: Path) -> None:
     settings = {"key": "/ca.key", "certificate": "ca.pem", "records": "records"}
     params, warnings = issuer_settings.read_ca_options(settings, str(work.parent))
     assert params["certificate"] == str(work / "ca.pem")
-    assert params["records"] == str(work.parent / "records")
+    assert Path(params["records"]).resolve() == work.parent / "records"
     assert f"set it to {work.parent}/records" in warnings[0]
 
 

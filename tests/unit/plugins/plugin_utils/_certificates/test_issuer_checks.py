@@ -16,6 +16,7 @@ from issuers import authorities
 from issuers.authorities import CaFiles, authority, verify_with_openssl
 from plays import story
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import messages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
     FileError,
     FileMissing,
@@ -24,6 +25,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors impo
     KeyUnreadable,
     OptionError,
     PolicyRefused,
+    StateError,
     WrongPassphrase,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
@@ -268,6 +270,21 @@ def test_only_a_due_crl_needs_the_key_and_the_records(ca: CaFiles, monkeypatch: 
     shift_clock(monkeypatch, 11)
     with pytest.raises(KeyNotFound, match="cannot renew its CRL"):
         renew_crl(issuer, "/", False)
+
+
+def test_relative_records_get_no_first_crl(
+    ca: CaFiles, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, reported: list[messages.Message]
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    assert order(ca, build_issuer(ca, records="records")).issued
+    assert [message.id for message in reported] == ["relative-ca-records"]
+    with pytest.raises(StateError, match="absolute path"):
+        renew_crl(build_issuer(ca, records="records"), "/", False)
+    assert not list(tmp_path.glob("records/*/crl.pem"))
+
+    assert renew_crl(build_issuer(ca, records=str(tmp_path / "records")), "/", False)
+    shift_clock(monkeypatch, 11)
+    assert renew_crl(build_issuer(ca, records="records"), "/", False), "an existing CRL must not expire"
 
 
 def test_an_unused_ca_gets_no_records(ca: CaFiles) -> None:
