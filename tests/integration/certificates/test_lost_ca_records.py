@@ -220,6 +220,18 @@ def test_an_idle_rotation_names_the_revocation_that_missing_records_lack(lost):
     assert not lost.records.exists()
 
 
+def test_missing_records_are_a_problem_once_the_ca_has_had_a_crl(site, tmp_path, reported, monkeypatch):
+    monkeypatch.setattr(Estate, "issuer", {"authority": {**site.settings, "crl_url": "http://pki.example.com/ca.crl"}})
+    site.provision("www")
+    site.records.rename(tmp_path / "backup")
+    site.rotate("www")
+    assert {message.id for message in reported} == {"missing-ca-records"} and site.find_crl() is None
+
+    reported.clear()
+    (tmp_path / "backup").rename(site.records)
+    assert not site.rotate("www").get("failed") and not reported
+
+
 def test_a_mistyped_issuer_is_asked_to_confirm():
     issuers = [{"authority": {}}, {"authorty": {}}, {"acme": {}}]
     offers = revocation_offers(issuers, ["new"], ["noted"], "keyCompromise")

@@ -15,6 +15,7 @@ from ....module_utils._base import messages
 from ....module_utils._base.errors import KeyopsError
 from ....module_utils._base.fs import safe_directories
 from ....module_utils._base.host_task import FlowResult, HostTask
+from ....module_utils._base.remedy_rows import offer
 from ....module_utils._pki.ca import ca_settings, crl_dates, former_keys, shared_revocations
 from ....module_utils._pki.ca.authority import CertificateAuthority
 from ....module_utils._pki.ca.ca_records import Records
@@ -23,6 +24,7 @@ from ....module_utils._protocol.common import TaskResult
 from ....module_utils._protocol.issuer_types import RevocationRow
 from ....module_utils._protocol.signed_certificates import Options
 from ..._ansible import run_notes
+from ..._state.ledger import known_cas
 from .. import issuer_settings, revocation_notes
 from . import authority_checks
 from .issuer import CrlContext
@@ -104,21 +106,36 @@ def _has_former_key_to_attend(params: Options, ca: CertificateAuthority, context
 
 
 def _needs_attention(params: Options, ca: CertificateAuthority, context: CrlContext) -> bool:
-    """Return whether a CRL is due or the vault has new notes. Warn if the CA publishes a CRL and has no records."""
+    """Return whether a CRL is due or the vault has new notes. Report missing records if the CA publishes a CRL."""
     ca_settings.check_crl_days(params["crl_days"])
     if not ca.may_sign_crls:
         return False
     records = Records(params["records"], params["certificate"], ca.key_id)
     if params["crl_url"] and not records.exists():
-        context.warnings.append(
-            f"A CA has no records in {records.path}, so its CRL is not renewed. If it has been used before, restore "
-            "them; in AWX or CI, set the CA's option records to a persistent directory"
-        )
+        _report_missing_records(params, ca, records, context)
     if _has_new_notes(records, context):
         return True
     if not records.exists() or crl_dates.read_fresh_next_update(ca, records, params["crl_days"]):
         return False
     return bool(params["crl_url"]) or records.is_in_use()
+
+
+def _report_missing_records(params: Options, ca: CertificateAuthority, records: Records, context: CrlContext) -> None:
+    """Report a problem if the vault shows that the CA has had a CRL. Otherwise the CA may be new."""
+    ca_id = crl_dates.describe_without_crl(ca)["id"]
+    if context.vault is None or not known_cas.has_had_crl(context.vault, ca_id):
+        context.warnings.append(
+            f"A CA has no records in {records.path}, so its CRL is not renewed. If it has been used before, restore "
+            "them; in AWX or CI, set the CA's option records to a persistent directory"
+        )
+        return
+    cause = f"The CA {params['certificate']} has signed CRLs, but its records are missing from {records.path}"
+    restore = offer("Restore that directory from a backup", "restore_file", path=records.path)
+    remedy = (
+        f"{restore}; in AWX or CI, set the CA's option records to a persistent directory. Without a backup, copy the "
+        "last published CRL into the directory of the CA certificate, and run the module revoked_certificates."
+    )
+    messages.report(messages.Message("missing-ca-records", cause, remedy, place=params["certificate"]))
 
 
 def _has_new_notes(records: Records, context: CrlContext) -> bool:

@@ -21,4 +21,10 @@ ENTRIES: tuple[Entry, ...] = (
         "A CA signs no first CRL, because its option `records` is relative, and its revocations may be elsewhere",
         "Set `records` to an absolute path",
     ),
+    Entry(
+        "missing-ca-records",
+        Kind.PROBLEM,
+        "The records of a CA with a `crl_url` are missing, so its published CRL is not renewed",
+        "Restore the records, or sign a new CRL from the last published one with `revoked_certificates`",
+    ),
 )
