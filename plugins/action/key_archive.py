@@ -52,7 +52,7 @@ class ActionModule(LifecycleAction):
         return {**result, **joined.build_result()} if joined else result
 
     def _take_refused_items(self) -> dict[str, ErrorRow]:
-        """Remove the role's items that have an unquoted name, so that they block no other key; return their errors."""
+        """Remove the role's items with an unquoted name or no usage, which must block no other key; return errors."""
         items = self._user_options.get("keys")
         if not (self._user_options.get("_registers_declared") and isinstance(items, list)):
             return {}
@@ -62,7 +62,7 @@ class ActionModule(LifecycleAction):
         errors: dict[str, ErrorRow] = {}
         accepted = []
         for item in items:
-            if message := refused_items.explain_unquoted_names(item):
+            if message := refused_items.explain_for_archiving(item):
                 errors[item["key"]] = {"class": OptionError.__name__, "message": message}
             else:
                 accepted.append(item)

@@ -13,8 +13,7 @@ short_description: "Internal: Find mistakes in the variables of a play's hosts"
 version_added: 1.0.0
 description:
   - Warns about unknown variables with the prefix C(keyops_), and suggests the closest known name. Also warns about
-    encryption keys in C(keyops_keys) that will not be archived although C(archive) is not false, and about a value
-    of C(-e) that was cut at a space.
+    a value of C(-e) that was cut at a space.
   - Runs on the controller only, and never shows the values of variables. Run it once for all hosts (C(run_once)).
   - The collection's roles and playbooks run this check last. If any host has C(keyops_strict), they run it first and
     fail on a mistake before anything changes. It is skipped in a role that another role of the collection includes.
@@ -55,11 +54,11 @@ results:
   elements: dict
   contains:
     problem:
-      description: V(unknown_variable) or V(unarchived_key).
+      description: V(unknown_variable).
       type: str
       returned: success
     name:
-      description: The variable, or the key reference.
+      description: The variable.
       type: str
       returned: success
       sample: keyops_recovery_group

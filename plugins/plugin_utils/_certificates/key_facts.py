@@ -37,6 +37,7 @@ class KeyOptions:
         is_ca: Whether provisioning reports the key as lost if it is missing, because it is a CA's.
         changed_limits: The options that limit a CA, and differ from its certificate.
         is_selected: Whether ``keyops_rotate_only`` names the key.
+        is_unarchivable: Whether a successor would need an archive, and there is no recovery group.
     """
 
     key: str
@@ -52,6 +53,7 @@ class KeyOptions:
     next_certificate: str | None = None
     changed_limits: tuple[str, ...] = ()
     is_selected: bool = False
+    is_unarchivable: bool = False
 
 
 @dataclass(frozen=True)

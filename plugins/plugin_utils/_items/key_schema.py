@@ -467,7 +467,13 @@ class DeclaredKey(TypedDict, total=False):
         ),
     ]
     require_receipt: Annotated[
-        bool, Option("`false` allows a CSR for a nonsigning key that is not archived.", ["csr"], "request")
+        bool,
+        Option(
+            "`false` allows a CSR for a nonsigning key that is not archived.",
+            ["csr"],
+            "request",
+            default="`true`, unless the item has `archive: false`",
+        ),
     ]
     place: Annotated[
         str, Option("Set by rotation: the key's final path, for the archive record.", ["key_archive"], "internal")

@@ -8,8 +8,8 @@
 - YAML has read a name as a number or a boolean, because it lacks quotes.
 
 Provisioning and rotation fail such a key before they change it, and continue with the other keys. Archiving does so
-only for the names that it uses, and a recovery refuses none. An item with ``state: absent`` needs neither a CSR nor a
-name, so it is never refused. No message shows a secret.
+only for the names that it uses and for a missing usage, and a recovery refuses none. An item with ``state: absent``
+needs neither a CSR nor a name, so it is never refused. No message shows a secret.
 """
 
 from __future__ import annotations
@@ -62,6 +62,13 @@ def explain(item: Declaration) -> str:
 def explain_unquoted_names(options: Mapping[str, object]) -> str:
     """Return the reasons to refuse the owner's name and the alias among these options, or an empty string."""
     return "; ".join(reason for name in NAMES_OF_KEY for reason in _explain_unquoted(name, options.get(name)))
+
+
+def explain_for_archiving(options: Mapping[str, object]) -> str:
+    """Return the reasons for which the role archive refuses an item of key_archive, or an empty string."""
+    if not options.get("usage") and options.get("match") is None:
+        return "usage is missing, so the key is not archived; set its usage, or archive: false"
+    return explain_unquoted_names(options)
 
 
 def _find_outside(item: Declaration) -> list[str]:

@@ -301,7 +301,7 @@ def _evaluate_csr(policy: Policy, item: csr.KeyItem, facts: csr.KeyItem | csr.Ro
         policy, usage, key_usage=key_usage, extended_key_usage=purposes
     )
     if not item["require_receipt"]:
-        text = "require_receipt: false would have a key certified without its archive"
+        text = "archive: false or require_receipt: false would have a key certified without its archive"
         remedy = "omit the option, and archive the key first"
         for violation in policy_evaluation.evaluate_archive(policy, usage, archived=False):
             violations.append(replace(violation, text=text, remedy=remedy))

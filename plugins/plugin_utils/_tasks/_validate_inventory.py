@@ -14,8 +14,9 @@ from ...module_utils._protocol.common import TaskResult
 from .._ansible import variable_names
 from .._items import typed
 from .._workflows.validation import ca_checks, findings, hidden_lists, host_checks
-from .._workflows.validation.inventory_mistakes import UNARCHIVED_ADVICE, Host, find_unarchived, report_unquoted
+from .._workflows.validation.inventory_mistakes import Host, find_unarchived, report_unquoted
 
+_UNARCHIVED_REMEDY = "Set keyops_vault and keyops_recovery_groups for the host, or set archive: false on the key."
 _NEVER_VALIDATED = (
     "all hosts: secrets, keyops_tokens, keyops_exports, the settings of single playbooks such as rotate and audit, "
     "and the state of hosts, tokens, the vault and the CAs. Use provision --check where those are available"
@@ -34,7 +35,7 @@ def run(hosts: Iterable[tuple[str, Mapping[str, Any]]], templar: Any, variables:
         messages = host.findings.mistakes if typed.is_true(values["keyops_strict"]) else host.findings.warnings
         messages += map(variable_names.describe_unknown, variable_names.find_unknown(written, written))
         for key in find_unarchived(Host(name, values, values.get)):
-            messages.append(f"Not archived: {key}. {UNARCHIVED_ADVICE}")
+            host.findings.mistakes.append(f"Not archived: {key}. {_UNARCHIVED_REMEDY}")
         host.findings.mistakes += report_unquoted(Host(name, written, values.get))
         host.findings.warnings += groups.list_warnings(written)
         host.findings.warnings += hidden_lists.warn_of_unadded_lists(written)

@@ -41,6 +41,7 @@ from .._custody.disks import disk_results
 from .._custody.owners import declared_owners, former_owners
 from .._items import refused_items
 from .._items.declarations import Declaration
+from .._lifecycle.declaration import unarchivable_keys
 from .._lifecycle.operations import archiving, disk_enrolment, passphrase_changes
 from .._lifecycle.operations.isolation import HOST_WIDE
 from .._lifecycle.provisioning import ca_order, cloned_keys, first_pass, pass_results, role_items, split_addresses
@@ -164,12 +165,24 @@ def _provision(
     keys = {item["key"] for item in task.params["generate"]}
     passphrases = passphrase_changes.change(task.describe_host(connection), connection, declared, keys)
     task = _without_keys(task, list(passphrases.errors))
-    provisioned = first_pass.provision(_build_job(task, connection, cas))
+    unarchivable = _list_unarchivable(task, declared)
+    provisioned = first_pass.provision(_build_job(task, connection, cas, unarchivable))
+    for row in provisioned.outcome.generated.rows:
+        if row["key"] in unarchivable and row["key_id"]:
+            unarchivable_keys.report_existing(row["key"])
     provisioned.outcome.further.append(passphrases.outcome)
     provisioned.outcome.new_passphrases = passphrases.keys
     if errors := {**_find_refused(task, declared), **passphrases.errors}:
         provisioned.outcome.fail_keys(errors, Failure.of_keys(errors))
     return task, provisioned
+
+
+def _list_unarchivable(task: _Task, declared: Sequence[Declaration]) -> list[str]:
+    """Return the task's keys that need an archive, if there is no recovery group."""
+    if task.params["recovery_groups"]:
+        return []
+    keys = {item["key"] for item in task.params["generate"]}
+    return [item.key for item in declared if item.key in keys and item.is_archived]
 
 
 def _find_refused(task: _Task, declared: Sequence[Declaration]) -> dict[str, ErrorRow]:
@@ -179,7 +192,9 @@ def _find_refused(task: _Task, declared: Sequence[Declaration]) -> dict[str, Err
     return refused_items.find(item for item in declared if item.key not in left_out)
 
 
-def _build_job(task: _Task, connection: ProvisioningConnection, cas: DeclaredCas | None) -> Provisioning:
+def _build_job(
+    task: _Task, connection: ProvisioningConnection, cas: DeclaredCas | None, unarchivable: Sequence[str]
+) -> Provisioning:
     """Return the input of the pass, in which CSRs wait for the CAs that this run creates on the controller."""
     host = task.describe_host(connection)
     expected = task.expected
@@ -194,7 +209,15 @@ def _build_job(task: _Task, connection: ProvisioningConnection, cas: DeclaredCas
         items["key_certificate"] = new_cas.items
         ca_obstacles = new_cas.obstacles
     may_declare = None if cas is None else cas.may_declare_key
-    settings = PassSettings(task.params, Placement(expected), ca_obstacles, _MISTAKES, may_declare, adopts_keys=True)
+    settings = PassSettings(
+        task.params,
+        Placement(expected),
+        ca_obstacles,
+        _MISTAKES,
+        may_declare,
+        adopts_keys=True,
+        unarchivable=unarchivable,
+    )
     return Provisioning(host, connection, items, settings)
 
 

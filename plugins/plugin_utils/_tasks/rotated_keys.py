@@ -49,7 +49,7 @@ from .._custody.disks.disk_plans import Rotation
 from .._custody.owners import declared_owners
 from .._items import declarations, refused_items
 from .._items.declarations import Declaration
-from .._lifecycle.declaration import required_archives
+from .._lifecycle.declaration import required_archives, unarchivable_keys
 from .._lifecycle.operations import disk_enrolment, hsm_sharers, passphrase_changes, undeclared_warnings
 from .._lifecycle.provisioning import service_reloads
 from .._lifecycle.rotation import (
@@ -377,6 +377,9 @@ def _record_findings(task: _Task, state: RotationState) -> None:
             state.warnings += state.planned[key].warnings
             progress.fail(key, KeyLost(progress.lost))
     _report_missing_keys(state)
+    for renewed in state.select(NextStep.CERTIFY):
+        if renewed.inspected.options.is_unarchivable:
+            unarchivable_keys.report_existing(renewed.key)
 
     if task.policy is None:
         return

@@ -119,6 +119,6 @@ argument_specs:
       keyops_strict:
         description:
           - Whether mistakes in the inventory are errors before any change, instead of warnings at the end. Mistakes are unknown
-            variables with the prefix C(keyops_), and encryption keys that would not be archived although C(archive) is not false.
+            variables with the prefix C(keyops_).
         type: bool
         default: false

@@ -32,8 +32,6 @@ class TokenSite(Bench):
         algorithm = "rsa-2048" if usage == "key_transport" else "ec-p256"
         self.item = self.declare_certified(**self.token.key("mail"), usage=usage, algorithm=algorithm, **options)
         del self.item["request"]["extended_key_usage"]
-        if options.get("archive") is False:
-            self.item["request"]["require_receipt"] = False
         self.create_vault()
 
     @property

@@ -68,8 +68,6 @@ class CountedFleet(NewFleet):
             "issuer": build_issuer(self.root, ca_host),
             **options,
         }
-        if options.get("archive") is False:
-            item["request"] = {**item["request"], "require_receipt": False}
         self.hosts[host]["keyops_keys"].append(item)
         self.hosts[host]["keyops_audit_paths"] = [f"{self.directory}/{host}"]
         return item

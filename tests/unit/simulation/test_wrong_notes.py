@@ -37,7 +37,7 @@ def succeed(simulation, playbook):
 
 
 def leave_unarchived(item):
-    item.update(archive=False, request={**item.get("request", {}), "require_receipt": False})
+    item["archive"] = False
 
 
 def share_token(simulation):

@@ -78,8 +78,6 @@ class Lifecycle:
         if store.has_certificates:
             purpose = "emailProtection" if self.decrypts else "serverAuth"
             request = {"path": str(self.bench.csr), "subject": "CN=mail", "extended_key_usage": [purpose]}
-            if self.decrypts and not self.is_archived:
-                request["require_receipt"] = False
             self.item.update(request=request, certificate=str(self.bench.certificate), issuer=self.bench.issuer)
         self.options = {"keys": [self.item], **self.bench.archiving}
 

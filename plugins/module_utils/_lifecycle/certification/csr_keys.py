@@ -149,7 +149,7 @@ def check_archived(item: KeyItem, key: ProvingKey, usage: str, state_dir: str, c
         reason = f"is archived with the usage {receipt.usage}, not {usage}"
     message = (
         f"the key {reason} (no receipt in {state_dir}), so it is not certified: data encrypted to it could be lost "
-        "with it. Archive it with key_archive, or give require_receipt: false"
+        "with it. Archive it, or set archive: false in its item (require_receipt: false in the module csr)"
     )
     if check_mode:
         return f"{item['key']}: {message}"

@@ -15,7 +15,7 @@ from contextlib import contextmanager
 from typing import Any
 
 from ....module_utils._base import option_specs
-from ....module_utils._base.algorithms import NONSIGNING
+from ....module_utils._base.algorithms import NONSIGNING, SIGNING
 from ....module_utils._base.errors import OptionError
 from ....module_utils._base.formats import key_file_formats
 from ....module_utils._base.masking import format_option_name
@@ -188,7 +188,7 @@ def _select_items(
         _check_values(item)
         if module in ("private_key", "csr"):
             _require_accepted(item)
-        if _applies_to_module(item, module, warn):
+        if _applies_to_module(item, module):
             options = _build_module_item(item, module, consumed, issuer)
             selected.append(_quote_names(options, warn) if module in _RECOVERY_MODULES else options)
     return selected
@@ -283,7 +283,7 @@ def _check_pattern(item: Declaration) -> None:
     key_patterns.check({**item.options, "accept_declared_usage": is_vouched_for})
 
 
-def _applies_to_module(item: Declaration, module: str, warn: Warn) -> bool:
+def _applies_to_module(item: Declaration, module: str) -> bool:
     """Return whether a key from the user's list is passed to this Ansible module.
 
     For example, the module csr gets only keys with CSR settings, and only private_key gets keys that are to be absent.
@@ -293,23 +293,22 @@ def _applies_to_module(item: Declaration, module: str, warn: Warn) -> bool:
     if item.is_absent:
         return module == "private_key"
     if module == "key_archive":
-        _require_usage(item, warn)
-        return item.is_archived
+        return item.is_archived or _lacks_usage(item)
     if module == "csr":
         return item.has_request
     return True
 
 
-def _require_usage(item: Declaration, warn: Warn) -> None:
-    """Raise OptionError if a key's option ``usage`` (its purpose, such as signing) is empty; warn if it is missing.
+def _lacks_usage(item: Declaration) -> bool:
+    """Return whether an item leaves open whether its key needs an archive. Raise OptionError if its usage is empty.
 
-    Without this check, such a key would silently be left out of the archive. It is skipped if archiving is turned off.
+    Such an item is passed to key_archive, because its key would otherwise be left out of the archive silently.
     """
     if item.usage or item.declines_archive:
-        return
+        return False
     if "usage" in item.options:
         raise OptionError(f"{item.key}: usage is empty; give one of {', '.join(option_specs.USAGES)}")
-    warn(f"keyops_keys: {item.key}: usage is missing, so the key is not archived; set its usage, or archive: false")
+    return True
 
 
 def _build_module_item(item: Declaration, module: str, consumed: set[str], default_issuer: object) -> ModuleItem:
@@ -354,7 +353,10 @@ def _derive_csr_options(item: Declaration, issuer: Mapping[str, Any] | None) -> 
         )
     if not item.request.get("path"):
         raise OptionError(f"{item.key}: request: path is missing; set it, or the key's option certificate")
-    return issuers.adapt_request(item, issuer)
+    request = issuers.adapt_request(item, issuer)
+    if item.declines_archive and item.usage not in SIGNING:
+        request.setdefault("require_receipt", False)
+    return request
 
 
 def _derive_generation_options(item: Declaration) -> ModuleItem:

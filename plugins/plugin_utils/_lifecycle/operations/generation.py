@@ -30,7 +30,14 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, cast
 
-from ....module_utils._base.errors import BannedRefused, FormatError, KeyLost, PolicyRefused, SigningRegisterRefused
+from ....module_utils._base.errors import (
+    BannedRefused,
+    FormatError,
+    KeyLost,
+    PolicyRefused,
+    Refusal,
+    SigningRegisterRefused,
+)
 from ....module_utils._base.formats import canonical, times
 from ....module_utils._base.formats.canonical import check_digest
 from ....module_utils._base.locations.location import KeyLocation
@@ -47,7 +54,7 @@ from ..._ansible.failures import Failure
 from ..._ansible.host_reply import HostReply, add_warnings, explain_malformed_reply
 from ..._ansible.managed_host import KeyJob, ManagedHost, Placement
 from ..._ansible.outcomes import Outcome
-from ..._custody.archive import displaced_keys, layered_archives, lost_keys
+from ..._custody.archive import displaced_keys, lost_keys
 from ..._custody.membership import absence_recording
 from ..._state.ledger import overwrites, replaced_keys, signing_register, standing
 from ..._state.ledger.commands import format_rotation_option
@@ -71,7 +78,7 @@ class Generation(KeyJob[protocol.KeyItem]):
 
     Attributes:
         recovery_groups: Today's agents, who must be able to recover a decryption key before it is removed.
-        unarchivable: By location, why a new ML-KEM key could not be archived. No key is generated there.
+        unarchivable: By location, the refusal of a new key that could not be archived.
         retiring: The hosts that this run retires. They keep no key on a token, even before that is recorded.
         derived: By location, the checked keys of items that a run has derived; None if the operator has written them.
         knows_namesakes: ``placement`` has the keys' locations on the other attached tokens with the same label.
@@ -84,7 +91,7 @@ class Generation(KeyJob[protocol.KeyItem]):
 
     recovery_groups: Sequence[Any]
     placement: Placement
-    unarchivable: Mapping[str, str] = field(default_factory=dict)
+    unarchivable: Mapping[str, Refusal] = field(default_factory=dict)
     retiring: Collection[str] = ()
     derived: Mapping[str, DerivedRemoval] | None = None
     knows_namesakes: bool = False
@@ -352,14 +359,14 @@ def _check_bans_and_replacements(host: ManagedHost, reply: _Reply) -> list[str]:
 
 
 def _refuse_unarchivable(job: Generation, expected: lost_keys.ExpectedKeys) -> None:
-    """Raise PostQuantumLayerRefused if the host would generate a key that could not be archived."""
-    reasons = job.unarchivable
-    if not any(item["key"] in reasons for item in job.items):
+    """Raise a refusal if the host would generate a key that could not be archived."""
+    refusals = job.unarchivable
+    if not any(item["key"] in refusals for item in job.items):
         return
     reply, _expected = _call_host(job, expected, {"announce": True})
     for row in reply.results:
-        if row["key"] in reasons and row["action"] in ("created", "replaced"):
-            raise layered_archives.explain_not_generated(row["key"], reasons[row["key"]])
+        if row["key"] in refusals and row["action"] in ("created", "replaced"):
+            raise refusals[row["key"]]
 
 
 def _change_keys(job: Generation, expected: lost_keys.ExpectedKeys) -> tuple[_Reply, lost_keys.ExpectedKeys]:

@@ -25,7 +25,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from ....module_utils._base.algorithms import is_kem
-from ....module_utils._base.errors import MissingLibrary
+from ....module_utils._base.errors import MissingLibrary, Refusal
 from ....module_utils._base.locations.location import KeyLocation, can_be_shared
 from ....module_utils._base.option_specs import KEYS_OPTION_BY_MODULE
 from ....module_utils._protocol import csr, key_archive, key_certificate, key_services, private_key
@@ -40,6 +40,7 @@ from ..._custody.archive import layered_archives, lost_keys
 from ..._custody.archive.archive_results import Archived
 from ..._custody.archive.sealer import Sealer
 from ..._state.ledger import destroyed_archives, location_notes
+from ..declaration import unarchivable_keys
 from ..operations import archiving, certification, generation, isolation, requesting
 from ..operations.batch_connection import BatchConnection, QueuedWriteFailed, WriteAbandoned
 from ..operations.certification import Certified
@@ -73,6 +74,7 @@ class PassSettings:
         fatal_at_first: The errors that are fatal in step 1.
         may_declare: A test of what the inventory may declare, if the pass may generate a root.
         adopts_keys: Whether step 1 accepts another program's key file on the evidence that step 2 accepts.
+        unarchivable: The decryption keys that lack an item for step 2 only because there is no recovery group.
     """
 
     archiving: key_archive.ArchiveSettings = field(repr=False)
@@ -81,6 +83,7 @@ class PassSettings:
     fatal_at_first: ErrorClasses = HOST_WIDE
     may_declare: MayDeclare | None = field(default=None, repr=False)
     adopts_keys: bool = False
+    unarchivable: Collection[str] = ()
 
 
 class ProvisioningPass:
@@ -145,6 +148,7 @@ class ProvisioningPass:
     def _run_until_fatal(self) -> None:
         outcome = self._outcome
         unarchivable = find_unarchivable(self._items, self._settings.archiving)
+        unarchivable.update({key: unarchivable_keys.explain_not_generated(key) for key in self._settings.unarchivable})
         generated = self._generate(unarchivable, self._settings.fatal_at_first)  # 1
         outcome.generated = outcome.accept(generated)
         if outcome.fatal:
@@ -178,7 +182,7 @@ class ProvisioningPass:
             failed = replace(archived, changed=True, failure=sent.failure, further_values=sent.further_values)
             self._outcome.archived = self._outcome.accept(Isolated(failed, is_fatal=True))
 
-    def _generate(self, unarchivable: Mapping[str, str], fatal: ErrorClasses) -> Isolated[Outcome[private_key.Row]]:
+    def _generate(self, unarchivable: Mapping[str, Refusal], fatal: ErrorClasses) -> Isolated[Outcome[private_key.Row]]:
         groups = self._settings.archiving["recovery_groups"] or []
         to_split = []
         if any(group["threshold"] > 1 for group in groups):
@@ -422,12 +426,14 @@ def list_new_keys(generated: Outcome[private_key.Row]) -> set[str]:
     return {row["key"] for row in generated.rows if row["action"] in NEW_KEY_ACTIONS}
 
 
-def find_unarchivable(items: ItemsByModule, settings: RecoveryGroupOptions) -> dict[str, str]:
-    """Return, by location, why a new ML-KEM key could not be archived to these recovery groups."""
+def find_unarchivable(items: ItemsByModule, settings: RecoveryGroupOptions) -> dict[str, Refusal]:
+    """Return, by location, the refusal of each new ML-KEM key that could not be archived to these recovery groups."""
     kem_keys = {item["key"] for item in items["private_key"] if is_kem(item["algorithm"] or "")}
     locations = [item["key"] for item in items["key_archive"] if item["key"] in kem_keys]
     if not locations:
         return {}
     groups, recipients, _warnings = archiving.read_groups(settings)
     refusal = layered_archives.find_refusal(groups, recipients.keys())
-    return dict.fromkeys(locations, refusal["message"]) if refusal else {}
+    if not refusal:
+        return {}
+    return {location: layered_archives.explain_not_generated(location, refusal["message"]) for location in locations}

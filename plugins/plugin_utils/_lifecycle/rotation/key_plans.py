@@ -16,6 +16,7 @@
 - A successor that existed when its key was stolen may have been stolen with it, and is never activated.
 - A key on a token that undeclared hosts use is not replaced, but its certificate is still renewed.
 - So is that of a key whose location could not select a successor. If the key is due, the plan names what to change.
+- So is that of a decryption key whose successor could not be archived.
 - A key whose token can neither copy nor relabel gets no successor. It fails unless only its certificate is due.
 """
 
@@ -54,6 +55,7 @@ from ..._certificates.key_facts import (
 from ..._state.ledger.archive_defects import ArchiveDefect
 from ..._state.ledger.certificate_standing import RevocationCause
 from ..._state.ledger.commands import format_rotation_option
+from ..declaration import unarchivable_keys
 
 SHARING_PAGE = "docs/reference/rotation.md, Keys that hosts share"
 
@@ -246,7 +248,16 @@ def _plan_replaceable_key(
         return _plan_renewal(plan, options)
     if not plan.is_banned and may_split_shared_key(options, host.usage) and (vault.using_hosts or vault.former_hosts):
         return replace(plan, state="shared", problem=_explain_sharing(options, vault))
+    if options.is_unarchivable:
+        return _plan_unarchivable_key(plan, options)
     return _unless_obstructed(replace(plan, state="due", step=NextStep.PREPARE), host)
+
+
+def _plan_unarchivable_key(plan: KeyPlan, options: KeyOptions) -> KeyPlan:
+    """Plan a due key whose successor could not be archived. rotated_keys reports the problem of one that is renewed."""
+    if plan.renewable_reasons:
+        return replace(plan, state="renew", step=NextStep.CERTIFY)
+    return replace(plan, state="due", problem=unarchivable_keys.explain_not_generated(options.key, is_successor=True))
 
 
 def _asks_for_new_key(reasons: Iterable[Reason]) -> bool:

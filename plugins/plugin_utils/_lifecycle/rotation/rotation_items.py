@@ -174,6 +174,10 @@ class RotationItems:
         """Return whether a key and its successors are archived."""
         return bool(self._params["recovery_groups"]) and self._considered[key].is_archived
 
+    def is_unarchivable(self, key: str) -> bool:
+        """Return whether a key's successors need an archive, and there is no recovery group."""
+        return not self._params["recovery_groups"] and self._considered[key].is_archived
+
     def list_archive_items(self, algorithms: Mapping[str, str | None]) -> list[Any]:
         """Return the items of key_archive for the archived keys among these, each with the usage of its algorithm.
 

@@ -15,7 +15,6 @@ from dataclasses import replace
 
 from ....module_utils._base.errors import CertificateRefused
 from ....module_utils._base.remedy_rows import offer
-from ..._custody.archive import layered_archives
 from ..provisioning.provisioning_pass import find_unarchivable
 from . import rotation_preparation, rotation_steps
 from .key_plans import NextStep
@@ -56,8 +55,8 @@ def _stop_unarchivable_keys(state: RotationState, lists: Mapping[str, ModuleList
         items["key_archive"] += lists[key]["key_archive"]
     if not items["key_archive"]:
         return
-    for location, reason in find_unarchivable(items, state.items.archive_settings).items():
-        state.progress.fail(owners[location], layered_archives.explain_not_generated(location, reason))
+    for location, refusal in find_unarchivable(items, state.items.archive_settings).items():
+        state.progress.fail(owners[location], refusal)
 
 
 def _stop_urgent_keys(state: RotationState, keys: Sequence[PlannedKey]) -> None:

@@ -175,6 +175,7 @@ class RotationState:
             is_ca=self.items.is_ca(key),
             changed_limits=self.items.list_changed_limits(key, row["leaf"]),
             is_selected=bool(self.params["only"]),
+            is_unarchivable=self.items.is_unarchivable(key),
         )
         progress = self.progress.of(key)
         ca_lineage, ca_subject = self.progress.read_ca(key)

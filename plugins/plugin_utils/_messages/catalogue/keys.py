@@ -6,6 +6,21 @@
 
 from __future__ import annotations
 
-from .entry import Entry
+from .entry import Entry, Kind
 
-ENTRIES: tuple[Entry, ...] = ()
+ENTRIES: tuple[Entry, ...] = (
+    Entry(
+        "unarchivable-new-key",
+        Kind.REFUSAL,
+        "A decryption key is not generated, because its host has no recovery group",
+        "Set `keyops_vault` and `keyops_recovery_groups` for the host, or `archive: false` in the item",
+        is_acceptable=False,
+    ),
+    Entry(
+        "unarchivable-key",
+        Kind.PROBLEM,
+        "A decryption key exists on a host without a recovery group. It gets no successor",
+        "Set `keyops_vault` and `keyops_recovery_groups` for the host, or `archive: false` in the item",
+        is_acceptable=False,
+    ),
+)

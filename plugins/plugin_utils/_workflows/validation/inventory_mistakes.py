@@ -5,7 +5,6 @@
 """Find mistakes in the variables of a play's hosts that Ansible silently ignores.
 
 - A name with this collection's prefix that the collection does not know, or that it sets itself.
-- An encryption key that would not be archived, although it does not set ``archive: false``.
 - A key owner's name that YAML has read as a number.
 - A value of ``-e`` that was cut at a space, and a list of keys that another hides. These two are only warnings.
 
@@ -29,10 +28,6 @@ from ..._items import declarations, typed_values
 from ..._items.list_advice import ROLE_LINE
 from . import hidden_lists
 
-UNARCHIVED_ADVICE = (
-    "If such a key is lost, so is all data encrypted to it. Set keyops_vault and keyops_recovery_groups for the host, "
-    "or set archive: false on the key."
-)
 #: The maximum number of hosts or keys in one message.
 _MAX_LISTED_NAMES = 3
 _OWNER = "keyops_key_owner"
@@ -70,8 +65,8 @@ class Mistake:
     """One mistake, with all hosts that have it.
 
     Attributes:
-        problem: ``unknown_variable`` or ``unarchived_key``.
-        name: The variable's name, or the key's location.
+        problem: ``unknown_variable``.
+        name: The variable's name.
         nearest: The most similar known variable, or an empty string.
     """
 
@@ -82,7 +77,7 @@ class Mistake:
 
 
 def check(hosts: Sequence[Host], strict: bool = False, only_if_strict: bool = False) -> TaskResult:
-    """Report mistakes in these hosts' inventory variables, such as mistyped names and keys that would not be archived.
+    """Report mistakes in these hosts' inventory variables, such as mistyped names.
 
     Raises:
         InventoryMistake: There is a mistake, and ``strict`` is true or a host sets ``keyops_strict``.
@@ -91,10 +86,8 @@ def check(hosts: Sequence[Host], strict: bool = False, only_if_strict: bool = Fa
     if only_if_strict and not is_strict:
         return {"changed": False, "results": []}
 
-    unknown, unarchived, unquoted = _find_mistakes(hosts)
+    unknown, unquoted = _find_mistakes(hosts)
     messages = [variable_names.describe_unknown(mistake.name, _join_first_names(mistake.hosts)) for mistake in unknown]
-    if unarchived:
-        messages.append(_report_unarchived(unarchived))
     for message, host_names in unquoted.items():
         messages.append(f"{message} ({_join_first_names(host_names)}).")
     if messages and is_strict:
@@ -104,7 +97,7 @@ def check(hosts: Sequence[Host], strict: bool = False, only_if_strict: bool = Fa
     if any(_STRAY_WORDS in host.variables for host in hosts):
         messages.append(_report_cut_value(hosts))
     messages += stray_secrets.list_warnings()
-    rows = [asdict(mistake) for mistake in unknown + unarchived]
+    rows = [asdict(mistake) for mistake in unknown]
     return {"changed": False, "results": rows, "warnings": messages}
 
 
@@ -210,26 +203,22 @@ def _is_strict(host: Host) -> bool:
     return is_named and str(host.evaluated("keyops_strict")).lower() in ("true", "yes", "on", "1")
 
 
-def _find_mistakes(hosts: Iterable[Host]) -> tuple[list[Mistake], list[Mistake], dict[str, list[str]]]:
-    """Find three kinds of mistake in the hosts' inventory variables, each with the names of the affected hosts.
+def _find_mistakes(hosts: Iterable[Host]) -> tuple[list[Mistake], dict[str, list[str]]]:
+    """Find two kinds of mistake in the hosts' inventory variables, each with the names of the affected hosts.
 
     Returns:
-        The variables with unknown names; the encryption keys that would not be archived for lack of configuration; and
-        a map from message to host names, for key owners' names that YAML has read as a number.
+        The variables with unknown names; and a map from message to host names, for key owners' names that YAML has
+        read as a number.
     """
     unknown: dict[str, list[str]] = {}
-    unarchived: dict[str, list[str]] = {}
     unquoted: dict[str, list[str]] = {}
     for host in hosts:
         for name in variable_names.find_unknown(host.variables, host.given):
             unknown.setdefault(name, []).append(host.name)
-        for key in find_unarchived(host):
-            unarchived.setdefault(key, []).append(host.name)
         for text in report_unquoted(host):
             unquoted.setdefault(text, []).append(host.name)
     return (
         [Mistake("unknown_variable", name, variable_names.find_nearest(name), on) for name, on in unknown.items()],
-        [Mistake("unarchived_key", key, "", on) for key, on in unarchived.items()],
         unquoted,
     )
 
@@ -274,14 +263,6 @@ def find_unarchived(host: Host) -> Iterator[str]:
         for item in declarations.read_leniently(host.evaluated("keyops_keys")):
             if item.has_key and item.is_archived and not item.mistake:  # the task that uses the key reports a mistake
                 yield item.key
-
-
-def _report_unarchived(mistakes: list[Mistake]) -> str:
-    """Return the warning about encryption keys that would not be archived."""
-    keys = []
-    for mistake in mistakes:
-        keys += [f"{host}:{mistake.name}" for host in mistake.hosts]
-    return f"Not archived: {_join_first_names(keys)}. {UNARCHIVED_ADVICE}"
 
 
 def _join_first_names(names: list[str]) -> str:

@@ -37,7 +37,7 @@ all:
           algorithm: ec-p256
           archive: "{{ gives_out }}"
           extractable: true  # when it is recovered, or it could not be rotated
-          request: {path: "{{ folder }}/station/agree.csr", subject: CN=Dora, require_receipt: "{{ gives_out }}"}
+          request: {path: "{{ folder }}/station/agree.csr", subject: CN=Dora}
       keyops_exports:
         - dest: "{{ token }};object=mail{{ from }}"
           format: token

@@ -26,8 +26,8 @@ def check(*hosts: Host, strict: bool = False, only_if_strict: bool = False) -> d
     return inventory_mistakes.check(hosts, strict, only_if_strict)
 
 
-def problems(*hosts: Host) -> list[tuple[str, str, list[str]]]:
-    return [(row["problem"], row["name"], row["hosts"]) for row in check(*hosts)["results"]]
+def list_unarchived(*hosts: Host) -> list[str]:
+    return [key for one in hosts for key in inventory_mistakes.find_unarchived(one)]
 
 
 def test_a_mistyped_name_is_told_once_for_all_hosts() -> None:
@@ -54,7 +54,7 @@ def test_a_mistyped_name_is_told_once_for_all_hosts() -> None:
     ],
 )
 def test_an_encryption_key_without_vault_or_groups_is_archived_by_nobody(variables: dict) -> None:
-    assert problems(host(keyops_keys=[KEY], **variables)) == [("unarchived_key", KEY["key"], ["mail1"])]
+    assert list_unarchived(host(keyops_keys=[KEY], **variables)) == [KEY["key"]]
 
 
 @pytest.mark.parametrize(
@@ -68,11 +68,11 @@ def test_an_encryption_key_without_vault_or_groups_is_archived_by_nobody(variabl
     ],
 )
 def test_a_key_that_needs_no_archive_is_no_mistake(changed: dict) -> None:
-    assert problems(host(keyops_keys=[{**KEY, **changed}])) == []
+    assert list_unarchived(host(keyops_keys=[{**KEY, **changed}])) == []
 
 
 def test_an_archived_key_is_no_mistake() -> None:
-    assert problems(host(keyops_keys=[KEY], **ARCHIVE), host("web1")) == []
+    assert list_unarchived(host(keyops_keys=[KEY], **ARCHIVE), host("web1")) == []
 
 
 def test_an_owner_that_yaml_took_for_a_number_is_a_mistake() -> None:
@@ -90,8 +90,6 @@ def test_the_first_check_of_a_role_leaves_warnings_to_the_last() -> None:
 
 
 def test_strict_makes_errors_of_them() -> None:
-    with pytest.raises(InventoryMistake):
-        check(host(keyops_keys=[KEY]), strict=True)
     with pytest.raises(InventoryMistake):
         check(host(keyops_mine="secret"), strict=True)
 

@@ -166,7 +166,7 @@ def test_a_key_is_generated_only_once_its_possession_is_right(host):
 
     def provision_with(key, certificate, subject):
         possession = {"key": str(host.folder / key), "certificate": str(host.folder / certificate)}
-        request = {"possession": possession, "subject": subject, "require_receipt": False}
+        request = {"possession": possession, "subject": subject}
         provision(host, build_item(host, "mail", request, usage="key_agreement", algorithm="x25519", archive=False))
 
     for *arguments, message in (
@@ -196,7 +196,7 @@ def test_a_decryption_key_without_a_subject_is_not_generated_on_a_token(tmp_path
 @pytest.mark.system
 def test_the_policy_judges_the_key_usage_of_the_declared_algorithm(host):
     policy = {"usages": {"key_transport": {"certificate_forbidden_key_usage": ["dataEncipherment"]}}}
-    options = {"request": {"require_receipt": False}, "usage": "key_transport", "archive": False}
+    options = {"usage": "key_transport", "archive": False}
     rsa = build_item(host, "rsa", algorithm="rsa-2048", **options)
     with pytest.raises(PolicyRefused, match=r"rsa\.key was not generated: "):
         provision(host, rsa, build_item(host, "kem", algorithm="ml-kem-768", **options), policy=policy)
