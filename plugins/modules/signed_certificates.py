@@ -94,7 +94,9 @@ options:
     type: raw
     version_added: 1.2.0
   renewals:
-    description: Those of O(requests) whose certificates replace earlier ones. O(policy) never refuses them.
+    description:
+      - Those of O(requests) whose certificates replace earlier ones.
+      - Neither O(policy) nor a read-only default of O(records) refuses them.
     type: list
     elements: str
     default: []

@@ -8,8 +8,8 @@
 2. The certificates are recorded before they are returned, and the CRL is refreshed if that is due. A CRL that would
    undo a revocation is withheld and reported (_pki/ca/crl_update.py).
 
-If the default directory of the records is read-only, step 2 is skipped with a warning. All revocations are read only
-if the CRL is due, or their index (_pki/ca/revocation_index.py) is not current.
+If the default directory of the records is read-only, only renewals are signed, and step 2 is skipped.
+All revocations are read only if the CRL is due, or their index (_pki/ca/revocation_index.py) is not current.
 
 Step ``describe`` only reports the CA's key, which the controller compares with a policy.
 """
@@ -128,8 +128,9 @@ def _issue(task: HostTask[protocol.Options]) -> FlowResult[str, IssuedRow]:
     ca_settings.check_values(params)
     ca = ca_settings.load_ca(params)
     records = Records(params["records"], params["certificate"], ca.key_id)
-    warnings = ca_settings.check_records(records, params)
-    is_writable = not warnings
+    warnings: list[str] = []
+    unwritable = ca_settings.check_records(records, params)
+    is_writable = unwritable is None
     writes_records = is_writable and not task.check_mode
     former_names.attach(ca, params, warnings)
     if is_writable and not _has_fresh_crl(ca, records, params):
@@ -140,7 +141,9 @@ def _issue(task: HostTask[protocol.Options]) -> FlowResult[str, IssuedRow]:
         with records.locked() if writes_records else contextlib.nullcontext():
             creation_warnings = records.warn_if_new(task.check_mode) if is_writable else []
             revocations = _Revocations(task, ca, records, is_writable)
-            builders, errors = _prepare_certificates(ca, params, revocations)  # 1
+            builders, errors = _prepare_certificates(ca, params, revocations, unwritable)  # 1
+            if unwritable and builders:
+                messages.report(unwritable)
             signed = {}
             if not task.check_mode:
                 for index, builder in builders.items():
@@ -170,7 +173,7 @@ def _issue(task: HostTask[protocol.Options]) -> FlowResult[str, IssuedRow]:
 
 
 def _prepare_certificates(
-    ca: CertificateAuthority, params: protocol.Options, revocations: _Revocations
+    ca: CertificateAuthority, params: protocol.Options, revocations: _Revocations, unwritable: messages.Message | None
 ) -> tuple[dict[int, x509.CertificateBuilder], dict[int, str]]:
     """Validate the CSRs. Return the certificates to sign and the refusal messages, both by the CSR's index."""
     url_extensions = build_url_extensions(params, ca.key_id)
@@ -181,6 +184,8 @@ def _prepare_certificates(
     errors = {}
     for index, csr_pem in enumerate(params["requests"]):
         try:
+            if unwritable and csr_pem not in params["renewals"]:
+                messages.refuse(unwritable, IssuerRefused)
             key_id, builder = ca.prepare_certificate(
                 csr_pem, params["days"], url_extensions, possession_verified, supplement
             )

@@ -126,7 +126,7 @@ def _sign(task: _Task, csrs: Sequence[str]) -> TaskResult:
     has_notes = task.vault is not None and certificate_standing.has_revocations(task.vault)
     digest = None if has_notes else ""
     reply = revocation_notes.call_ca(  # 2
-        lambda notes: task.call(protocol.SIGN, notes, requests=list(csrs), renewals=[], purpose=purposes, names=names),
+        lambda notes: task.call(protocol.SIGN, notes, requests=list(csrs), purpose=purposes, names=names),
         task.vault,
         task.check_mode,
         warnings,

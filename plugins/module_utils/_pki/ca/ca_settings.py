@@ -7,6 +7,8 @@ from __future__ import annotations
 
 from ..._base.errors import FileError, OptionError
 from ..._base.fs import safe_files
+from ..._base.messages import Message
+from ..._base.remedy_rows import offer
 from ..._protocol.signed_certificates import Options
 from .authority import CertificateAuthority, build_url_extensions
 from .ca_records import Records
@@ -35,17 +37,21 @@ def load_ca(params: Options) -> CertificateAuthority:
     return ca
 
 
-def check_records(records: Records, params: Options) -> list[str]:
+def check_records(records: Records, params: Options) -> Message | None:
     """Check that the CA can write the directory in which it records issued and revoked certificates.
 
-    If it cannot, return a warning, or raise FileError if the option ``records`` or ``crl_url`` is set.
+    If it cannot, return the message that refuses first certificates and is a problem for renewals. Raise FileError
+    instead if the option ``records`` or ``crl_url`` is set.
     """
     try:
         records.check_writable()
     except FileError as error:
         if params["records"] or params["crl_url"]:
             raise FileError(f"records: {error}") from error
-        return [
-            f"The CA does not record what it issues and cannot revoke ({error}). Set records to a writable directory"
-        ]
-    return []
+        return Message(
+            "unwritable-ca-records",
+            f"The CA {params['certificate']} can neither record nor revoke what it issues ({error})",
+            offer("Set the CA's option records to a writable directory.", "correct"),
+            place=params["certificate"],
+        )
+    return None

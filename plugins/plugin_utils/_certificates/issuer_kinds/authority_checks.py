@@ -8,7 +8,8 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from ....module_utils._base.errors import FileMissing, KeyNotFound, KeyopsError, WrongPassphrase
+from ....module_utils._base import messages
+from ....module_utils._base.errors import FileMissing, IssuerRefused, KeyNotFound, KeyopsError, WrongPassphrase
 from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._base.remedy_rows import offer
 from ....module_utils._lifecycle.key_access import key_file_facts
@@ -64,6 +65,14 @@ def explain_error(error: KeyopsError, params: Options, failure: str) -> KeyopsEr
     elif isinstance(error, WrongPassphrase):
         message += ". Correct issuer.authority.key_passphrase"
     return type(error)(message)
+
+
+def require_writable_records(params: Options) -> None:
+    """Raise IssuerRefused if a CA on the controller could not revoke a first certificate, unless that is accepted."""
+    records = Records(params["records"], params["certificate"], ca_settings.load_ca(params).key_id)
+    unwritable = ca_settings.check_records(records, params)
+    if unwritable:
+        messages.refuse(unwritable, IssuerRefused)
 
 
 def check_key_policy(params: Options, is_on_controller: bool, policy: object, is_first: bool) -> list[str]:

@@ -16,7 +16,7 @@ import os
 from collections.abc import Collection, Sequence
 from typing import ClassVar
 
-from ....module_utils._base import option_specs
+from ....module_utils._base import messages, option_specs
 from ....module_utils._base.errors import FileMissing, KeyopsError
 from ....module_utils._base.formats import canonical, times
 from ....module_utils._base.fs import safe_files
@@ -106,10 +106,15 @@ class AuthorityIssuer(Issuer):
             authority_checks.check_validity_limit(params["days"], ca, context.usage, context.policy, self.kind)
 
     def check_signing_key(self, policy: object, playbook_dir: str, is_first: bool) -> list[str]:
-        if policy is None:
+        checks_records = is_first and self._is_at_hand
+        if policy is None and not checks_records:
             return []
         local_settings = issuer_settings.select(self.settings, _SIGNING_OPTIONS)
         params, _warnings = issuer_settings.read_ca_options(local_settings, playbook_dir)
+        if checks_records:
+            authority_checks.require_writable_records(params)
+        if policy is None:
+            return []
         return authority_checks.check_key_policy(params, self._is_at_hand, policy, is_first)
 
     def issue(self, orders: Sequence[OrderItem], context: IssuerContext) -> TaskResult:
@@ -120,6 +125,7 @@ class AuthorityIssuer(Issuer):
         params, warnings = issuer_settings.read_ca_options(self.settings, context.playbook_dir, csrs)
         context.warnings.extend(warnings)
         params["possession_verified"] = True  # see relies_on_challenge
+        params["renewals"] = csrs  # check_signing_key has already refused the first certificates that it must
 
         outcome = revocation_notes.call_ca(
             lambda notes: run_flow(signed_certificates.run, HostTask(params, relay=notes)),
@@ -147,9 +153,10 @@ class AuthorityIssuer(Issuer):
         params, _warnings = issuer_settings.read_ca_options(self.settings, playbook_dir)
         ca = ca_settings.load_ca(params)
         records = Records(params["records"], params["certificate"], ca.key_id)
-        warnings = ca_settings.check_records(records, params)
-        if warnings:
-            return warnings
+        unwritable = ca_settings.check_records(records, params)
+        if unwritable:
+            messages.report(unwritable)
+            return []
         authority_crls.predict_first_crl(params, ca, records)
         return records.warn_if_new(check_mode=True)
 

@@ -239,7 +239,8 @@ class Issuer(ABC):
     def check_signing_key(self, policy: object, playbook_dir: str, is_first: bool) -> list[str]:
         """Compare the CA's key with a policy, if this collection signs with it. ``check`` has passed.
 
-        Return warnings, or raise PolicyRefused. ``is_first`` is whether it is to sign an item's first certificate.
+        Return warnings, or raise PolicyRefused. ``is_first`` is whether it is to sign an item's first certificate; a
+        CA that could not revoke it raises IssuerRefused.
         """
         return []
 

@@ -27,4 +27,10 @@ ENTRIES: tuple[Entry, ...] = (
         "The records of a CA with a `crl_url` are missing, so its published CRL is not renewed",
         "Restore the records, or sign a new CRL from the last published one with `revoked_certificates`",
     ),
+    Entry(
+        "unwritable-ca-records",
+        Kind.REFUSAL,
+        "A CA cannot write its records, so it could not revoke. It issues no first certificate, but still renews",
+        "Set the CA's option `records` to a writable directory",
+    ),
 )

@@ -33,6 +33,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors impo
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.fs import safe_directories
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.host_task import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.messages import Message
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.ca.authority import get_utc_time
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.ca.crl import Crl
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import revoked_certificates, signed_certificates
@@ -189,7 +190,9 @@ def test_a_new_crl_keeps_the_extended_attributes(ca: CaFiles) -> None:
     assert [os.getxattr(file, "user.label") for file in files] == [b"cert_t"] * 2
 
 
-def test_a_read_only_directory(ca: CaFiles, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_read_only_directory(
+    ca: CaFiles, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, reported: list[Message]
+) -> None:
     """Simulated, because root may write anywhere."""
 
     def check_writable(path: str) -> None:
@@ -197,11 +200,14 @@ def test_a_read_only_directory(ca: CaFiles, tmp_path: Path, monkeypatch: pytest.
             raise safe_directories.explain_denied(path)
 
     monkeypatch.setattr(safe_directories, "check_writable", check_writable)
-    done = sign(ca, request(ca))
-    web = done.results[0]["issued"]
-    assert (
-        done.warnings and "OK" in verify_with_openssl(ca.certificate, web) and not (ca.folder / "ca-records").exists()
-    )
+    csr = request(ca)
+    with pytest.raises(IssuerRefused, match="id: unwritable-ca-records"):
+        sign(ca, csr, renewals=[])
+    assert sign(ca, csr, records=str(tmp_path / "records")).results[0]["issued"] and not reported
+
+    web = sign(ca, csr, renewals=[csr]).results[0]["issued"]
+    assert [message.id for message in reported] == ["unwritable-ca-records"]
+    assert "OK" in verify_with_openssl(ca.certificate, web) and not (ca.folder / "ca-records").exists()
     assert states(revoke(ca, web)) == [("failed", False)]
     assert states(revoke(ca, web, records=str(tmp_path / "records"))) == [("revoked", True)]
     with pytest.raises(FileError):

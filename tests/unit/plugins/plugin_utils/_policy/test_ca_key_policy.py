@@ -16,7 +16,12 @@ from rotation.estate import Estate
 from rotation.renewing import Roles
 
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import PolicyRefused
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
+    FileError,
+    IssuerRefused,
+    PolicyRefused,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.ca.ca_records import Records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
 
 ON_TOKEN = {"usages": {"certificate_signing": {"protection": ["token"]}}}
@@ -135,6 +140,29 @@ def test_key_on_a_token_is_evaluated_by_its_uri(site: Site) -> None:
     assert issuer.check_signing_key(strict, "/", is_first=True) == []
     with pytest.raises(PolicyRefused, match="stored on a token"):
         issuer.check_signing_key({"usages": {"certificate_signing": {"protection": ["file"]}}}, "/", is_first=True)
+
+
+def test_unwritable_records_refuse_only_a_first_certificate(
+    site: Site, tmp_path: Path, reported: list, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def check_writable(records: Records) -> None:  # simulated, because root may write anywhere
+        if records.path.startswith(str(site.ca.folder)):
+            raise FileError("the file system is read-only")
+
+    monkeypatch.setattr(Records, "check_writable", check_writable)
+    site.create_key_only()
+    for check_mode in (True, False):
+        with pytest.raises(IssuerRefused, match="unwritable-ca-records"):
+            site.provision(check_mode=check_mode)
+    site.issuer["authority"]["records"] = str(tmp_path / "records")
+    site.provision()
+    assert not reported
+
+    del site.issuer["authority"]["records"]
+    assert site.certify(None, renew=True)["changed"]
+    csr = site.create_csr("renewal")
+    assert site.sign([csr], policy=None, renewals=[csr])["results"][0]["issued"]
+    assert [message.id for message in reported] == ["unwritable-ca-records"] * 2
 
 
 def test_renewal_warns_and_an_idle_run_does_not(site: Site) -> None:
