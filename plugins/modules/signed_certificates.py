@@ -89,8 +89,8 @@ options:
     description:
       - The key policy, a dictionary or the name of a built-in profile. The CA's key is compared with its rules for
         C(certificate_signing), which takes one more call to the host.
-      - If the key violates an enforced rule that you wrote in C(usages.certificate_signing), every CSR that is not in
-        O(renewals) is refused. Other violations cause warnings. See C(docs/reference/policy.md).
+      - If the key violates an enforced rule that you wrote, every CSR that is not in O(renewals) is refused. Other
+        violations cause warnings. See C(docs/reference/policy.md).
     type: raw
     version_added: 1.2.0
   renewals:

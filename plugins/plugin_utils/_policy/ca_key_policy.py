@@ -4,10 +4,10 @@
 
 """Compare the key of a file or token CA with the policy before it signs a certificate.
 
-A violation refuses only an item's first certificate, and only if the user wrote the rule in
-``usages.certificate_signing`` and enforces it. Every other violation is a warning: a refused renewal would stop a
-service, and the rules of ``all_usages`` and of profiles were not chosen with this key in mind. Revocations and CRLs
-never come here. The audit checks the key's age and the CA's own certificate.
+A violation refuses only an item's first certificate, and only if the user wrote the rule and enforces it.
+Every other violation is a warning: a refused renewal would stop a service, and the rules of profiles were not chosen
+with this key in mind. Revocations and CRLs never come here. The audit checks the key's age and the CA's own
+certificate.
 """
 
 from __future__ import annotations
@@ -45,6 +45,6 @@ def check_ca_key(option: object, name: str, location: str, facts: CaKeyFacts, is
 
 
 def _is_binding(policy: Policy, violation: Violation) -> bool:
-    """Return whether the user wrote the violated rule for CA keys, and enforces it."""
+    """Return whether the user wrote the violated rule, and enforces it."""
     rule = policy.get_rules(_USAGE)[violation.rule.rpartition(".")[2]]
-    return rule.enforced and not rule.is_inherited and rule.section == f"usages.{_USAGE}"
+    return rule.enforced and not rule.is_inherited

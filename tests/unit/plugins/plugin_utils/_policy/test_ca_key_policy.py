@@ -112,7 +112,7 @@ def test_each_rule_refuses_a_first_certificate(site: Site, rules: dict) -> None:
 @pytest.mark.parametrize(
     ("policy", "rule"),
     [
-        ({"all_usages": {"maximum_mode": "0600"}}, "rule all_usages.maximum_mode"),
+        ({"all_usages": {"maximum_mode": {"value": "0600", "enforce": False}}}, "rule all_usages.maximum_mode"),
         ("default", "rule all_usages.maximum_mode: allows 0640; set by default"),
         ("cnsa-2.0", "rule usages.certificate_signing.algorithms"),
         ({"usages": {"certificate_signing": {"protection": {"value": ["token"], "enforce": False}}}}, RULE),
@@ -123,6 +123,17 @@ def test_inherited_and_unenforced_rules_warn(site: Site, policy: object, rule: s
     site.create_key_only()
     assert count_citations(site.certify(policy), rule) == 1
     assert site.certificate.exists()
+
+
+def test_a_rule_for_all_usages_refuses_only_a_first_certificate(site: Site) -> None:
+    site.ca.key.chmod(0o644)
+    site.create_key_only()
+    policy = {"all_usages": {"maximum_mode": "0600"}}
+    with pytest.raises(PolicyRefused, match=r"rule all_usages\.maximum_mode"):
+        site.certify(policy)
+    site.certify({**policy, "usages": {"certificate_signing": {"maximum_mode": "0644"}}})
+    assert count_citations(site.certify(policy, renew=True), "rule all_usages.maximum_mode") == 1
+    assert site.count_issued() == 2
 
 
 def test_compliant_ca_causes_no_warning(site: Site) -> None:
