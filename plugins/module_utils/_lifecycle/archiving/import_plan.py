@@ -90,7 +90,7 @@ def build(source: ImportSource, vouched: frozenset[str]) -> Plan:
 
     groups = [
         _build_file_group(members, external_certificates)
-        for members in _group_by_shared_keys(files, lines_by_secret_id)
+        for members in _group_by_shared_keys(dict(files), lines_by_secret_id)
     ]
     if vouched:
         _add_issued_certificates(groups, files, external_certificates, vouched)

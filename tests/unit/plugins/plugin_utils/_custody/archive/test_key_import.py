@@ -330,7 +330,10 @@ def test_a_file_that_changes_during_the_run_stops_it(office: Office) -> None:
     assert office.owners() == {}
 
 
-def test_a_vouched_certificate_is_no_evidence_for_or_against_an_imported_key(office: Office) -> None:
+def test_a_vouched_certificate_is_no_evidence_for_or_against_an_imported_key(
+    office: Office, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(key_import, "BATCH", 1)  # so that only the plan can bring the files' evidence together
     keys = {name: generate_key() for name in ("alone", "certified", "issuer", "issued")}
     loaded = {name: serialization.load_pem_private_key(key.pem, None) for name, key in keys.items()}
     silent = {name: issue_silent(key) for name, key in loaded.items()}
