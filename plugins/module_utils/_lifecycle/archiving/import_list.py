@@ -14,6 +14,8 @@ from dataclasses import dataclass, field
 from ..._base.errors import FileError, OptionError
 from ..._base.formats import csv_tables
 from ..._base.fs import safe_files
+from ..._base.messages import Message
+from ..._base.remedy_rows import offer
 
 _REQUIRED_COLUMNS = frozenset(("file", "password"))
 _COLUMNS = ("file", "owner", "password")
@@ -61,9 +63,14 @@ def read(path: str) -> tuple[list[Row], list[str]]:
         raise OptionError(f"list: {path} has no rows below its header; add one for each PKCS#12 file")
 
     if "owner" not in table.columns and set(table.columns) - {*_COLUMNS, ""}:
-        warnings.append(
-            "it has no column owner, so the certificates name the owners; if another column has them, rename it owner"
+        message = Message(
+            "import-without-owner-column",
+            f"list: {path}: it has no column owner, but an unknown column that may name the owners",
+            offer(
+                "Rename that column owner, or add an empty column owner to use the certificates' addresses", "correct"
+            ),
         )
+        raise OptionError(message.format())
     if existing.mode & 0o004:
         warnings.append("it has passwords, and its mode lets every user read it; run chmod o-r on it")
     return rows, [f"list: {path}: {warning}" for warning in warnings]

@@ -10,18 +10,20 @@ step holds more than a few groups in memory.
 
 from __future__ import annotations
 
+import contextlib
 import os
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 
-from ..._base import process_pool
+from ..._base import messages, process_pool
 from ..._base.errors import EvidenceNotReadable, KeyopsError, OptionError
 from ..._base.formats import canonical
+from ..._base.remedy_rows import offer
 from ..._pki.keys import identity
 from ..._pki.usage import directory_certificates, vouched_certificates
 from ..._pki.usage.key_evidence import CertificateFacts
 from ..._protocol.key_import import FileGroup
-from . import import_files
+from . import import_files, import_owners
 from .import_files import ImportSource
 
 #: The number of files that one process reads at a time.
@@ -43,6 +45,8 @@ class _FileSummary:
         own_certificate_digests: The digests of the file's certificates for these keys.
         other_certificates: The file's certificates for other keys.
         own_certificates: Its certificates for its own keys. They are kept only if any certificate is vouched for.
+        problem: Why the file does not open.
+        owner: The owner of its keys according to its own row and certificates, or an empty string.
     """
 
     line: int
@@ -51,6 +55,7 @@ class _FileSummary:
     other_certificates: tuple[CertificateFacts, ...]
     own_certificates: tuple[CertificateFacts, ...] = ()
     problem: KeyopsError | None = None
+    owner: str = ""
 
 
 @dataclass(frozen=True)
@@ -70,7 +75,7 @@ def build(source: ImportSource, vouched: frozenset[str]) -> Plan:
 
     Raises:
         OptionError, EvidenceNotReadable: A file that the list omits is PKCS#12 or unreadable, so it might have a
-            certificate showing that a listed key signs.
+            certificate showing that a listed key signs. Or an owner has several spellings.
     """
     findings = _search_unlisted_files(source)
     external_certificates: _CertificateIndex = {}
@@ -79,9 +84,11 @@ def build(source: ImportSource, vouched: frozenset[str]) -> Plan:
     files: dict[int, _FileSummary] = {}
     lines_by_secret_id: dict[str, list[int]] = {}
     problems = {}
+    owners = {}
     for file in _summarize_files(source):
         if file.problem:
             problems[file.line] = file.problem
+        owners[file.line] = file.owner
         _add_certificates(external_certificates, file.other_certificates)
         kept = file.own_certificates if vouched else ()
         files[file.line] = _FileSummary(file.line, file.secret_ids, file.own_certificate_digests, (), kept)
@@ -92,10 +99,34 @@ def build(source: ImportSource, vouched: frozenset[str]) -> Plan:
         _build_file_group(members, external_certificates)
         for members in _group_by_shared_keys(dict(files), lines_by_secret_id)
     ]
+    _refuse_spellings(source, groups, owners)
     if vouched:
         _add_issued_certificates(groups, files, external_certificates, vouched)
     warnings = [f"not examined for usage evidence: {text}" for text in findings.not_looked_at]
     return Plan(groups, problems, warnings)
+
+
+def _refuse_spellings(source: ImportSource, groups: list[FileGroup], owners: dict[int, str]) -> None:
+    """Raise OptionError if owners, which are given by line, differ only in case. They would count as several people."""
+    spellings: dict[str, dict[str, int]] = {}
+    for group in groups:
+        # A row that names an owner overrides the certificates in the other copies of its key.
+        named = [line for line in group["lines"] if source.rows[line].owner]
+        for line in named or group["lines"]:
+            spellings.setdefault(owners[line].casefold(), {}).setdefault(owners[line], line)
+
+    conflicts = [" and ".join(map(str, lines.values())) for lines in spellings.values() if len(lines) > 1]
+    if conflicts:
+        message = messages.Message(
+            "import-owner-spellings",
+            f"list: {source.list_path}: nothing was archived, because {len(conflicts)} owner(s) have spellings that "
+            f"differ only in case, in the lines {_join_truncated(conflicts)}",
+            offer(
+                "Give each owner one spelling; an empty cell means the certificate's address in lower case", "correct"
+            ),
+            place=source.list_path,
+        )
+        messages.refuse(message, OptionError)
 
 
 def _add_issued_certificates(
@@ -164,7 +195,7 @@ def _summarize_files(source: ImportSource) -> Iterator[_FileSummary]:
 
     def summarize_chunk(lines: list[int]) -> list[_FileSummary]:
         """Decrypt the PKCS#12 files in these lines of the CSV list, and return each one's key IDs and certificates."""
-        return [_summarize_file(import_files.read_file(source, line)) for line in lines]
+        return [_summarize_file(import_files.read_file(source, line), source.rows[line].owner) for line in lines]
 
     lines = list(source.rows)
     chunks = (lines[start : start + _FILES_PER_CHUNK] for start in range(0, len(lines), _FILES_PER_CHUNK))
@@ -172,7 +203,7 @@ def _summarize_files(source: ImportSource) -> Iterator[_FileSummary]:
         yield from summaries
 
 
-def _summarize_file(file: import_files.ListedFile) -> _FileSummary:
+def _summarize_file(file: import_files.ListedFile, owner_cell: str) -> _FileSummary:
     """Return a PKCS#12 file's key identifiers, the digests of these keys' certificates, and its other certificates."""
     secret_ids = frozenset(identity.secret_id(key.facts.public_key) for key in file.keys)
     own_certificates = []
@@ -183,8 +214,12 @@ def _summarize_file(file: import_files.ListedFile) -> _FileSummary:
         else:
             other_certificates.append(certificate)
     own_digests = frozenset(canonical.hash_bytes(certificate.der) for certificate in own_certificates)
+    owner = ""
+    if file.keys:
+        with contextlib.suppress(OptionError):  # the key's row in the report has this error
+            owner = import_owners.choose_owner({file.line: owner_cell}, own_certificates)
     return _FileSummary(
-        file.line, secret_ids, own_digests, tuple(other_certificates), tuple(own_certificates), file.problem
+        file.line, secret_ids, own_digests, tuple(other_certificates), tuple(own_certificates), file.problem, owner
     )
 
 

@@ -198,24 +198,11 @@ class Report:
                 yield f"  and {count - len(examples)} more"
 
     def list_warnings(self) -> list[str]:
-        """Return warnings about decryption keys that were not archived, and about owners spelled in several ways."""
-        warnings = []
+        """Return a warning about the decryption keys that were not archived."""
         not_archived = self._counts["dual-use"] + self._counts["refused"]
-        if not_archived:
-            warnings.append(
-                f"{not_archived} key(s) that may decrypt data are not archived; keep the old archive for them"
-            )
-
-        spellings: dict[str, list[str]] = {}
-        for owner in sorted(self._owners):
-            spellings.setdefault(owner.casefold(), []).append(owner)
-        ambiguous = [" and ".join(owners) for owners in spellings.values() if len(owners) > 1]
-        if ambiguous:
-            warnings.append(
-                f"{len(ambiguous)} owner(s) are spelled in several ways and count as different people, such as "
-                f"{escape_controls(ambiguous[0])}; give each one spelling in the list, and run again"
-            )
-        return warnings
+        if not not_archived:
+            return []
+        return [f"{not_archived} key(s) that may decrypt data are not archived; keep the old archive for them"]
 
     def explain_failure(self) -> str:
         """Return why the import is incomplete, or an empty string if it is complete."""

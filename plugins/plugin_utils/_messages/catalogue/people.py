@@ -35,4 +35,17 @@ ENTRIES: tuple[Entry, ...] = (
         "Another issuer gives people certificates that name neither a CRL nor an OCSP responder",
         "Have the CA add one. Until then, nobody gets a first file. The `place` is the entry, such as `smime_signing`",
     ),
+    Entry(
+        "import-without-owner-column",
+        Kind.REFUSAL,
+        "An import's list has no column `owner`, but an unknown column that may name the owners",
+        "Rename that column, or add an empty column `owner`",
+        is_acceptable=False,
+    ),
+    Entry(
+        "import-owner-spellings",
+        Kind.REFUSAL,
+        "Owners in an import differ only in case, and would count as several people",
+        "Give each owner one spelling in the list",
+    ),
 )

@@ -56,20 +56,24 @@ def test_a_no_break_space_makes_no_other_owner(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("text", "warns"),
+    "text",
     [
-        ("file,password\na.pfx,s3cret\n", False),
-        ("Password;File;\ns3cret;a.pfx;\n", False),
-        ("file,user,password\na.pfx,anna,s3cret\n", True),
+        "file,password\na.pfx,s3cret\n",
+        "Password;File;\ns3cret;a.pfx;\n",
+        "file,user,password,owner\na.pfx,anna,s3cret,\n",
     ],
 )
-def test_the_owner_column_is_optional(tmp_path: Path, text: str, warns: bool) -> None:
+def test_the_owner_is_optional(tmp_path: Path, text: str) -> None:
     path = tmp_path / "list.csv"
     path.write_text(text)
     path.chmod(0o600)
-    rows, warnings = import_list.read(str(path))
-    assert rows == [import_list.Row(2, "a.pfx", "", "s3cret")]
-    assert ["no column owner" in warning for warning in warnings] == [True] * warns
+    assert import_list.read(str(path)) == ([import_list.Row(2, "a.pfx", "", "s3cret")], [])
+
+
+def test_an_unknown_column_needs_an_owner_column(tmp_path: Path) -> None:
+    (tmp_path / "list.csv").write_text("file,user,password\na.pfx,anna,s3cret\n")
+    with pytest.raises(OptionError, match="add an empty column owner"):
+        import_list.read(str(tmp_path / "list.csv"))
 
 
 @pytest.mark.parametrize(

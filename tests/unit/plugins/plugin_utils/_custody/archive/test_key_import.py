@@ -214,11 +214,15 @@ def test_owners(office: Office) -> None:
     for name in ("dora", "emil"):
         office.archive.add(f"5-{name}.pfx", keys[5], certify(keys[5]), owner=name)
         office.archive.add(f"6-{name}.pfx", keys[6], certify(keys[6], ENCRYPTS, x509.RFC822Name(f"{name}@example.com")))
+    with pytest.raises(errors.OptionError, match="in the lines 2 and 5"):
+        office.run()
+    office.accepted.append({"id": "import-owner-spellings", "place": str(office.archive.write_list()), "key_id": ""})
     result = office.run()
     owners = ["anna@example.com", "ben@corp.example", "cleo@example.com", "ANNA@example.com"]
     assert office.owners() == {key.key_id: owner for key, owner in zip(keys, owners)}
     assert office.column("state", "error_class")[4:] == [("failed", "OptionError")] * 5
-    assert result["counts"]["failed"] == 3 and any("ANNA@example.com" in text for text in result["warnings"])
+    assert result["counts"]["failed"] == 3
+    office.accepted.clear()
     office.archive.rows[3][1] = "anna@example.com"
     assert office.run()["counts"]["new"] == 1 and office.owners()[keys[3].key_id] == "anna@example.com"
 
