@@ -74,6 +74,12 @@ options:
         description: The owner of this key and its predecessors, instead of O(key_owner).
         type: str
         version_added: 1.1.0
+      former_owner:
+        description:
+          - The owner's former name. A key that is archived for this name is then also archived for its present owner.
+          - Without it, a key stays archived only for the person who has owned it so far, and the run fails at its end.
+        type: str
+        version_added: 2.0.0
       match:
         description:
           - A shell pattern such as V(enc-*.pem), with which O(keys[].key) is a directory. Each regular file directly in

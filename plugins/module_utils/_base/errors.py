@@ -139,7 +139,7 @@ class WrongPassphrase(KeyUnreadable):
 
 
 class KeyExists(HostError):
-    """The existing key's algorithm, usage or protection differs from the task's. By default the key is kept."""
+    """The existing key's algorithm, usage, protection or owner differs from the task's. By default the key is kept."""
 
 
 class KeyNotFound(HostError):

@@ -360,6 +360,7 @@ ARCHIVED_KEYS: ArgumentSpec = {
             "place": {"type": "path"},
             "rotation_dir": {"type": "path"},
             "key_owner": {"type": "str", "no_log": False},
+            "former_owner": {"type": "str"},
             "match": {"type": "str"},
             "_matched_by": {"type": "str"},
         },

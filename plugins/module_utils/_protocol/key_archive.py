@@ -38,6 +38,7 @@ class KeyItem(ExistingKeyItem, PatternOption, AliasOption, _MatchOrigin):
     place: str | None  # the path to record instead of ``key``
     rotation_dir: str | None
     key_owner: str | None
+    former_owner: str | None
 
 
 class OtherKeyItem(ExistingKeyItem):

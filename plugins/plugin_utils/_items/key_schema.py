@@ -269,6 +269,14 @@ class DeclaredKey(TypedDict, total=False):
             default="`keyops_key_owner`, or the host's name",
         ),
     ]
+    former_owner: Annotated[
+        str,
+        Option(
+            "The former `key_owner`, if that person or service was only [renamed](key-history.md).",
+            ["key_archive"],
+            "archive",
+        ),
+    ]
     match: Annotated[
         str,
         Option(

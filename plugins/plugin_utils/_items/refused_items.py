@@ -26,7 +26,7 @@ KEY_OPTIONS = ("key", "usage", "passphrase", "pin")
 #: The options that only the CSR has.
 _REQUEST_OPTIONS = tuple(name for name, option in key_schema.OPTIONS.items() if option.consumers == ["csr"])
 #: The names that also matter to archiving and recovery.
-NAMES_OF_KEY = ("key_owner", "alias")
+NAMES_OF_KEY = ("key_owner", "former_owner", "alias")
 _NAMES_OF_CSR = ("subject", "subject_alt_name")
 
 

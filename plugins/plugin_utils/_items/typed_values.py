@@ -74,7 +74,7 @@ _REMEDIES = {
 _KINDS = {kind.lower(): kind for kind in ("DNS", "email", "IP", "URI", "UPN", "otherName")} | {"ipaddress": "IP"}
 
 _DIGESTS = ("request_id", "freeze_id", "key_id", "key_ids", "digest", "fingerprint")
-_OWNERS = ("key_owner", "expected_owner")
+_OWNERS = ("key_owner", "former_owner", "expected_owner")
 #: The string options for which an unquoted number is unambiguous.
 _NUMBERS = ("owner", "group", "mode", "limit")
 #: Free text, and names of existing objects: surrounding spaces are harmless there, or part of the name.

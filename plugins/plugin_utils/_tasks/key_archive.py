@@ -52,6 +52,7 @@ def run(
             other_files=others,
             optional=optional or {},
             patterns=[item for item in items if item.get("match") is not None],
+            reports_takeovers=True,
         )
         return archive(job)
 

@@ -52,7 +52,7 @@ from .._lifecycle.provisioning.provisioning_connection import ProvisioningConnec
 from .._lifecycle.provisioning.provisioning_pass import PassSettings
 from .._lifecycle.rotation import due_warnings
 from .._state.ledger import location_notes
-from .._state.ledger.entries import managed_keys, owner_notes
+from .._state.ledger.entries import managed_keys
 from .._state.vault.contract import Vault
 
 _Task = ControllerTask[Options, Vault | None]
@@ -111,7 +111,7 @@ def _run_for_keys(
     if task.params["archive"]:
         archiving.require_usable(host, task.params)
     task = _without_keys(task, [item["key"] for item in patterns])
-    task, provisioned = _provision(task, connection, declared, cas)  # 2
+    task, provisioned = _provision(task, connection, declared, owned, cas)  # 2
     outcome = provisioned.outcome
     if patterns and not outcome.fatal:
         _archive_matches(task, connection, patterns, outcome)
@@ -151,12 +151,16 @@ def _run_for_keys(
     warnings += _record_observations(task, provisioned, certificates, owned)
     warnings += compare_addresses(task, [*task.params["generate"], *task.params["certify"]])
     warnings += _warn_of_clones(task, outcome, certificates)
-    warnings += _record_owners(task, owned, outcome)
+    _record_owners(task, owned, outcome)
     return outcome, add_warnings({**result, **values}, warnings)
 
 
 def _provision(
-    task: _Task, connection: ProvisioningConnection, declared: Sequence[Declaration], cas: DeclaredCas | None
+    task: _Task,
+    connection: ProvisioningConnection,
+    declared: Sequence[Declaration],
+    owned: Sequence[declared_owners.OwnedItem],
+    cas: DeclaredCas | None,
 ) -> tuple[_Task, Provisioned]:
     """Change passphrases, and run the pass. Also return the task without the keys whose change has failed.
 
@@ -166,7 +170,7 @@ def _provision(
     passphrases = passphrase_changes.change(task.describe_host(connection), connection, declared, keys)
     task = _without_keys(task, list(passphrases.errors))
     unarchivable = _list_unarchivable(task, declared)
-    provisioned = first_pass.provision(_build_job(task, connection, cas, unarchivable))
+    provisioned = first_pass.provision(_build_job(task, connection, cas, unarchivable, owned))
     for row in provisioned.outcome.generated.rows:
         if row["key"] in unarchivable and row["key_id"]:
             unarchivable_keys.report_existing(row["key"])
@@ -193,7 +197,11 @@ def _find_refused(task: _Task, declared: Sequence[Declaration]) -> dict[str, Err
 
 
 def _build_job(
-    task: _Task, connection: ProvisioningConnection, cas: DeclaredCas | None, unarchivable: Sequence[str]
+    task: _Task,
+    connection: ProvisioningConnection,
+    cas: DeclaredCas | None,
+    unarchivable: Sequence[str],
+    owned: Sequence[declared_owners.OwnedItem],
 ) -> Provisioning:
     """Return the input of the pass, in which CSRs wait for the CAs that this run creates on the controller."""
     host = task.describe_host(connection)
@@ -208,6 +216,8 @@ def _build_job(
         new_cas = ca_order.plan_new_cas(task.params["certify"], cas, task.playbook_dir)
         items["key_certificate"] = new_cas.items
         ca_obstacles = new_cas.obstacles
+    limits = task.params["_apply"]
+    rotating = limits["permissions_only"] if limits else ()  # the rotation replaces or refuses another person's key
     may_declare = None if cas is None else cas.may_declare_key
     settings = PassSettings(
         task.params,
@@ -217,6 +227,7 @@ def _build_job(
         may_declare,
         adopts_keys=True,
         unarchivable=unarchivable,
+        owned=[item for item in owned if item.location not in rotating],
     )
     return Provisioning(host, connection, items, settings)
 
@@ -227,7 +238,13 @@ def _archive_matches(
     """Archive the keys that patterns match, and add that to the outcome of the pass."""
     placement = Placement(reserved_locations=[item["key"] for item in task.params["archive"]])
     job = archiving.Archiving(
-        task.describe_host(connection), [], task.params, placement, Sealer(connection), patterns=patterns
+        task.describe_host(connection),
+        [],
+        task.params,
+        placement,
+        Sealer(connection),
+        patterns=patterns,
+        reports_takeovers=True,
     )
 
     def archive() -> Archived:
@@ -284,18 +301,12 @@ def _without_keys(task: _Task, locations: Sequence[str], options: Iterable[str] 
     return replace(task, params=params)
 
 
-def _record_owners(task: _Task, owned: Sequence[declared_owners.OwnedItem], outcome: PassOutcome) -> list[str]:
-    """Note the keys' owners, except in check mode, and return a warning for each key that passes to another person."""
-    if task.vault is None or outcome.fatal:
-        return []
+def _record_owners(task: _Task, owned: Sequence[declared_owners.OwnedItem], outcome: PassOutcome) -> None:
+    """Note the keys' owners, except in check mode."""
+    if task.vault is None or task.check_mode or outcome.fatal:
+        return
     locations = {row["key_id"]: row["key"] for row in outcome.generated.rows if row["key_id"]}
-    changes = owner_notes.find_changes(task.vault, task.host, locations, declared_owners.list_certified_owners(owned))
-    if not task.check_mode:
-        owner_notes.add(task.vault, task.host, changes)
-    warnings = []
-    for ownership, former_owner in changes.items():
-        warnings += former_owners.warn_of_new_owner(ownership, former_owner)
-    return warnings
+    former_owners.note_owners(task.vault, task.host, locations, owned)
 
 
 def _list_changed_keys(outcome: PassOutcome, check_mode: bool) -> list[str]:

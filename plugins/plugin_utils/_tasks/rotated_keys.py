@@ -46,7 +46,7 @@ from .._certificates import due_dates
 from .._custody.archive import lost_keys
 from .._custody.disks import declared_disks, undeclared_disks
 from .._custody.disks.disk_plans import Rotation
-from .._custody.owners import declared_owners
+from .._custody.owners import former_owners
 from .._items import declarations, refused_items
 from .._items.declarations import Declaration
 from .._lifecycle.declaration import required_archives, unarchivable_keys
@@ -330,9 +330,7 @@ def _record_owners(state: RotationState) -> None:
         if row["key_id"] and row["next_key_id"]:
             locations[row["key_id"]] = key
             locations[row["next_key_id"]] = key + owner_notes.SUCCESSOR_SUFFIX
-    owner_notes.record(
-        state.host.vault, state.host.name, locations, declared_owners.list_certified_owners(state.items.owned)
-    )
+    former_owners.note_owners(state.host.vault, state.host.name, locations, state.items.owned)
 
 
 def _leave(state: RotationState, keys: Iterable[str]) -> None:

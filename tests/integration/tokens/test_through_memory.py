@@ -179,7 +179,7 @@ def test_new_group_gets_the_key_by_the_printed_remedy(fleet):
 def test_key_keeps_its_owner_by_the_returned_remedy(fleet):
     item = fleet.add_host(usage="key_agreement", algorithm="ec-p256", key_owner="anna")
     fleet.succeed("provision")
-    item["key_owner"] = "ben"
+    item.update(key_owner="ben", former_owner="anna")
     (remedy,) = [remedy for remedy in fleet.play("archive").remedies if remedy["action"] == "set_option"]
     item[remedy["option"]] = remedy["value"]
     fleet.assert_settled()

@@ -36,6 +36,7 @@ def build_default_item(key: str) -> KeyItem:
         place=None,
         rotation_dir=None,
         key_owner=None,
+        former_owner=None,
     )
 
 

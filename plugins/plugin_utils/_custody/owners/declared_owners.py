@@ -24,7 +24,17 @@ _CSR_SPEC = {**SIGNING_CSR_CONTENT, "usage": {"type": "str", "choices": USAGES, 
 _CERTIFICATE_OPTIONS = ("request", "certificate", "certificates")
 _SERVICE_OPTIONS = ("reload", "restart", "verify")
 #: All options that ``read`` uses. Passphrases, PINs and issuers need not be available to it.
-OPTIONS = ("key", "key_owner", "state", "purpose", "names", *_CSR_SPEC, *_CERTIFICATE_OPTIONS, *_SERVICE_OPTIONS)
+OPTIONS = (
+    "key",
+    "key_owner",
+    "former_owner",
+    "state",
+    "purpose",
+    "names",
+    *_CSR_SPEC,
+    *_CERTIFICATE_OPTIONS,
+    *_SERVICE_OPTIONS,
+)
 
 
 @dataclass(frozen=True)
@@ -47,6 +57,8 @@ class OwnedItem:
     has_services: bool = False
     is_server: bool = False
     is_absent: bool = False
+    is_ca: bool = False
+    former_owner: str | None = None
 
 
 def read(host: str, items: Iterable[Declaration], default_owner: object) -> list[OwnedItem]:
@@ -64,7 +76,19 @@ def read(host: str, items: Iterable[Declaration], default_owner: object) -> list
         options: Mapping[str, object] = item.options
         is_certified = any(options.get(name) for name in _CERTIFICATE_OPTIONS)
         has_services = any(options.get(name) for name in _SERVICE_OPTIONS)
-        owned.append(OwnedItem(host, item.key, owner, frozenset(people), is_certified, has_services, names.is_server))
+        owned.append(
+            OwnedItem(
+                host,
+                item.key,
+                owner,
+                frozenset(people),
+                is_certified,
+                has_services,
+                names.is_server,
+                is_ca=item.usage == "certificate_signing",
+                former_owner=str(options.get("former_owner") or "") or None,
+            )
+        )
     return owned
 
 

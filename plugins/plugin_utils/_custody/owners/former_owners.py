@@ -2,38 +2,78 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Keep the archived keys of a person who has left in that person's history, even if their items name a new owner.
+"""Keep a key its owner's, even if its item names a new owner.
 
 An item describes a location, and a workstation's locations pass to its next user. An archive under that user's name
-would release the former owner's key with every request for the new owner's keys. Without a recorded departure, the
-new name may be a correction, so the key passes on, with a warning.
+would release the former owner's key with every request for the new owner's keys. So a key passes on only if its item
+has ``former_owner``, and never if that person has left. Owners that are hosts are ignored.
 """
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from dataclasses import dataclass
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
 
+from ....module_utils._base.errors import KeyExists
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.locations.location import KeyLocation
+from ....module_utils._base.messages import Message
 from ....module_utils._base.playbook_names import ROTATE
+from ....module_utils._base.remedy_rows import offer
 from ....module_utils._pki.disks.locations import is_disk
 from ....module_utils._protocol.key_archive import FactsRow, KeyItem
-from ..._state.ledger import owner_spellings, standing
+from ..._state.ledger import owner_spellings, records, standing
 from ..._state.ledger.commands import format_rotation_option
+from ..._state.ledger.entries import owner_notes
 from ..._state.ledger.entries.observed_keys import ObservedKeys
-from ..._state.ledger.entries.owner_notes import Ownership
 from ..._state.vault.contract import Vault
 from ..archive.keys_in_vault import KeysInVault
 from . import declared_owners
 
 
 @dataclass(frozen=True)
+class Takeover:
+    """A key of ``owner`` whose item names ``new_owner``."""
+
+    location: str
+    key_id: str
+    owner: str
+    new_owner: str
+
+    def describe(self) -> Message:
+        """Return the message, for a step that has continued with the key's real owner."""
+        cause = f"{self.location} is the key of {self.owner}, so it does not pass to {self.new_owner}"
+        rotation = f"run {ROTATE.name} with {format_rotation_option(self.key_id)}"
+        rotation = offer(rotation, "run", playbook="rotate", keyops_rotate_key_ids=self.key_id)
+        remedy = (
+            f"To generate a key for {self.new_owner}, {rotation}. "
+            f"If both are the same person or service, set former_owner to {self.owner} in the item"
+        )
+        return Message("key-of-another-owner", escape_controls(cause), escape_controls(remedy), place=self.location)
+
+    def explain(self) -> KeyExists:
+        """Return the error for a step that does not happen."""
+        return KeyExists(self.describe().format())
+
+    def explain_successor(self) -> KeyExists:
+        """Return the error for a rotation whose successor is this key."""
+        cause = f"The successor of {self.location} is the key of {self.owner}, so it does not pass to {self.new_owner}"
+        remedy = offer("Restore the item's former key_owner and names until this rotation has finished", "correct")
+        return KeyExists(Message("key-of-another-owner", escape_controls(cause), remedy, place=self.location).format())
+
+
+@dataclass(frozen=True)
 class OwnedKeys:
-    """The items of key_archive, each with the owner that its archive must name, and a warning for each change."""
+    """The items of key_archive, each with the owner that its archive must name.
+
+    Attributes:
+        warnings: One for each key that stays with a person who has left.
+        takeovers: The keys in use that stay with another person.
+    """
 
     items: list[KeyItem]
     warnings: list[str]
+    takeovers: list[Takeover] = field(default_factory=list)
 
 
 def keep(
@@ -44,7 +84,7 @@ def keep(
     vault_facts: KeysInVault,
     default_owner: str,
 ) -> OwnedKeys:
-    """Return the items, with the recorded owner for each key of a person who has left.
+    """Return the items, with the recorded owner for each key that must not pass to its item's owner.
 
     ``rows`` has the host's facts about each item. The vault is read only for keys that would get a new owner.
     """
@@ -64,28 +104,70 @@ def keep(
             kept.items[index] = {**items[index], "key_owner": owner}
             kept.warnings.append(_explain(rows[index], owner))
             continue
-        key_id = str(rows[index]["key_id"])
-        if all(revision.host != owner for revision in vault_facts.list_valid(key_id)):
-            ownership = Ownership(key_id, host, rows[index]["key"], items[index]["key_owner"] or default_owner)
-            kept.warnings.extend(warn_of_new_owner(ownership, owner))
+        item, location, key_id = items[index], rows[index]["key"], str(rows[index]["key_id"])
+        new_owner = item["key_owner"] or default_owner
+        hosts = {host, *(revision.host for revision in vault_facts.list_valid(key_id))}
+        if _is_takeover(owner, new_owner, item["former_owner"], hosts):
+            kept.items[index] = {**item, "key_owner": owner}
+            if KeyLocation.parse(location).without_rotation_suffix == location:  # an old key rightly stays its owner's
+                kept.takeovers.append(Takeover(location, key_id, owner, new_owner))
     return kept
 
 
-def warn_of_new_owner(ownership: Ownership, former_owner: str) -> list[str]:
-    """Return a warning if a key passes from one person to another. Owners that are hosts are ignored."""
-    owners = (former_owner, ownership.owner)
-    is_same = owner_spellings.normalize(former_owner) == owner_spellings.normalize(ownership.owner)
-    if ownership.host in owners or is_same:
-        return []
-    remedy = "give this old or unused key an item of its own with state: absent"
-    if KeyLocation.parse(ownership.location).without_rotation_suffix == ownership.location:
-        remedy = f"replace the key: run {ROTATE.name} with {format_rotation_option(ownership.key_id)}"
-    message = (
-        f"{ownership.host}: {ownership.location} passes from {former_owner} to {ownership.owner}, who can then also "
-        f"request any archive of it. Unless they are the same person, {remedy}. A key stays its owner's if you record "
-        "the departure first (playbook compromise, keyops_departed_owner)"
-    )
-    return [escape_controls(message)]
+def find_takeovers(
+    vault: Vault | None, host: str, key_ids: Mapping[str, str], items: Iterable[declared_owners.OwnedItem]
+) -> dict[str, Takeover]:
+    """Return, by the location of an item, each of these keys that is another person's. ``key_ids`` is by location.
+
+    A departure has its own rules, so the keys of people who have left are not among them.
+    """
+    personal = [item for item in items if item.location in key_ids and item.owner != host and not item.is_ca]
+    if vault is None or not personal:
+        return {}
+    personal_ids = {key_ids[item.location] for item in personal}
+    noted = owner_notes.read_owners(vault, host, personal_ids)
+    archived = records.read_valid(vault, personal_ids - noted.keys())
+
+    takeovers = []
+    for item in personal:
+        key_id = key_ids[item.location]
+        revisions = archived.get(key_id, ())
+        owner = noted.get(key_id)
+        if revisions and all(revision.key_owner != item.owner for revision in revisions):
+            owner = revisions[-1].key_owner
+        hosts = {host, *(revision.host for revision in revisions)}
+        if owner and _is_takeover(owner, item.owner, item.former_owner, hosts):
+            takeovers.append(Takeover(item.location, key_id, owner, item.owner))
+    if not takeovers:
+        return {}
+
+    departed_keys = standing.find_departed_keys(vault, [takeover.key_id for takeover in takeovers])
+    departed_owners = standing.find_departed_owners(vault, [takeover.owner for takeover in takeovers])
+    return {
+        takeover.location: takeover
+        for takeover in takeovers
+        if takeover.key_id not in departed_keys and owner_spellings.normalize(takeover.owner) not in departed_owners
+    }
+
+
+def note_owners(
+    vault: Vault, host: str, locations: Mapping[str, str], items: Sequence[declared_owners.OwnedItem]
+) -> None:
+    """Note the owners of the certified keys, except for those of other persons. ``locations`` is by key ID."""
+    changes = owner_notes.find_changes(vault, host, locations, declared_owners.list_certified_owners(items))
+    taken: set[str] = set()
+    for suffix in ("", owner_notes.SUCCESSOR_SUFFIX):  # a key and its successor have one item
+        key_ids = {one.location.removesuffix(suffix): one.key_id for one in changes if one.location.endswith(suffix)}
+        taken.update(takeover.key_id for takeover in find_takeovers(vault, host, key_ids, items).values())
+    owner_notes.add(vault, host, [change for change in changes if change.key_id not in taken])
+
+
+def _is_takeover(owner: str, new_owner: str, former_owner: str | None, hosts: Collection[str]) -> bool:
+    """Return whether a key would pass from one person to another. ``former_owner`` is the option of its item."""
+    if owner in hosts or new_owner in hosts:
+        return False
+    names = {owner_spellings.normalize(name) for name in (new_owner, former_owner) if name}
+    return owner_spellings.normalize(owner) not in names
 
 
 def mark_reassigned(vault: Vault, items: Sequence[declared_owners.OwnedItem], keys: ObservedKeys) -> None:

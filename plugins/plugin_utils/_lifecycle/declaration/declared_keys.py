@@ -51,7 +51,7 @@ MODULES = (*_MODULES, "key_certificate")
 _SERVICE_OPTIONS = {"leaf", "chain", "fullchain", "ca_file", "crl_file", "reload", "restart", "verify"}
 #: The options of an item with ``match``. The last six also apply to a recovered key.
 _PATTERN_OPTIONS = {
-    *("key", "match", "usage", "accept_declared_usage", "certificates", "key_owner", declarations.ROLE),
+    *("key", "match", "usage", "accept_declared_usage", "certificates", "key_owner", "former_owner", declarations.ROLE),
     *("passphrase", "owner", "group", "mode", "format", "alias"),
 }
 #: The modules that a recovery runs with the items of all keys.

@@ -116,6 +116,8 @@ class Archiving(KeyJob[protocol.KeyItem]):
         other_files: The host's other declared key files, with their passphrases. Unknown signing keys are registered.
         optional: By the location of a key that need not exist yet, the warning if it does not.
         patterns: The items with ``match``, which are not among ``items``.
+        reports_takeovers: Whether a key that stays another person's is a problem, because no other step replaces or
+            refuses it.
     """
 
     settings: protocol.ArchiveSettings = field(repr=False)
@@ -128,6 +130,7 @@ class Archiving(KeyJob[protocol.KeyItem]):
     other_files: Mapping[str, str | None] = field(default_factory=dict, repr=False)
     optional: Mapping[str, str] = field(default_factory=dict)
     patterns: Sequence[protocol.KeyItem] = field(default=(), repr=False)
+    reports_takeovers: bool = False
 
 
 @dataclass(frozen=True)
@@ -308,6 +311,9 @@ def _decide(job: Archiving, facts: _Facts) -> _Decided:
         owned = former_owners.keep(host.required_vault, host.name, items, rows, in_vault, job.settings["key_owner"])
         items = owned.items
         warnings += owned.warnings
+        if job.reports_takeovers:
+            for takeover in owned.takeovers:
+                messages.report(takeover.describe())
         key_owners = [item["key_owner"] for item in items]
 
     decisions = decide(rows, certificates, in_vault, spec, key_owners)

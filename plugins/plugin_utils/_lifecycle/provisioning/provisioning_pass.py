@@ -39,6 +39,8 @@ from ..._certificates.current_certificates import PredictedKey
 from ..._custody.archive import layered_archives, lost_keys
 from ..._custody.archive.archive_results import Archived
 from ..._custody.archive.sealer import Sealer
+from ..._custody.owners import former_owners
+from ..._custody.owners.declared_owners import OwnedItem
 from ..._state.ledger import destroyed_archives, location_notes
 from ..declaration import unarchivable_keys
 from ..operations import archiving, certification, generation, isolation, requesting
@@ -75,6 +77,7 @@ class PassSettings:
         may_declare: A test of what the inventory may declare, if the pass may generate a root.
         adopts_keys: Whether step 1 accepts another program's key file on the evidence that step 2 accepts.
         unarchivable: The decryption keys that lack an item for step 2 only because there is no recovery group.
+        owned: The items that fail after step 1 if their keys are another person's.
     """
 
     archiving: key_archive.ArchiveSettings = field(repr=False)
@@ -84,6 +87,7 @@ class PassSettings:
     may_declare: MayDeclare | None = field(default=None, repr=False)
     adopts_keys: bool = False
     unarchivable: Collection[str] = ()
+    owned: Sequence[OwnedItem] = ()
 
 
 class ProvisioningPass:
@@ -159,6 +163,7 @@ class ProvisioningPass:
         missing = {row["key"] for row in outcome.generated.rows if row["action"] == "lost"}
         self.exclude_keys(generated.errors.keys() - missing.intersection(outcome.generated.lost_keys))
         self.exclude_keys(generated.errors, ("csr", "key_certificate"))
+        self._refuse_takeovers()
 
         self._inspections.draft_while_sealing()
         archived = self._archive()  # 2
@@ -173,6 +178,16 @@ class ProvisioningPass:
         self._inspections.csrs.detach()
         self._inspections.certificates.detach()
         self._record_certificates()  # 5
+
+    def _refuse_takeovers(self) -> None:
+        """Fail the existing keys whose items name another owner."""
+        kept = [row for row in self._outcome.generated.rows if row["action"] in ("kept", "adjusted")]
+        key_ids = {row["key"]: row["key_id"] for row in kept if row["key_id"]}
+        takeovers = former_owners.find_takeovers(self._host.vault, self._host.name, key_ids, self._settings.owned)
+        errors = {key: Failure.of_error(takeover.explain()).build_row() for key, takeover in takeovers.items()}
+        if errors:
+            self._outcome.fail_keys(errors, Failure.of_keys(errors))
+            self.exclude_keys(errors)
 
     def _send_receipts(self) -> None:
         """Send the queued receipts that no earlier call to the host has included."""

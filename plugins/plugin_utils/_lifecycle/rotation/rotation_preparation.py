@@ -12,6 +12,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import partial
 
+from ....module_utils._base import messages
 from ....module_utils._base.errors import IssuerRefused, KeyopsError
 from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._base.remedy_rows import offer
@@ -22,6 +23,7 @@ from ....module_utils._protocol.step import AnyStep
 from ..._ansible.host_reply import HostFailed
 from ..._certificates import task_files
 from ..._custody.archive import lost_keys
+from ..._custody.owners import certified_names, declared_owners, former_owners
 from ..._state.ledger import freeze_standing
 from ..operations import archiving
 from ..provisioning import first_certificates, item_mistakes
@@ -49,6 +51,7 @@ def prepare(state: RotationState) -> None:
 
     A successor that is ready takes part too, since its CSR may have changed in the inventory.
     """
+    _stop_takeovers(state)
     lists = {}
     for key in state.select(NextStep.CERTIFY, NextStep.PREPARE, NextStep.SWITCH):
         if state.progress.of(key.key).asked:
@@ -84,6 +87,34 @@ def prepare(state: RotationState) -> None:
     # If an old key is refused, its successor is the remedy.
     rotation_steps.archive(state, old_items, skips_refused=True)
     state.end_step(keys)
+
+
+def _stop_takeovers(state: RotationState) -> None:
+    """Stop the keys that would be certified for another person, and those whose successors would.
+
+    A certificate that a service uses, or that keeps its addresses, is still renewed; the run then fails at its end.
+    """
+    key_ids = {key.key: key.row["key_id"] for key in state.select(NextStep.CERTIFY)}
+    key_ids.update({key.key: key.row["next_key_id"] for key in state.select(NextStep.PREPARE, NextStep.SWITCH)})
+    existing = {key: key_id for key, key_id in key_ids.items() if key_id and key_id not in state.criteria.fresh_key_ids}
+    takeovers = former_owners.find_takeovers(state.host.vault, state.host.name, existing, state.items.owned)
+    for item in state.items.owned:
+        takeover = takeovers.get(item.location)
+        if takeover is None:
+            continue
+        planned = state.planned[item.location]
+        if item.is_server or item.has_services or _keeps_addresses(state, planned):
+            messages.report(takeover.describe())
+        elif planned.plan.step is NextStep.CERTIFY:
+            state.progress.fail(item.location, takeover.explain())
+        else:
+            state.progress.fail(item.location, takeover.explain_successor())
+
+
+def _keeps_addresses(state: RotationState, key: PlannedKey) -> bool:
+    requested = declared_owners.read_requested_names(state.items.get_declaration(key.key), has_owner=True).addresses
+    leaf = key.row["leaf"]
+    return bool(requested and leaf and requested == certified_names.read_certificate(bytes.fromhex(leaf)).addresses)
 
 
 def _provision(state: RotationState, items: ModuleLists) -> PassOutcome:

@@ -19,9 +19,8 @@ from ..._ansible import validation
 from ..._ansible.host_reply import HostFailed
 from ..._ansible.outcomes import Outcome
 from ..._custody.archive import late_registration
-from ..._custody.owners import declared_owners
+from ..._custody.owners import former_owners
 from ..._state.ledger import signing_register
-from ..._state.ledger.entries import owner_notes
 from ..._state.vault.open import EmptyVault
 from ..operations import isolation
 from . import rotation_steps
@@ -66,7 +65,7 @@ def record(state: RotationState) -> None:
         state.progress.recorded.update({row["key"]: "archived" for row in rows if row["changed"]})
     if (signing or receipted) and not host.check_mode:
         locations = {str(key.row["key_id"]): key.key for key in (*signing, *receipted)}
-        owner_notes.record(host.vault, host.name, locations, declared_owners.list_certified_owners(state.items.owned))
+        former_owners.note_owners(host.vault, host.name, locations, state.items.owned)
 
 
 def _is_signing_key(key: PlannedKey) -> bool:

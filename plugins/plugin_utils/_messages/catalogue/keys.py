@@ -23,4 +23,11 @@ ENTRIES: tuple[Entry, ...] = (
         "Set `keyops_vault` and `keyops_recovery_groups` for the host, or `archive: false` in the item",
         is_acceptable=False,
     ),
+    Entry(
+        "key-of-another-owner",
+        Kind.REFUSAL,
+        "An item names a new `key_owner` for an existing key, which is neither archived nor certified for that owner",
+        "Replace the key with `rotate`. If the owner was only renamed, set `former_owner` in the item",
+        is_acceptable=False,
+    ),
 )

@@ -440,9 +440,9 @@ def test_an_invalid_record_causes_a_warning_that_the_event_repeats(archive, host
     assert warning[:50] in get_last_event(vault).detail
 
 
-def test_a_key_that_passes_to_another_person_causes_a_warning(archive, host, key_id):
+def test_a_key_does_not_pass_to_another_person(archive, host, key_id):
     archive(host, key_owner="alice")
-    assert has_warning(archive(host, key_owner="bob"), "passes from alice to bob")
+    assert not archive(host, key_owner="bob")["changed"]
 
 
 def test_a_key_whose_approved_destruction_has_begun_is_not_archived_again(scene, archive, host, vault, key_id):

@@ -319,6 +319,58 @@ def start_rotation(station, *items):
     assert sum(".next" in copy.path for copy in station.simulation.state.copies) == len(items)
 
 
+def provision_mail_keys(station):
+    items = [
+        station.add("decrypt", "key_agreement", for_mail(ALICE), key_owner=ALICE),
+        station.add("sign", request=for_mail(ALICE), key_owner=ALICE),
+    ]
+    station.run("provision")
+    return items
+
+
+def play(station, playbook, check=False, **variables):
+    """Run a playbook without the simulation's checks."""
+    return playbooks.play(station.world.build_site(), Run(playbook, variables, check_mode=check))
+
+
+@pytest.mark.parametrize("playbook", ["rotate", "apply"])
+def test_a_new_owner_gets_new_keys_instead_of_a_colleagues(station, playbook):
+    items = provision_mail_keys(station)
+    hers = [read_key_id(item) for item in items]
+    certificates = list(map(read_certificate, items))
+    for item in items:
+        pass_to_bob(item)
+
+    for check in (True, False):
+        message = play(station, "provision", check).message
+        assert re.findall(r"keyops_rotate_key_ids=(\w+)", message) == hers
+    assert "key-of-another-owner" in str(play(station, "archive").problems)
+    assert list(map(read_certificate, items)) == certificates
+
+    station.run(playbook, keyops_rotate_key_ids=hers)
+    station.run("archive")
+    station.run("provision")
+    assert list_history(station, ALICE) == {hers[0]}
+    assert list_history(station, BOB) == {read_key_id(items[0])}
+
+
+def test_a_renewal_keeps_the_key_only_for_a_renamed_owner(station):
+    items = provision_mail_keys(station)
+    hers = [read_key_id(item) for item in items]
+    for item in items:
+        pass_to_bob(item)
+        item["reuse_key"] = True
+    station.world.clock.advance(days=80)
+    assert play(station, "rotate").message.count("does not pass to") == len(items)
+
+    for item in items:
+        item["former_owner"] = ALICE
+    station.run("rotate")
+    station.run("provision")
+    assert [read_key_id(item) for item in items] == hers
+    assert list_history(station, BOB) == {hers[0]}
+
+
 def test_a_key_stays_hers_when_her_item_passes_to_another_owner(station):
     item = station.add("decrypt", "key_agreement", for_mail(ALICE), key_owner=ALICE)
     station.run("provision")
@@ -424,7 +476,7 @@ def test_the_report_names_a_key_that_passed_to_another_owner_before_the_departur
     station.add("sign", key_owner=ALICE)
     shared = station.add("shared", key_owner=ALICE)
     station.run("provision")
-    shared["key_owner"] = BOB
+    shared.update(key_owner=BOB, former_owner=ALICE)
     station.run("provision")
 
     assert read_key_id(shared) in station.leave().screen.partition("Now another owner's")[2]
@@ -432,22 +484,13 @@ def test_the_report_names_a_key_that_passed_to_another_owner_before_the_departur
 
 
 @pytest.mark.system
-def test_keys_that_pass_on_before_the_departure_are_warned_of_and_left_to_do_until_they_are_rotated(station):
-    items = [
-        station.add("decrypt", "key_agreement", for_mail(ALICE), key_owner=ALICE),
-        station.add("sign", request=for_mail(ALICE), key_owner=ALICE),
-    ]
-    for check in (True, False):
-        assert "passes from" not in station.run("provision", check=check).screen
+def test_keys_that_pass_on_before_the_departure_are_left_to_do_until_they_are_rotated(station):
+    items = provision_mail_keys(station)
     hers = [read_key_id(item) for item in items]
     for item in items:
         pass_to_bob(item)
-
-    assert f"decrypt.key passes from {ALICE} to {BOB}" in station.run("archive", check=True).screen
-    for check in (True, False):
-        screen = station.run("provision", check=check).screen
-        assert all(f"{item['key']} passes from {ALICE} to {BOB}" in screen for item in items)
-    assert "passes from" not in station.run("provision").screen
+        item["former_owner"] = ALICE
+    station.run("provision")
 
     left = station.leave().screen.partition("Left to do:")[2]
     named = re.findall(r"keyops.lifecycle.rotate -e keyops_rotate_key_ids=(\w+)", left)
