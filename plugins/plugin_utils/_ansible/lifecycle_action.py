@@ -91,6 +91,7 @@ from . import (
     run_problems,
     shared_hsms,
     silent_hsms,
+    stray_secrets,
     task_messages,
     unreadable_lists,
     validation,
@@ -275,6 +276,7 @@ class LifecycleAction(ModuleRunner):
                 self._attribute_warnings = resources.enter_context(extended_attributes.collect_warnings())
                 require_evaluated(self._user_options)
                 self._inherit_options()
+                stray_secrets.report()
                 require_libraries()
                 if self._requires_connection:
                     self._require_pipelining()

@@ -2,43 +2,71 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Find the files that Ansible's lookup ``password`` has written into the installed collection.
+"""Find the secrets that Ansible's lookup ``password`` has written into the installed collection.
 
 It resolves a relative path against the running playbook's directory, and an upgrade deletes that. The files are found
 however a template has computed their paths, because the collection has only YAML there.
+
+Any such file is a problem. A secret that contains the content of one encrypts no new key, except in a recovery and for
+the successor of an exposed key, which must not wait.
 """
 
 from __future__ import annotations
 
 import os
+import re
 from pathlib import Path
 
-from ...module_utils._base.formats.names import escape_controls
+from ...module_utils._base import messages
+from ...module_utils._base.errors import WrongPassphrase
+from ...module_utils._base.formats.names import escape_controls, join_first
+from ...module_utils._base.messages import Message
 from ...module_utils._base.remedy_rows import offer
 
 _PLAYBOOKS = Path(__file__).parents[3] / "playbooks"
-_MAX_NAMED_FILES = 3
+#: Playbooks, and what Ansible itself writes next to them: a list of failed hosts, and the lookup's lock.
+_NO_SECRETS = (".yml", ".retry", ".ansible_lockfile")
+_MAX_NAMES = 3
+#: A shorter text could be part of another secret by chance.
+_MIN_LENGTH_OF_PART = 8
+#: What the lookup stores after the password.
+_HASH_PARAMETERS = re.compile(r" (?:salt|ident)=.*")
 _REMEDY = (
-    "Give the lookup an absolute path in your project. If a file already exists there, keep it: it has the secret that "
-    "your own plays use. Otherwise copy the file from the collection"
+    "Move the secrets into your project, and give the lookup that absolute path. Overwrite no file there: it has the "
+    "secret that your own plays use"
 )
 
 
-def list_warnings() -> list[str]:
-    """Return a warning if the collection's playbooks have such files next to them. No file is read."""
+def report() -> None:
+    """Report a problem if the collection's playbooks have such files next to them. No file is read."""
+    # Only the directories are named, so that all hosts share one message while their files appear.
+    names = sorted({path.relative_to(_PLAYBOOKS).parts[0] for path in _list_files()})
+    if names:
+        cause = (
+            f"The lookup password has written secrets into the installed collection, where an upgrade deletes them: "
+            f"{join_first(names, _MAX_NAMES)} in {_PLAYBOOKS}"
+        )
+        messages.report(Message("secret-in-collection", escape_controls(cause), offer(_REMEDY, "correct")))
+
+
+def find_refusal(location: str, secret: object) -> WrongPassphrase | None:
+    """Return the error for encrypting the key at this location with a secret from the collection, or None."""
+    if not isinstance(secret, str) or not secret:
+        return None
+    for path in _list_files():
+        stored = _HASH_PARAMETERS.sub("", path.read_text(encoding="utf-8", errors="replace")).strip()
+        if stored == secret or (len(stored) >= _MIN_LENGTH_OF_PART and stored in secret):
+            cause = f"{location}: no key is encrypted with the secret in {path}, which an upgrade deletes"
+            message = Message("encryption-with-secret-in-collection", escape_controls(cause), offer(_REMEDY, "correct"))
+            return WrongPassphrase(message.format())
+    return None
+
+
+def _list_files() -> list[Path]:
+    """Return the files that are not the collection's own."""
     strays = []
     for directory, _subdirectories, names in os.walk(_PLAYBOOKS):
         for name in names:
-            if not name.endswith(".yml") and not name.startswith(".") and name != "README.md":
-                strays.append(os.path.relpath(os.path.join(directory, name), _PLAYBOOKS))
-    if not strays:
-        return []
-    named = ", ".join(sorted(strays)[:_MAX_NAMED_FILES])
-    more = f" and {len(strays) - _MAX_NAMED_FILES} more" if len(strays) > _MAX_NAMED_FILES else ""
-    remedy = offer(_REMEDY, "correct")
-    return [
-        escape_controls(
-            f"{named}{more}: the lookup password writes relative paths into the installed collection ({_PLAYBOOKS}), "
-            f"where an upgrade deletes these secrets. {remedy}"
-        )
-    ]
+            if not name.endswith(_NO_SECRETS) and not name.startswith(".") and name != "README.md":
+                strays.append(Path(directory, name))
+    return strays

@@ -85,8 +85,6 @@ _Task = ControllerTask[protocol.Options, Vault | None]
 def run(task: _Task) -> TaskResult:
     """Check that the keys may be exported, have the host export them, and record the exports in the vault."""
     owners = export_owners.read(task.params)
-    for warning in stray_secrets.list_warnings():
-        task.warn(warning)
     if not owners:
         task.warn(f"{task.host}: exports (keyops_exports) is empty, so no key is delivered")
     withheld = export_owners.find_withheld(task.vault, owners)
@@ -174,6 +172,8 @@ def _check_options(task: _Task, owners: Mapping[str, str], failures: ExportFailu
     for position, item in enumerate(task.params["exports"]):
         with failures.catch(position):
             export_owners.require_one_owner(task.params, item)
+            if refusal := stray_secrets.find_refusal("password", item["password"]):
+                raise refusal
             password_to = item["password_to"]
             if password_to and password_to.get("vault") and (task.vault is None or not owners[item["dest"]]):
                 raise OptionError("password_to.vault: it needs vault: and key_owner:")

@@ -49,7 +49,7 @@ from ....module_utils._protocol import private_key as protocol
 from ....module_utils._protocol.common import Presealing
 from ....module_utils._protocol.removal import CheckedKey
 from ....module_utils._stores.age import item_options as age_options
-from ..._ansible import hsm_keys
+from ..._ansible import hsm_keys, stray_secrets
 from ..._ansible.failures import Failure
 from ..._ansible.host_reply import HostReply, add_warnings, explain_malformed_reply
 from ..._ansible.managed_host import KeyJob, ManagedHost, Placement
@@ -87,6 +87,7 @@ class Generation(KeyJob[protocol.KeyItem]):
         to_split: The locations whose keys the task archives next with secret sharing.
         archived_files: By path, ``accept_declared_usage`` of the key files that are kept if they may be archived.
         roots: The roots among the keys; None if the task does not know their names.
+        is_rotation: The new keys are successors, whose plans have decided whether their passphrases may be used.
     """
 
     recovery_groups: Sequence[Any]
@@ -100,6 +101,7 @@ class Generation(KeyJob[protocol.KeyItem]):
     to_split: Collection[str] = ()
     archived_files: Mapping[str, bool] = field(default_factory=dict)
     roots: undeclared_roots.DeclaredRoots | None = None
+    is_rotation: bool = False
 
 
 class _NamesakesFound(Exception):
@@ -132,6 +134,7 @@ def _generate(job: Generation) -> Outcome[protocol.Row]:
 
     with host.log.refusals_recorded("provision", []):
         _refuse_unarchivable(job, expected)
+        _refuse_stray_secrets(job, expected)
         moved_roots = _find_moved_roots(job, expected)
         expected = generation_plans.expect_roots(expected, moved_roots)
         reply, expected = _change_keys(job, expected)  # 2, 3
@@ -367,6 +370,20 @@ def _refuse_unarchivable(job: Generation, expected: lost_keys.ExpectedKeys) -> N
     for row in reply.results:
         if row["key"] in refusals and row["action"] in ("created", "replaced"):
             raise refusals[row["key"]]
+
+
+def _refuse_stray_secrets(job: Generation, expected: lost_keys.ExpectedKeys) -> None:
+    """Raise WrongPassphrase if the host would encrypt a new key with a secret that is stored in the collection."""
+    if job.is_rotation:
+        return
+    refusals = {item["key"]: stray_secrets.find_refusal(item["key"], item["passphrase"]) for item in job.items}
+    if not any(refusals.values()):
+        return
+    reply, _expected = _call_host(job, expected, {"announce": True})
+    for row in reply.results:
+        refusal = refusals.get(row["key"])
+        if refusal and row["action"] in ("created", "replaced"):
+            raise refusal
 
 
 def _change_keys(job: Generation, expected: lost_keys.ExpectedKeys) -> tuple[_Reply, lost_keys.ExpectedKeys]:

@@ -21,7 +21,7 @@ from ....module_utils._base.errors import PolicyRefused
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._protocol.common import Diff, ErrorRow
 from ....module_utils._protocol.passphrases import CHANGE_PASSPHRASES, Change, Row
-from ..._ansible import run_files, validation
+from ..._ansible import run_files, stray_secrets, validation
 from ..._ansible.managed_host import ManagedHost
 from ..._ansible.outcomes import Outcome, build_error_row
 from ..._items.declarations import Declaration
@@ -60,6 +60,9 @@ def change(
 
     changes = {item.key: _read_change(item) for item in items}
     errors = _find_policy_refusals(host, items)
+    for key, wanted in changes.items():
+        if refusal := stray_secrets.find_refusal(key, wanted["passphrase"]):
+            errors[key] = {"class": type(refusal).__name__, "message": str(refusal)}
     allowed = [item for key, item in changes.items() if key not in errors]
     if not allowed:
         return Changed(errors=errors)

@@ -78,6 +78,7 @@ class PassSettings:
         adopts_keys: Whether step 1 accepts another program's key file on the evidence that step 2 accepts.
         unarchivable: The decryption keys that lack an item for step 2 only because there is no recovery group.
         owned: The items that fail after step 1 if their keys are another person's.
+        is_rotation: See ``Generation``.
     """
 
     archiving: key_archive.ArchiveSettings = field(repr=False)
@@ -88,6 +89,7 @@ class PassSettings:
     adopts_keys: bool = False
     unarchivable: Collection[str] = ()
     owned: Sequence[OwnedItem] = ()
+    is_rotation: bool = False
 
 
 class ProvisioningPass:
@@ -219,6 +221,7 @@ class ProvisioningPass:
                 to_split=to_split,
                 archived_files=self._list_adoptable_files(),
                 roots=roots,
+                is_rotation=self._settings.is_rotation,
             )
             return generation.generate(job)
 

@@ -22,6 +22,7 @@ from ....module_utils._pki.discovery import describe
 from ....module_utils._pki.usage import certificate_reading
 from ....module_utils._protocol.key_rotation import KeyItem
 from ....module_utils._protocol.key_rotation_info import OldKeyRow, Row
+from ..._ansible import stray_secrets
 from ..._ansible.hsm_keys import ReadSharedKeys
 from ..._certificates import ca_lineages, due_dates, due_reasons, known_revocations, placeholders
 from ..._certificates.key_facts import (
@@ -205,6 +206,7 @@ def plan_all(
     if records.archive_defects:
         planned = [_plan(key, records, None, criteria) for key in keys]
     planned = [_protect_ca(key, records, criteria, is_issuer) for key in planned]
+    planned = [_avoid_stray_secret(key, records, criteria) for key in planned]
 
     # Other hosts' notes are read only for the few keys whose plan depends on them.
     to_replace = {key.key: str(key.row["key_id"]) for key in planned if _is_to_be_replaced(key, criteria)}
@@ -259,8 +261,21 @@ def _protect_ca(
     refusal = old_ca_keys.find_switch_refusal(
         key.inspected.item, key.row, records.ban_times, criteria.compromised, is_issuer, is_unrequested
     )
-    if refusal is None:
+    return key if refusal is None else _plan_refused(key, records, criteria, refusal)
+
+
+def _avoid_stray_secret(key: PlannedKey, records: KeyRecords, criteria: Criteria) -> PlannedKey:
+    """Plan a key again if its successor's passphrase is stored in the collection, unless the key is exposed."""
+    if key.plan.step is not key_plans.NextStep.PREPARE or key.row["next_key_id"]:
         return key
+    if key.row["key_id"] in criteria.compromised or due_reasons.select(key.plan.reasons, due_reasons.EXPOSED):
+        return key
+    refusal = stray_secrets.find_refusal(key.key, key.inspected.item["passphrase"])
+    return key if refusal is None else _plan_refused(key, records, criteria, refusal)
+
+
+def _plan_refused(key: PlannedKey, records: KeyRecords, criteria: Criteria, refusal: KeyopsError) -> PlannedKey:
+    """Plan a key that must not be replaced. A certificate that is due is renewed."""
     refused = _plan(key.inspected, records, None, criteria, refusal)
     if refused.plan.problem is None:
         return refused

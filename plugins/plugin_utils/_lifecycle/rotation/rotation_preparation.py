@@ -122,6 +122,7 @@ def _provision(state: RotationState, items: ModuleLists) -> PassOutcome:
     settings = PassSettings(
         state.items.archive_settings if items["key_archive"] else state.items.given_archive_settings,
         state.build_placement(),
+        is_rotation=True,
     )
     return ProvisioningPass(state.host, state.connection, items, settings).run()
 

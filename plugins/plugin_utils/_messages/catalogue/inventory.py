@@ -16,4 +16,18 @@ ENTRIES: tuple[Entry, ...] = (
         "Correct the list in the inventory. Until then, it accepts nothing",
         is_acceptable=False,
     ),
+    Entry(
+        "secret-in-collection",
+        Kind.PROBLEM,
+        "The lookup `password` has written a secret into the installed collection, where an upgrade deletes it",
+        "Move the file into your project, and give the lookup that absolute path",
+        is_acceptable=False,
+    ),
+    Entry(
+        "encryption-with-secret-in-collection",
+        Kind.REFUSAL,
+        "A key would be encrypted with a secret that is stored in the installed collection",
+        "Move the file into your project, and give the lookup that absolute path",
+        is_acceptable=False,
+    ),
 )

@@ -22,7 +22,7 @@ from ....module_utils._base.errors import InventoryMistake
 from ....module_utils._base.playbook_names import choose
 from ....module_utils._pki.keys import post_quantum
 from ....module_utils._protocol.common import TaskResult
-from ..._ansible import stray_secrets, variable_names
+from ..._ansible import variable_names
 from ..._ansible.wrapper_variables import VarsFile
 from ..._items import declarations, typed_values
 from ..._items.list_advice import ROLE_LINE
@@ -96,7 +96,6 @@ def check(hosts: Sequence[Host], strict: bool = False, only_if_strict: bool = Fa
     messages += _report_hidden_lists(hosts)
     if any(_STRAY_WORDS in host.variables for host in hosts):
         messages.append(_report_cut_value(hosts))
-    messages += stray_secrets.list_warnings()
     rows = [asdict(mistake) for mistake in unknown]
     return {"changed": False, "results": rows, "warnings": messages}
 

@@ -199,15 +199,17 @@ def test_all_errors_are_named_if_no_export_succeeds(station: Station) -> None:
         station.export(station.item(password="short"), station.item(dest="b.p12", keys=[]))
 
 
-def test_a_password_in_the_collection_is_named(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    assert stray_secrets.list_warnings() == []
-    monkeypatch.setattr(stray_secrets, "_PLAYBOOKS", tmp_path)
-    (tmp_path / "secrets").mkdir()
-    (tmp_path / "secrets" / "alice").write_text(PASSWORD)
-    (warning,) = stray_secrets.list_warnings()
-    assert warning.startswith("secrets/alice: ")
-    assert "If a file already exists there, keep it" in warning
-    assert PASSWORD not in warning
+def test_a_password_in_the_collection_encrypts_no_export(station: Station, monkeypatch: pytest.MonkeyPatch) -> None:
+    playbooks = station.folder / "playbooks"
+    playbooks.mkdir()
+    monkeypatch.setattr(stray_secrets, "_PLAYBOOKS", playbooks)
+    (playbooks / "alice").write_text(f"{PASSWORD} salt=abc\n")
+    with pytest.raises(errors.WrongPassphrase, match=r"playbooks/alice, which an upgrade deletes") as caught:
+        station.export(station.item(password=PASSWORD))
+    assert PASSWORD not in str(caught.value)
+
+    (playbooks / "alice").rename(station.folder / "alice")
+    assert station.export(station.item(password=PASSWORD))["changed"]
 
 
 def test_a_card_with_one_certificate_for_each_key_names_the_others(tmp_path: Path) -> None:
