@@ -313,7 +313,7 @@ class RestoredNotWrappable(Refusal):
 
 
 class PostQuantumLayerRefused(Refusal):
-    """Shares of an ML-KEM key would be stored or sent without the post-quantum layer."""
+    """Shares or the password of an ML-KEM key would be stored or sent without the post-quantum layer."""
 
 
 class PolicyRefused(Refusal):

@@ -18,11 +18,20 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from ..._base.algorithms import is_kem
-from ..._base.errors import FileError, KeyExists, KeyNotFound, KeyUnreadable, OptionError, WrongPassphrase
+from ..._base.errors import (
+    FileError,
+    KeyExists,
+    KeyNotFound,
+    KeyUnreadable,
+    OptionError,
+    PostQuantumLayerRefused,
+    WrongPassphrase,
+)
 from ..._base.export_history import ExportVersion
 from ..._base.formats import canonical
 from ..._base.fs import safe_files
 from ..._base.fs.safe_files import ExistingFile
+from ..._base.messages import Message
 from ..._base.remedy_rows import offer
 from ..._pki.keys import der, pem
 from ..._pki.keys import file as key_file
@@ -78,9 +87,11 @@ def build_plan(spec: ExportSpec, sources: Sequence[SourceKey], history: tuple[Ex
 
     Raises:
         KeyExists, KeyNotFound, WrongPassphrase, KeyUnreadable, FileError: The export is impossible without a loss.
+        PostQuantumLayerRefused: The password would protect an ML-KEM key only classically.
     """
+    _require_post_quantum_password(spec, sources)
     facts = describe_export(spec, sources)
-    warnings = _warn_of_missing_certificates(spec, sources) + _warn_of_ml_kem_limits(spec, sources)
+    warnings = _warn_of_missing_certificates(spec, sources) + _warn_of_ml_kem_profile(spec, sources)
     planned = Plan(spec, sources, "created", facts, history=history, warnings=warnings)
     if spec.format == "token":
         return replace(planned, **tokens.plan(spec, sources[0], history))
@@ -156,23 +167,31 @@ def _warn_of_missing_certificates(spec: ExportSpec, sources: Sequence[SourceKey]
     return tuple(warnings)
 
 
-def _warn_of_ml_kem_limits(spec: ExportSpec, sources: Sequence[SourceKey]) -> tuple[str, ...]:
-    """Return warnings if an ML-KEM key is exported for programs that may not know it, or with weaker protection."""
-    if not any(source.facts and is_kem(source.facts.algorithm) for source in sources):
+def _has_ml_kem_key(sources: Sequence[SourceKey]) -> bool:
+    return any(source.facts and is_kem(source.facts.algorithm) for source in sources)
+
+
+def _warn_of_ml_kem_profile(spec: ExportSpec, sources: Sequence[SourceKey]) -> tuple[str, ...]:
+    """Return a warning if an ML-KEM key is exported for programs that may not know it."""
+    if spec.profile.name == "modern" or not _has_ml_kem_key(sources):
         return ()
-    warnings = []
-    if spec.profile.name != "modern":
-        warnings.append(
-            f"{spec.dest}: it has an ML-KEM key, which programs that need profile: {spec.profile.name} may be unable "
-            "to import; export their keys to a separate file"
-        )
+    return (
+        f"{spec.dest}: it has an ML-KEM key, which programs that need profile: {spec.profile.name} may be unable "
+        "to import; export their keys to a separate file",
+    )
+
+
+def _require_post_quantum_password(spec: ExportSpec, sources: Sequence[SourceKey]) -> None:
+    """Raise PostQuantumLayerRefused if the password of an ML-KEM key would be encrypted only classically."""
     password_to = spec.item["password_to"]
-    if password_to and not password_to["post_quantum_certificate"]:
-        warnings.append(
-            f"{spec.dest}: it has an ML-KEM key, but its password is encrypted only with RSA or ECDH, which a quantum "
-            "computer could break; give password_to.post_quantum_certificate with vault: true, or give password"
+    if password_to and not password_to["post_quantum_certificate"] and _has_ml_kem_key(sources):
+        message = Message(
+            "export-password-without-layer",
+            f"{spec.dest}: it has an ML-KEM key, but its password would be encrypted only with RSA or ECDH, which a "
+            "quantum computer could break",
+            offer("Give password_to.post_quantum_certificate with vault: true, or give password", "correct"),
         )
-    return tuple(warnings)
+        raise PostQuantumLayerRefused(message.format())
 
 
 def _plan_delivered(planned: Plan, removed_sources: Sequence[SourceKey]) -> Plan:

@@ -48,4 +48,11 @@ ENTRIES: tuple[Entry, ...] = (
         "Owners in an import differ only in case, and would count as several people",
         "Give each owner one spelling in the list",
     ),
+    Entry(
+        "export-password-without-layer",
+        Kind.REFUSAL,
+        "The password of an exported ML-KEM key would be encrypted only with RSA or ECDH",
+        "Give `password_to.post_quantum_certificate`, or `password`",
+        is_acceptable=False,
+    ),
 )

@@ -25,6 +25,7 @@ from plays import story
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
     KeyUnreadable,
     OptionError,
+    PostQuantumLayerRefused,
     SigningOnlyTypeRefused,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.pkcs12 import export_profiles, pkcs12_keys
@@ -114,18 +115,20 @@ def test_one_file_holds_all_generations(
     assert (tmp_path / "a").read_bytes() == b"content"
 
 
-@pytest.mark.parametrize("has_layer", [False, True])
-def test_a_password_without_the_layer_causes_a_warning(
-    scene: story.Scene, host: story.Machine, mail: CertifiedKey, tmp_path: Path, has_layer: bool
+def test_a_password_without_the_layer_is_refused(
+    scene: story.Scene, host: story.Machine, mail: CertifiedKey, tmp_path: Path
 ) -> None:
     scene.archive(host)
     certificates = scene.agents[0].option()
     password_to = {"certificate": certificates["encryption_certificate"], "vault": True}
-    if has_layer:
-        password_to["post_quantum_certificate"] = certificates["post_quantum_certificate"]
     export = build_export(tmp_path / "a.p12", mail, password=None, password_to=password_to)
-    result = host.run("key_export", key_owner=host.name, exports=[export])
-    assert ("only with RSA or ECDH" in str(result["warnings"])) != has_layer
+    with pytest.raises(PostQuantumLayerRefused, match="only with RSA or ECDH"):
+        host.run("key_export", key_owner=host.name, exports=[export])
+    assert not (tmp_path / "a.p12").exists()
+
+    password_to["post_quantum_certificate"] = certificates["post_quantum_certificate"]
+    export = build_export(tmp_path / "a.p12", mail, password=None, password_to=password_to)
+    assert host.run("key_export", key_owner=host.name, exports=[export])["changed"]
 
 
 def test_an_ml_dsa_key_is_not_exported(host: story.Machine, ca: CertifiedKey, tmp_path: Path) -> None:
