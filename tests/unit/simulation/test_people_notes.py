@@ -58,12 +58,17 @@ def test_noted_certificate_neither_enters_the_address_book_nor_removes_one(staff
 
 
 @pytest.mark.system
-def test_without_receipt_and_known_ca_a_certificate_is_added_with_a_warning(staff_site, monkeypatch):
+def test_without_receipt_and_known_ca_a_certificate_is_left_out(staff_site, monkeypatch):
     staff_site.supply()
     staff_site.staff.station.install()
+    collect = ca_certificates.collect
     monkeypatch.setattr(ca_certificates, "collect", lambda _run: [])
 
-    assert "added to the address book unverified" in staff_site.run().screen
+    assert "not added to the address book" in staff_site.run().screen
+    assert not read_book(staff_site)
+
+    monkeypatch.setattr(ca_certificates, "collect", collect)
+    assert staff_site.run().succeeded
     assert len(read_book(staff_site)) == 2
 
 

@@ -105,22 +105,19 @@ def read(package: Package, directory: str, state_dir: str) -> tuple[list[Checked
     warnings += _warn_of_missing_certificates(checked_keys)
 
     vouched = {*root_paths.list_vouched_cas(authentic, others), *(facts.der for facts in replies)}
-    warnings += _warn_of_unvouched_cas(checked_keys, vouched, are_left_out=bool(authentic))
-    if authentic:
-        checked_keys = [_restrict_chain(checked, vouched) for checked in checked_keys]
-    return checked_keys, warnings
+    warnings += _warn_of_unvouched_cas(checked_keys, vouched)
+    return [_restrict_chain(checked, vouched) for checked in checked_keys], warnings
 
 
 def _restrict_chain(key: CheckedKey, vouched: set[bytes]) -> CheckedKey:
     return replace(key, chain=tuple(ca for ca in key.chain if ca in vouched))
 
 
-def _warn_of_unvouched_cas(keys: Sequence[CheckedKey], vouched: set[bytes], are_left_out: bool) -> list[str]:
+def _warn_of_unvouched_cas(keys: Sequence[CheckedKey], vouched: set[bytes]) -> list[str]:
     """Return a warning for each certificate in the chains that only the vault has supplied."""
-    outcome = "leaves out the" if are_left_out else "has the unverified"
     cas = dict.fromkeys(itertools.chain.from_iterable(key.chain for key in keys))
     return [
-        f"the file {outcome} CA certificate {key_certificates.describe_certificate(ca)}, for which no issuer or "
+        f"the file leaves out the CA certificate {key_certificates.describe_certificate(ca)}, for which no issuer or "
         "trusted root vouches. If you trust it, list its root in keyops_trusted_roots for later files"
         for ca in cas
         if ca not in vouched

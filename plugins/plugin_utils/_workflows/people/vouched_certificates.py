@@ -5,7 +5,7 @@
 """Read the certificates that unsigned notes propose for the address book, and keep those with other evidence.
 
 The station's receipt for that person suffices. Without one, a certificate needs an address of the person's row, and a
-signature under an issuer's CA or a trusted root. If no such CA is known, the address suffices, with a warning.
+signature under an issuer's CA or a trusted root.
 """
 
 from __future__ import annotations
@@ -35,10 +35,6 @@ _NOT_VOUCHED = (
     "trust its CA, list its root in keyops_trusted_roots; otherwise name the person in keyops_people_resend"
 )
 _FORMER_STAYS = "The former certificate stays published, so colleagues still use it"
-_NOT_VERIFIED = (
-    "added to the address book unverified, because the station has no receipt, and no CA is known. To verify later "
-    "certificates, list their root in keyops_trusted_roots"
-)
 
 
 @dataclass(frozen=True)
@@ -100,13 +96,8 @@ def _read_from_vault(run: PeopleRun, candidates: Mapping[str, Candidate]) -> dic
 
 
 def _select_issued(run: PeopleRun, certificates: Mapping[str, Certificate]) -> list[str]:
-    """Return the names of the certificates under a known CA; all of them if there is nothing to verify against."""
+    """Return the names of the certificates under a known CA."""
     authentic = [pem.read_single_block(text, pem.CERTIFICATE) for text in ca_certificates.collect(run)]
-    # A run that cannot deliver may have failed to read its issuers.
-    if not authentic and run.wanted.can_deliver and not run.settings.trusted_roots:
-        _warn(run, list(certificates), _NOT_VERIFIED)
-        return list(certificates)
-
     chains = delivered_certificates.find(run.vault, {certificate.key_id for certificate in certificates.values()})
     noted = [pem.read_single_block(text, pem.CERTIFICATE) for text in itertools.chain.from_iterable(chains.values())]
     cas = root_paths.list_vouched_cas(authentic, noted)

@@ -102,11 +102,11 @@ def test_a_history_has_every_certificate_and_names_what_is_missing(station):
     twice["more_certificates"] = [station.certify(load(twice), "key_agreement") for _copy in range(2)] + [station.ca]
     chainless["more_certificates"] = [station.certify(load(chainless), "key_agreement")]
 
-    lacks_certificate, unverified = station.deliver(package)["warnings"]  # the first key brings the second one's CA
-    assert "has the unverified CA certificate CN=CA" in unverified
+    lacks_certificate, left_out = station.deliver(package)["warnings"]  # the first key brings the second one's CA
+    assert "leaves out the CA certificate CN=CA" in left_out
     assert f"no certificate of key {bare['key_id'][:16]}" in lacks_certificate
     key_ids, certificate_count = read_pkcs12(station.file("a"), station.read_password("a"))
-    assert (len(key_ids), certificate_count) == (3, 4)
+    assert (len(key_ids), certificate_count) == (3, 3)
 
 
 def test_a_recovered_key_gets_only_the_vaults_encryption_certificates_which_confirm_its_usage(station):
