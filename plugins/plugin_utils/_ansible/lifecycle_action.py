@@ -62,7 +62,7 @@ from ...module_utils._base.fs import extended_attributes
 from ...module_utils._lifecycle.key_access.key_files import read_private_key
 from ...module_utils._module import compute_result_digest
 from ...module_utils._protocol.common import ArgumentSpec, TaskResult
-from .._items import unknown_names
+from .._items import typed_values, unknown_names
 from .._items.declarations import Declaration
 from .._state.vault.contract import Vault
 from .._state.vault.named import rename_option_in_errors
@@ -352,6 +352,7 @@ class LifecycleAction(ModuleRunner):
         The vaults are registered with ``open_vaults``, which closes them.
         """
         params = self._validate_options()
+        typed_values.refuse_numeric_owner(params.get("key_owner"), self._variables)
         vault_options = {name: params.pop(name, None) for name in option_specs.list_vault_options(self.argument_spec)}
         signing_key = _load_log_signing_key(vault_options)
         host = self._get_target_host()

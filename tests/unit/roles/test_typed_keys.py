@@ -50,12 +50,12 @@ def test_what_is_meant_is_made_and_archived(tmp_path: Path) -> None:
         "spare": {"usage": "key_agreement", "algorithm": "P-256", "archive": "no"},
     }
     keys = [{"key": f"{tmp_path}/{name}.key", **item} for name, item in typed.items()]
-    status, output = provision(tmp_path, keyops_keys=keys, keyops_key_owner=750)
+    status, output = provision(tmp_path, keyops_keys=keys, keyops_key_owner="750")
     assert status == 0, output
     assert all((tmp_path / f"{name}.key").exists() for name in typed)
     records = inspect_vault(tmp_path / "vault" / "vault.db").records()
     assert {Path(record["place"]).stem for record in records} == {"mail", "files"}
-    assert {record["key_owner"] for record in records} == {"750"} and "is read as '750'" in output
+    assert {record["key_owner"] for record in records} == {"750"}
 
 
 def test_a_usage_that_may_be_two_is_an_error_before_any_key_is_made(tmp_path: Path) -> None:

@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import typed
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import typed, typed_values
 
 PACKAGE = "ansible_collections.keyops.lifecycle.plugins.action."
 ACTIONS = sorted(path.stem for path in (Path(__file__).parents[5] / "plugins" / "action").glob("*.py"))
@@ -56,6 +56,13 @@ def test_a_value_of_another_type_is_an_error_that_names_the_option(module: str) 
         with pytest.raises(OptionError, match=f"^{name}: "):
             validated(module, give(spec, place, value))
             pytest.fail(f"{place} took {value!r}")
+
+
+def test_an_owner_that_a_template_has_converted_from_a_number_is_refused() -> None:
+    with pytest.raises(OptionError, match=r"keyops_key_owner: it has no quotes.*like '83'"):
+        typed_values.refuse_numeric_owner("83", {"keyops_key_owner": 83})
+    typed_values.refuse_numeric_owner("83", {"keyops_key_owner": "83"})
+    typed_values.refuse_numeric_owner("alice", {"keyops_key_owner": 83})
 
 
 def test_yes_is_no_minimum_threshold() -> None:
