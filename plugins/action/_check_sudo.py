@@ -6,6 +6,7 @@
 
 from __future__ import annotations
 
+from ..module_utils._base import messages
 from ..module_utils._base.errors import HostError
 from ..module_utils._protocol._check_sudo import Options
 from ..module_utils._protocol.common import TaskResult
@@ -22,11 +23,12 @@ class ActionModule(LifecycleAction):
     declared_guards = guards.Guards(destroys=(), policy=())
     _requires_connection = False
 
-    @staticmethod
-    def process(task: ControllerTask[Options]) -> TaskResult:
-        """Return the warnings, or raise HostError."""
+    def _run_entry_file(self, task: ControllerTask[Options]) -> TaskResult:
+        """Report an input log, and return the warnings, or raise HostError."""
         refusal = sudo_settings.explain_failure(task.params) or missing_results.explain(task.params)
         if refusal:
             raise HostError(refusal)
+        if input_log := sudo_settings.find_input_log(task.params["stdout"], self._variables):
+            messages.report(input_log)
         warnings = sudo_settings.list_warnings(task.params["stdout"])
         return {"changed": False, "warnings": [f"{task.host}: {text}" for text in warnings]}

@@ -13,7 +13,7 @@ short_description: "Private: Check a host's settings of sudo"
 version_added: 1.4.0
 description:
   - Only the collection's roles and playbooks use this module. Its options and return values may change in any release.
-  - It fails if sudo has refused a module or the host's Python does not start, and warns if sudo would log secrets.
+  - It fails if sudo has refused a module or the host's Python does not start, and reports if sudo logs its input.
 options:
   stdout:
     description: The output of C(sudo -l).

@@ -9,12 +9,19 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping, Sequence
 
+from ...module_utils._base.messages import Message
+from ...module_utils._base.remedy_rows import offer
+from . import written_values
+
 _ACCOUNT = re.compile(r"^User ([\w.@-]{1,64}) may run", re.MULTILINE | re.ASCII)
 _ACCOUNT_DEFAULTS = re.compile(r"^Matching Defaults entries .*\n((?: .*\n)+)", re.MULTILINE)
 _ROOT_DEFAULTS = re.compile(r"Defaults>(?:root|ALL)\b(.*?)(?=Defaults|$)", re.MULTILINE)
 #: The tags of a rule that allows every command, as Ansible needs.
 _RULE_TAGS = re.compile(r"^ +\(.*?\)(.*) ALL$", re.MULTILINE)
 _ANY_ACCOUNT = "ACCOUNT"
+_HOST_SECRET = re.compile(r"(\w+_)?(passphrase|password|pin)")
+#: The variables whose secrets stay on the controller.
+_VAULT_VARIABLES = ("keyops_vault", "keyops_officer_vault", "keyops_destroyer_vault")
 
 
 def explain_failure(result: Mapping[str, object]) -> str | None:
@@ -26,25 +33,56 @@ def explain_failure(result: Mapping[str, object]) -> str | None:
 
 
 def list_warnings(listing: str) -> list[str]:
-    """Return the warnings about the output of ``sudo -l`` in the C locale. Of that, they repeat only the account."""
-    match = _ACCOUNT.search(listing)
-    account = match[1] if match else _ANY_ACCOUNT
-    defaults = [*_ROOT_DEFAULTS.findall(listing), *_ACCOUNT_DEFAULTS.findall(listing)]
-    settings = re.split(r"[\s,]+", " ".join(defaults))
+    """Return a warning if the output of ``sudo -l`` has ``requiretty``."""
+    if _find_enabled(_read_settings(listing), "requiretty"):
+        return [_explain_requiretty(_read_account(listing))]
+    return []
 
-    warnings = []
-    if _find_enabled(settings, "requiretty"):
-        warnings.append(_explain_requiretty(account))
 
+def find_input_log(listing: str, variables: Mapping[str, object]) -> Message | None:
+    """Return a message if the output of ``sudo -l`` shows that sudo records its input."""
+    account = _read_account(listing)
     rules = _RULE_TAGS.findall(listing)
     tags = rules[-1].split() if rules else []  # the last rule applies, and its tags override the defaults
-    input_log = _find_enabled(settings, "log_input", "log_stdin")
-    exposure = "sudo's input log records every PIN and passphrase that this collection sends to the host."
+    input_log = _find_enabled(_read_settings(listing), "log_input", "log_stdin")
     if "LOG_INPUT:" in tags:
-        warnings.append(f"{exposure} Replace LOG_INPUT with NOLOG_INPUT in the sudoers rule for {account}.")
+        remedy = f"Replace LOG_INPUT with NOLOG_INPUT in the sudoers rule for {account}."
     elif input_log and "NOLOG_INPUT:" not in tags:
-        warnings.append(f"{exposure} {_describe_exemption(account, input_log)}")
-    return warnings
+        remedy = _describe_exemption(account, input_log)
+    else:
+        return None
+
+    if _has_secrets(variables):
+        cause = "sudo's input log records every PIN and passphrase that this collection sends to the host"
+        return Message("sudo-logs-secrets", cause, offer(remedy, "correct"))
+    return Message("sudo-logs-input", "sudo's input log would record any PIN or passphrase for this host", remedy)
+
+
+def _has_secrets(variables: Mapping[str, object]) -> bool:
+    """Return whether a host's variables set a PIN or passphrase, or name a role that may. Nothing is evaluated."""
+    if any(name.startswith("keyops_keys__") and isinstance(value, Mapping) for name, value in variables.items()):
+        return True
+    found = []
+
+    def note(option: str) -> bool:
+        if _HOST_SECRET.fullmatch(str(option)):
+            found.append(option)
+        return option == "vault"
+
+    names = [name for name in variables if name.startswith("keyops_") and name not in _VAULT_VARIABLES]
+    written_values.trace({name: variables[name] for name in names}, variables, note)
+    return bool(found)
+
+
+def _read_account(listing: str) -> str:
+    """Return the account's name. It is the only part of the output, which is in the C locale, that messages repeat."""
+    match = _ACCOUNT.search(listing)
+    return match[1] if match else _ANY_ACCOUNT
+
+
+def _read_settings(listing: str) -> list[str]:
+    defaults = [*_ROOT_DEFAULTS.findall(listing), *_ACCOUNT_DEFAULTS.findall(listing)]
+    return re.split(r"[\s,]+", " ".join(defaults))
 
 
 def _find_enabled(settings: Sequence[str], *names: str) -> str | None:

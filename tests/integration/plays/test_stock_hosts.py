@@ -56,18 +56,19 @@ def take_input_log(fleet: WebFleet) -> str:
 
 def test_the_line_that_prepare_prints_keeps_passphrases_out_of_the_input_log(fleet: WebFleet) -> None:
     add_to_sudoers(fleet, "Defaults log_input")
-    output = play(fleet, "prepare")
+    output = " ".join(fleet.play("keyops.lifecycle.prepare", code=2).split())
     assert "'Defaults:ops !log_input'" in output
     assert "pycryptodomex is not installed" in output
     play(fleet, "provision")
     assert PASSPHRASE in take_input_log(fleet)
 
     add_to_sudoers(fleet, "Defaults:ops !log_input")
+    play(fleet, "prepare")
     play(fleet, "provision")
     assert PASSPHRASE not in take_input_log(fleet)
 
 
-def test_the_warning_agrees_with_what_sudo_records(fleet: WebFleet) -> None:
+def test_the_message_agrees_with_what_sudo_records(fleet: WebFleet) -> None:
     for line, is_recorded in [
         ("Defaults log_output", False),
         ("Defaults>root log_input", True),
@@ -83,7 +84,7 @@ def test_the_warning_agrees_with_what_sudo_records(fleet: WebFleet) -> None:
         command = f"echo {PASSPHRASE} | sudo sh -c 'cat >/dev/null; sudo -l -U ops | cat'"
         listing = fleet.run("ssh", "-F", fleet.files / "ssh_config", "host1", command)
         assert (PASSPHRASE in take_input_log(fleet)) == is_recorded, line
-        assert bool(sudo_settings.list_warnings(listing)) == is_recorded, listing
+        assert bool(sudo_settings.find_input_log(listing, {})) == is_recorded, listing
 
 
 def test_the_summary_names_requiretty(fleet: WebFleet) -> None:

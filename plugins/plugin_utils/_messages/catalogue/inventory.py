@@ -30,4 +30,16 @@ ENTRIES: tuple[Entry, ...] = (
         "Move the file into your project, and give the lookup that absolute path",
         is_acceptable=False,
     ),
+    Entry(
+        "sudo-logs-secrets",
+        Kind.PROBLEM,
+        "sudo's input log records the PINs and passphrases that a host receives",
+        "Exempt Ansible's account in sudoers. If earlier runs were logged, change those secrets",
+    ),
+    Entry(
+        "sudo-logs-input",
+        Kind.ADVICE,
+        "sudo logs its input on a host whose variables have no PIN or passphrase",
+        "Exempt Ansible's account in sudoers before you add one",
+    ),
 )
