@@ -30,6 +30,7 @@ action_groups:
     - _validate_inventory
     - _check_duty
     - _create_vault
+    - _testing_proofs
     - _check_job
     - _require_reachable
     - _fail
@@ -91,6 +92,7 @@ action_groups:
   vault:
     - _check_duty
     - _create_vault
+    - _testing_proofs
     - _run_errand
     - _people_keys
     - hsm_token

@@ -60,7 +60,7 @@ def run(task: ControllerTask[protocol.Options, Vault | None]) -> TaskResult:
     for key in planned:
         warnings += key.warnings
     warnings += kept_predecessors.keep_unrecoverable(
-        task.vault, task.params["recovery_groups"], task.read_inventory_groups, planned
+        task.vault, task.params["recovery_groups"], task.read_inventory_groups, planned, criteria.compromised
     )
     warnings += acme_warnings
 

@@ -360,7 +360,7 @@ def _record_findings(task: _Task, state: RotationState) -> None:
             if settled_key.row["key_id"]:
                 hsm_sharers.join(state.host, settled_key.inspected.item)
     state.warnings += kept_predecessors.keep_unrecoverable(
-        task.vault, task.params["recovery_groups"], task.read_inventory_groups, planned
+        task.vault, task.params["recovery_groups"], task.read_inventory_groups, planned, state.criteria.compromised
     )
     progress.results = [key.build_result_row() for key in planned]
     progress.unrecorded = _list_unrecorded(planned, task.expected or {})

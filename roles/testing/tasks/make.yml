@@ -34,3 +34,8 @@
         wrapping_request: "{{ keyops_testing_dir }}/{{ item }}-wrapping.csr"
         wrapping_certificate: "{{ keyops_testing_dir }}/{{ item }}-wrapping.pem"
       loop: [agent-1, agent-2]
+
+    - name: Prove their keys, so that the role under test can remove archived keys
+      keyops.lifecycle._testing_proofs:
+        vault: "{{ __keyops_testing_vault }}"
+        agents: ["{{ keyops_testing_dir }}/agent-1", "{{ keyops_testing_dir }}/agent-2"]

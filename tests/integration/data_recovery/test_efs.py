@@ -152,6 +152,7 @@ def _case(tmp_path_factory: pytest.TempPathFactory) -> Case:
     for name in ("anna-2023", "anna-2025"):
         case.secrets += key_numbers.secrets_of(name, key_numbers.load((keys / f"{name}.key").read_bytes(), None))
     archive(scene, host, keys)
+    scene.prove_once()
     host.run("private_key", keys=[{"key": str(keys / f"{name}.key"), "state": "absent"} for name in OWNERS])
     case.key_files = [path.name for path in keys.glob("*.key")]
 

@@ -317,6 +317,7 @@ def test_the_playbook_retires_a_host(fleet):
     web1.provision(*items)
     web1.rotate(items[1])
     web1.archive(items)
+    fleet.scene.prove_once()
     unarchived = {"key": f"{web1.host.folder}/disk.key", "usage": "key_agreement", "archive": False}
     web1.host.run("private_key", keys=[{"key": unarchived["key"], "usage": "key_agreement"}])
     web1.plant("ssh")

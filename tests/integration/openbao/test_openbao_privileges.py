@@ -37,6 +37,7 @@ approvals/r/k/OWN/      -        RML      CRML  RML     RML       CRML
 approvals/r/k/OTHER/    -        RML      RML   RML     RML       CRML
 approvals/handover/k/OWN/    -   RML      CRML  RML     RMLD      CRML
 approvals/replacement/k/OTHER/ - RML      RML   RML     RMLD      CRML
+approvals/proof/OWN/OWN/     RML RML      CRML  RML     RML       CRML
 events/                 CRML     CRML     CRML  CRML    CRML      CRML
 signing/                CRML     -        RM    CRML    -         CRML
 freezes/k/              CRML     RM       RM    CRML    RM        CRML

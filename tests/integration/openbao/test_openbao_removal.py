@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The duty archiver cannot read proofs, and still learns from a real server which agents are absent."""
+"""The duty archiver learns from a real server which agents have proven their keys, and which are absent."""
 
 from __future__ import annotations
 
@@ -35,6 +35,10 @@ def test_an_archiver_removes_a_key_only_while_its_agents_are_present(tmp_path: P
             anna.prove(site.firm.path, vault=server.log_in("anna"), **options)
 
         site.provision(vault=archiver)
+        prove()
+        with pytest.raises(NotArchivedRefused, match="no proof from ben"):
+            site.remove_alone(vault=archiver)
+        site.firm.people["ben"].prove(site.firm.path, vault=server.log_in("ben"))
         assert site.remove_alone(vault=archiver, check_mode=True)["changed"]
 
         site.firm.lost = {"anna"}

@@ -16,6 +16,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import pytest
+from agents import first_proofs
 from faults.outside import key_id
 from issuers import authorities
 from plays import story
@@ -279,6 +280,7 @@ def _renew(fleet: Fleet) -> None:
 def _retire_host(fleet: Fleet) -> None:
     certificates = fleet.copy_certificates("retired")
 
+    first_proofs.add(fleet.vault, [agent.folder for agent in fleet.agents])
     fleet.run("retire_host", *_HOST)
 
     assert list(fleet.project.keys.rglob("*.key")) == []

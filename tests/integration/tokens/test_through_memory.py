@@ -137,6 +137,7 @@ def test_key_is_archived_certified_and_recovered(fleet):
     fleet.succeed("audit")
     fleet.assert_recoverable()
     fleet.assert_settled()
+    fleet.world.prove_once()
     fleet.succeed("retire_host", keyops_host="host1", keyops_reason="a test")
     assert not fleet.read_keys()
 

@@ -14,6 +14,7 @@ from pathlib import Path
 
 from plays import story
 
+from agents import first_proofs
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
     FormatError,
     ObjectNotFound,
@@ -82,6 +83,10 @@ class Company:
     def groups(self) -> list[dict]:
         """Return all recovery groups (agents and thresholds) as the module option ``recovery_groups``."""
         return [self.group(name) for name in self.members]
+
+    def prove_once(self) -> None:
+        """Give each agent who is not lost an old proof, without which no archived key is removed from its host."""
+        first_proofs.add(self.path, [self.people[name].folder for name in self.list_present()])
 
     def list_present(self, *groups: str) -> list[str]:
         """Return the recovery agents not reported as lost, of the named recovery groups or by default of all."""

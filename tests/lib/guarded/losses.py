@@ -18,6 +18,7 @@ from guarded.bench import Attempt, Bench
 
 def _remove_key(bench: Bench) -> Attempt:
     bench.firm.archive("mail1")
+    bench.firm.prove_once()
     options = {"keys": [bench.declare(state="absent")], "recovery_groups": bench.firm.groups()}
     return Attempt(options, lambda: not bench.key.exists())
 
@@ -30,6 +31,7 @@ def _remove_declared_key(bench: Bench) -> Attempt:
 
 def _end_retention(bench: Bench) -> Attempt:
     key_id = bench.firm.archive("mail1")
+    bench.firm.prove_once()
     options = {"keys": [bench.declare()], **bench.archiving}
     bench.succeed("rotated_keys", key_ids=[key_id], **options)
     (old,) = bench.host.folder.glob("mail.key.*")
@@ -112,6 +114,7 @@ def _write_deposit(bench: Bench) -> Attempt:
 
 def _retire_host(bench: Bench) -> Attempt:
     bench.firm.archive("mail1")
+    bench.firm.prove_once()
     options = {"host": "mail1", "reason": "scrapped", "record": True, "recovery_groups": bench.firm.groups()}
     return Attempt(options, bench.watch_vault("freezes/"))
 

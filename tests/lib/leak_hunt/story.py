@@ -18,6 +18,7 @@ import time
 from collections import defaultdict
 from pathlib import Path
 
+from agents import first_proofs
 from Cryptodome.Protocol.SecretSharing import Shamir
 from leak_hunt import age_identities, disk_keys, key_numbers, post_quantum
 from leak_hunt.needles import Secret
@@ -168,6 +169,8 @@ def play(world: World) -> None:
     world.play("keyops.lifecycle.recover", *wanted, "--check", "--diff")
     world.play("keyops.lifecycle.recover", *wanted, "--diff", pipelining=True, debug=True)
     look_at_keys(world)
+    for agent in AGENTS[:2]:
+        first_proofs.add(world.vault, [world.base / "agents" / agent], world.get_passphrase(agent))
     world.play("retire", "--diff", debug=True)
     look_at_keys(world)
 

@@ -50,6 +50,7 @@ class CountedFleet(NewFleet):
         self.root = self.declare("ca", "root", "ca", "self_signed")
         scene = create_scene(directory, agents=2)
         self.vault_path = scene.vault_path
+        self.prove_once = scene.prove_once
         self.shared = {
             "keyops_vault": {"backend": "sqlite", "path": str(scene.vault_path), "create": True},
             "keyops_recovery_groups": scene.groups(),

@@ -18,6 +18,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
+from agents import first_proofs
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from cryptography.hazmat.primitives import serialization
 from faults.outside import build_openssl_environment
@@ -483,6 +484,10 @@ class Scene:
         item = {"key": str(host.folder / name), **item_options}
         options = {"key_owner": host.name, "recovery_groups": self.groups(), **options}
         return host.run("key_archive", keys=[item], **options)
+
+    def prove_once(self) -> None:
+        """Give each agent an old proof, without which no archived key is removed from its host."""
+        first_proofs.add(self.vault_path, [agent.folder for agent in self.agents])
 
     def requester(self, host: Machine) -> dict:
         """Return the options for signing a recovery request on a host, and create the signing key if it is missing."""

@@ -125,6 +125,7 @@ class Estate:
 
     def retire(self, *items: dict) -> None:
         """Delete the old keys that a rotation of these keys has replaced, without a retention period."""
+        self.scene.prove_once()
         rows = self.plan(*items, keep="0d")
         self.host.run("private_key", keys=retired_keys(rows, items))
 

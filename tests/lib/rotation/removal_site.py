@@ -169,12 +169,21 @@ class Site:
     def provision(self, **options: object) -> dict:
         """Generate and archive the inventory's keys as the role provision does, and return the module's result."""
         lists = {"generate": key_options(self.keys, "private_key"), "archive": key_options(self.keys, "key_archive")}
-        return self.host.run("provisioned_keys", predecessors=True, **lists, **self._archiving(), **options)
+        result = self.host.run("provisioned_keys", predecessors=True, **lists, **self._archiving(), **options)
+        self.prove_once()
+        return result
 
     def archive(self, **options: object) -> dict:
         """Archive the inventory's keys as the role archive does, and return the module's result."""
         keys = key_options(self.keys, "key_archive")
-        return self.host.run("key_archive", keys=keys, predecessors=True, **self._archiving(), **options)
+        result = self.host.run("key_archive", keys=keys, predecessors=True, **self._archiving(), **options)
+        self.prove_once()
+        return result
+
+    def prove_once(self) -> None:
+        """Give each current agent an old proof, if the SQLite vault exists."""
+        if self.firm.path.exists():
+            self.firm.prove_once()
 
     def rotate(self, key_id: str, **changed: object) -> str:
         """Rotate one key as the role rotate does, and return the new key's ID; ``changed`` overrides its options."""

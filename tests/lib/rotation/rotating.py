@@ -71,6 +71,7 @@ class RotationHost:
             if "request" in item:
                 self.certify(item["request"]["path"], item["certificate"])
         self._archive(self.items())
+        self.scene.prove_once()
         for name in KEYS:
             path = self.host.folder / f"{name}.key"
             self.made[name] = (path.read_bytes(), key_id(path))

@@ -46,6 +46,8 @@ class Application:
         return path
 
     def run(self, playbook: str, succeeds: bool = True, check_mode: bool = False, **variables: object) -> Outcome:
+        if playbook == "retire_host":
+            self.simulation.world.prove_once()
         site = self.simulation.world.build_site()
         site.hosts["host1"]["keyops_keys"] = [self.item, *self.other_items]
         outcome = playbooks.play(site, Run(playbook, variables, check_mode=check_mode))

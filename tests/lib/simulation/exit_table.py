@@ -77,6 +77,8 @@ class Table:
         self._playbook = playbook
         self._world = world
         self._backup = backup
+        if playbook == "retire_host":
+            world.prove_once()
         shutil.copytree(world.directory, backup, symlinks=True)
 
     def check(self, steps: list[Step], error: str | None) -> None:

@@ -65,6 +65,7 @@ class Simulation:
         unfinished: By subject, each procedure that an operator has begun and must repeat until it succeeds.
         last: The last real run.
         habit: Whether the operators preview or repeat every run that has no fault.
+        owes_first_proofs: Whether the agents will prove unasked after the next run that leaves an archived key.
     """
 
     def __init__(self, directory: Path, clock: Clock, play: faults.Play, trace: Callable[[str], None]) -> None:
@@ -77,6 +78,7 @@ class Simulation:
         self.unfinished: dict[str, Run] = {}
         self.last: Transition | None = None
         self.habit = Manner()
+        self.owes_first_proofs = True
         self.trace = trace
         self._play = play
         self._status_check = StatusCheck(self.world, self.ledger)
@@ -95,11 +97,19 @@ class Simulation:
             self.counts.update(repetition.check_repetition(self._run_once(run, None)))
 
         self.last = real
+        self._add_first_proofs()
         if real.is_success_of(run.playbook):
             self.unfinished = {subject: begun for subject, begun in self.unfinished.items() if begun != run}
         if real.is_success_of("retire_host") and not run.variables.get("keyops_rebuilt"):
             self.world.hosts = [host for host in self.world.hosts if host.name not in run.list_named_hosts()]
         return real.outcome
+
+    def _add_first_proofs(self) -> None:
+        """Let the first agents prove once, as soon as a key is archived. Later agents prove only by letter."""
+        if self.owes_first_proofs and self.list_archived_keys():
+            self.owes_first_proofs = False
+            self.world.prove_once()
+            self.state = self.ledger.observe()
 
     def settle(self) -> None:
         """Let a moment pass, in which services are configured and people encrypt to the installed certificates."""

@@ -8,6 +8,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
+from agents import first_proofs
+
 from simulation import pki, token_reader
 from simulation.application import Application
 from simulation.clock import Clock
@@ -173,6 +175,13 @@ class World:
     def build_environment(self) -> dict[str, str]:
         """Return the environment variables of the operators' shell."""
         return {"XDG_STATE_HOME": str(self.directory / "controllers" / self.controller)}
+
+    def prove_once(self, vault_path: Path | None = None) -> None:
+        """Give each member who has their keys an old proof, in the fleet's vault or another one, if that exists."""
+        vault_path = vault_path or self.vault_path
+        if vault_path.exists():
+            agents = [self.office.agents[name] for name in self.office.members]
+            first_proofs.add(vault_path, [agent.files.folder for agent in agents if agent.has_keys])
 
     def build_site(self) -> Site:
         """Return the current inventory, and which of its hosts answer."""

@@ -10,6 +10,7 @@ import os
 from pathlib import Path
 from unittest import mock
 
+from agents import first_proofs
 from simulation import pki, services
 from simulation.player import playbooks
 from simulation.player.runs import Outcome, Run
@@ -34,6 +35,9 @@ class ServerFleet:
         self.world.variables["keyops_vault"] = self.server.log_in(duty)
         if playbook in ("compromise", "retire_host"):
             variables["keyops_officer_vault"] = self.server.log_in("migrator")
+        if playbook == "retire_host" and not check_mode:
+            directories = [agent.files.folder for agent in self.world.office.list_current()]
+            first_proofs.add(self.server.log_in("migrator"), directories)
         with mock.patch.dict(os.environ, self.world.build_environment()):
             return playbooks.play(self.world.build_site(), Run(playbook, variables, check_mode=check_mode))
 

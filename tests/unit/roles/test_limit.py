@@ -138,6 +138,7 @@ def fleet(tmp_path: Path) -> Path:
     host = scene.machine("mail1")
     key_id = scene.generate(host)
     scene.archive(host)
+    scene.prove_once()
     (tmp_path / "key-id").write_text(key_id)
     scene.requester(host)
     hosts = {name: {"keyops_state_dir": str(scene.machine(name).folder / "state")} for name in ("mail1", "mail2")}

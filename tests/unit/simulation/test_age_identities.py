@@ -57,6 +57,8 @@ class Fleet:
         self.world.clock.advance(minutes=1)
         outcome = playbooks.play(self.world.build_site(), Run(playbook, variables, check_mode=check_mode))
         assert "AGE-SECRET-KEY" not in outcome.output
+        if outcome.succeeded and not check_mode:
+            self.world.prove_once()
         return outcome
 
     def run(self, playbook, **variables):

@@ -283,6 +283,7 @@ def compromise(fleet, hosts):
 
 def retire_host(fleet, hosts):
     provide(fleet, hosts)
+    fleet.prove_once()
     return Run("retire_host", {"keyops_host": hosts[-1], "keyops_reason": "a test"})
 
 
@@ -330,6 +331,7 @@ def test_retiring_hosts_that_left_the_inventory_has_linear_cost(tmp_path: Path) 
         provide(fleet, fleet.names)
         for host in fleet.names:
             del fleet.hosts[host]
+        fleet.prove_once()
         variables = {"keyops_host": fleet.names, "keyops_host_is_gone": True, "keyops_reason": "a test"}
         costs.append(measure(fleet, Run("retire_host", variables)))
         with SqliteVault(str(fleet.vault_path)) as vault:

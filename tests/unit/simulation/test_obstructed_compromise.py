@@ -220,6 +220,7 @@ def test_a_host_whose_search_reached_a_limit_is_not_called_unreachable(simulatio
     limited = {"keyops_audit_search": {"max_files": 1}}
 
     theft = report_theft(world, read_key_id(host.items["signing"]), **limited)
+    world.prove_once()
     retirement = play(world, "retire_host", keyops_host=host.name, keyops_reason="replaced", **limited)
 
     for outcome in (theft, retirement):

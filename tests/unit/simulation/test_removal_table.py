@@ -68,6 +68,7 @@ class HostWithKey:
             self.item["certificate"] = f"{self.host.keys_dir}/one.pem"
         self.host.declare("one", self.item)
         self.run("provision")
+        self.world.prove_once()
         (self.key_id,) = self.list_keys()
 
         if kind == "ca_by_certificate":

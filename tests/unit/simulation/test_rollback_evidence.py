@@ -106,6 +106,7 @@ def test_only_a_controller_with_earlier_heads_does_without_heads_that_it_cannot_
     assert os.path.exists(item["key"])
 
     jobs.kept_state = kept_state
+    jobs.world.prove_once()
     jobs.succeed("retire_host", **retirement)
     assert not os.path.exists(item["key"])
     jobs.restore()

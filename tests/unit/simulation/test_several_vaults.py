@@ -29,6 +29,9 @@ class Fleet:
         self.staging_vault = world.directory / "staging" / "vault.db"
 
     def play(self, playbook, limit=None, **variables):
+        if playbook == "retire_host":
+            self.world.prove_once()
+            self.world.prove_once(self.staging_vault)
         site = self.world.build_site()
         site.hosts[self.staging.name]["keyops_vault"] = {"path": str(self.staging_vault), "create": True}
         with mock.patch.dict(os.environ, self.world.build_environment()):

@@ -58,7 +58,10 @@ class Cluster:
         with mock.patch.dict(os.environ, self.world.build_environment()):
             if fault:
                 return fault.play(playbooks.play, self.world, run)
-            return playbooks.play(self.world.build_site(), run)
+            outcome = playbooks.play(self.world.build_site(), run)
+        if outcome.succeeded and not check_mode:
+            self.world.prove_once()
+        return outcome
 
     def run(self, playbook, limit=None, **variables):
         outcome = self.play(playbook, limit, **variables)

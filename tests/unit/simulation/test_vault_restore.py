@@ -66,6 +66,7 @@ def test_a_retired_host_stays_retired_and_has_lost_no_key(simulation):
     retired = world.add_host("www", "old-files")
     succeed(world, "provision")
     backup = shutil.copy(world.vault_path, world.directory / "backup.db")
+    world.prove_once()
     succeed(world, "retire_host", keyops_host=retired.name, keyops_reason="replaced")
     newer = restore(world, backup)
 

@@ -138,6 +138,8 @@ class Lifecycle:
             assert self.store.list_all() == (set() if "format" in self.item else others)
             self.store.check_companions()
 
+        if self.is_archived:
+            self.bench.firm.prove_once()
         item = {**self.item, "state": "absent"}
         if self.may_decrypt and not self.is_archived:
             item["destroy_unarchived"] = True

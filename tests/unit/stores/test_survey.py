@@ -37,6 +37,7 @@ class Host:
 
     def provision(self, **options: object) -> str:
         result = self.bench.succeed("provisioned_keys", keys=[{**self.item, **options}], **self.bench.archiving)
+        self.bench.firm.prove_once()
         return result["generated"]["results"][0]["key_id"]
 
     def rotate(self) -> str:

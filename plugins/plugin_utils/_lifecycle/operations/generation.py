@@ -495,7 +495,10 @@ def _confirm_removals(
 
         left = _find_keys_to_leave(job, on_tokens, _select_irreplaceable(job, reply, on_tokens))
         unconfirmed = [removal for removal in unconfirmed if removal.key not in left]
-        archives = removal_check.confirm(host.vault, job.recovery_groups, host.read_inventory_groups, unconfirmed)
+        dispensable = {derived.key_id for derived in (job.derived or {}).values() if derived.is_dispensable}
+        archives = removal_check.confirm(
+            host.vault, job.recovery_groups, host.read_inventory_groups, unconfirmed, dispensable
+        )
         expected = _release_identities(host, [removal.key for removal in unconfirmed], expected)
         request = protocol.ProvisionRequest(
             belongs=sorted(expected.in_task), confirmed=removal_evidence.encode(archives)

@@ -14,8 +14,9 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 
-from ....module_utils._lifecycle.key_access import removal_evidence
+from ....module_utils._lifecycle.key_access import removal_evidence, removal_reasons
 from ....module_utils._lifecycle.key_access.removal_evidence import Ban, RemovalEvidence, ReportedTheft
+from ....module_utils._lifecycle.key_access.removal_reasons import Reason
 from ....module_utils._protocol.removal import CheckedKey
 from ..._state.ledger import standing
 from ..._state.vault.contract import Vault
@@ -39,6 +40,12 @@ class DerivedRemoval:
     def is_reported_stolen(self) -> bool:
         """Whether this run names the key as compromised."""
         return any(isinstance(item, ReportedTheft) for item in self.evidence)
+
+    @property
+    def is_dispensable(self) -> bool:
+        """Whether the key is banned, has a verified copy or never came into use, so that no proof must precede."""
+        reasons = {removal_reasons.find_reason(item, is_ca=False, only_signs=False) for item in self.evidence}
+        return not reasons.isdisjoint({Reason.BANNED, Reason.COPY_REMAINS, Reason.NEVER_USED})
 
 
 def find_bans(vault: Vault | None, key_ids: Collection[str], stolen: Collection[str]) -> list[RemovalEvidence]:

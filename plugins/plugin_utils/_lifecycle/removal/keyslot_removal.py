@@ -44,7 +44,9 @@ def refuse_unrecoverable(
                 Removal(note.device, note.key_id, reason, note.sealed_key, is_signing_key=False, is_waived=False)
             )
 
-    verdicts = removal_check.evaluate(host.vault, recovery_groups, host.read_inventory_groups, removals)
+    # No proof is needed: the host has no copy of a disk key, and the old keyslot's key may have been released.
+    key_ids = {removal.key_id for removal in removals}
+    verdicts = removal_check.evaluate(host.vault, recovery_groups, host.read_inventory_groups, removals, key_ids)
     for disk in disks:
         verdict = verdicts.get(disk.item["device"], NotArchivedRefused("the volume has no current disk key"))
         if not isinstance(verdict, RecoverableArchive):

@@ -12,6 +12,9 @@ this is true:
 3. The current agents can recover that archive (assessment.py, as for the status). Agents whom the vault records as
    absent do not count (absences.py). The current agents are those of the whole inventory, and the task's own groups
    must suffice too. Only if neither names any are they taken from the archive, as the status then does.
+4. A quorum of those agents has proven, however long ago, that their keys decrypt their shares. Until then, nothing
+   shows that the archive opens. Exempt are a banned key, a drill's key, and those that the caller names in
+   ``dispensable``.
 
 Signing keys and keys with ``destroy_unarchived`` never come here. Any key on a token must also pass
 token_removal.py.
@@ -19,9 +22,10 @@ token_removal.py.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from typing import Any
 
+from ....module_utils._base import messages
 from ....module_utils._base.errors import (
     FrozenRefused,
     KeyopsError,
@@ -40,7 +44,7 @@ from ..._custody.archive.confirmed_archives import ConfirmedArchives
 from ..._custody.membership.roster import Roster, read_roster
 from ..._custody.recoverability import assessment, explanations
 from ..._custody.recoverability.assessment import ArchivedKey
-from ..._state.ledger import decisions, destroyed_archives, freeze_standing
+from ..._state.ledger import decisions, destroyed_archives, freeze_standing, standing
 from ..._state.ledger.entries import absences
 from ..._state.log import event_log, known_heads
 from ..._state.vault.contract import Vault
@@ -54,14 +58,18 @@ _Groups = Sequence[Mapping[str, Any]]
 
 
 def confirm(
-    vault: Vault | None, recovery_groups: _Groups, read_inventory_groups: ReadGroups, removals: Sequence[Removal]
+    vault: Vault | None,
+    recovery_groups: _Groups,
+    read_inventory_groups: ReadGroups,
+    removals: Sequence[Removal],
+    dispensable: Collection[str] = (),
 ) -> list[RecoverableArchive]:
     """Confirm that keys to be removed from a host are recoverable, and return the evidence that the host needs.
 
     Raises:
         KeyopsError: A removal is refused. The error has the first refusal's class and the first refusals' messages.
     """
-    verdicts = evaluate(vault, recovery_groups, read_inventory_groups, removals).values()
+    verdicts = evaluate(vault, recovery_groups, read_inventory_groups, removals, dispensable).values()
     refusals = [verdict for verdict in verdicts if isinstance(verdict, KeyopsError)]
     if refusals:
         error_class = type(refusals[0])
@@ -78,21 +86,30 @@ def join_refusals(refusals: Sequence[KeyopsError]) -> str:
 
 
 def find_refusals(
-    vault: Vault | None, recovery_groups: _Groups, read_inventory_groups: ReadGroups, removals: Sequence[Removal]
+    vault: Vault | None,
+    recovery_groups: _Groups,
+    read_inventory_groups: ReadGroups,
+    removals: Sequence[Removal],
+    dispensable: Collection[str] = (),
 ) -> dict[str, KeyopsError]:
     """Return, by key location, an error for each key that must stay on its host because it may not be recoverable."""
-    verdicts = evaluate(vault, recovery_groups, read_inventory_groups, removals)
+    verdicts = evaluate(vault, recovery_groups, read_inventory_groups, removals, dispensable)
     return {location: verdict for location, verdict in verdicts.items() if isinstance(verdict, KeyopsError)}
 
 
 def evaluate(
-    vault: Vault | None, recovery_groups: _Groups, read_inventory_groups: ReadGroups, removals: Sequence[Removal]
+    vault: Vault | None,
+    recovery_groups: _Groups,
+    read_inventory_groups: ReadGroups,
+    removals: Sequence[Removal],
+    dispensable: Collection[str] = (),
 ) -> dict[str, RecoverableArchive | KeyopsError]:
     """Return, by location, the evidence or the refusal for each key that needs an archive.
 
     Args:
         vault: If None, every such key is refused.
         recovery_groups: The task's groups, which may be empty.
+        dispensable: The IDs of the keys that need no proof, because they would go even if their archive did not open.
     """
     removals = [removal for removal in removals if removal.needs_archive]
     if not removals:
@@ -120,6 +137,8 @@ def evaluate(
             verdict = _evaluate_quorum(
                 removal, archives, of_inventory
             )  # another host's group may report agents as lost
+        if isinstance(verdict, RecoverableArchive) and removal.key_id not in dispensable:
+            verdict = _find_proof_refusal(vault, removal, archives, of_task) or verdict  # 4
         verdicts[removal.key] = verdict
     return verdicts
 
@@ -222,6 +241,41 @@ def _evaluate_quorum(
     return _build_refusal(NotArchivedRefused, removal, cause, remedy)
 
 
+def _find_proof_refusal(
+    vault: Vault, removal: Removal, archives: ConfirmedArchives, rosters: _RosterCache
+) -> KeyopsError | None:
+    """Return an error unless a quorum of the agents who can recover the key has passed a proof, or it is exempt."""
+    key = ArchivedKey(removal.key_id, tuple(archives.revisions[removal.key_id, removal.sealed_key]))
+    routes = assessment.assess(key, rosters.read(key).treat_absent_as_lost()).routes
+    # An agent whose latest proof has failed is not among the holders.
+    if any(sum(agent.proof is not None for agent in route.holders) >= route.group.threshold for route in routes):
+        return None
+    if _is_drill_key(removal, key) or standing.find_banned(vault, [removal.key_id]):
+        return None
+
+    group = routes[0].group
+    unproven = ", ".join(agent.name for agent in routes[0].holders if agent.proof is None)
+    cause = (
+        f"no quorum of the group '{group.name}' has ever proven that it can decrypt its shares: {group.threshold} "
+        f"agents must, and there is no proof from {unproven}"
+    )
+    ask = offer("Run the playbook agents", "run", playbook="agents")
+    collect = offer("send its letters, save the replies, and run it again", "collect_replies")
+    message = messages.Message(
+        "removal-before-proof",
+        _explain_keeping(removal, escape_controls(cause)),
+        f"{ask}, {collect}. If it has no letters, run the playbook vault, so that this login may read the proofs",
+        place=removal.key,
+        key_id=removal.key_id,
+    )
+    return NotArchivedRefused(message.format())
+
+
+def _is_drill_key(removal: Removal, key: ArchivedKey) -> bool:
+    """Return whether a key has both the file name and the owner that the playbook drill gives its test key."""
+    return removal.key.endswith("/drill.key") and key.revisions[0].key_owner.startswith("drill-")
+
+
 def _suggest_other_archive(removal: Removal, archives: ConfirmedArchives, rosters: _RosterCache) -> str:
     """Return the sentences to append if today's agents can recover an archive that the host's receipt does not name.
 
@@ -272,11 +326,16 @@ def _offer_archiving(removal: Removal) -> str:
 
 def _build_refusal(error_class: type[KeyopsError], removal: Removal, cause: str, remedy: str) -> KeyopsError:
     """Return the error that refuses to remove a key, with the cause and an optional remedy."""
-    message = (
+    message = _explain_keeping(removal, cause)
+    if remedy:
+        message += f". {remedy}"
+    return error_class(message)
+
+
+def _explain_keeping(removal: Removal, cause: str) -> str:
+    """Return the sentences that name a key which stays on its host, and the cause."""
+    return (
         f"{escape_controls(removal.key)}: the key {removal.key_id[:16]}... is neither removed nor replaced, because "
         f"this may be its only usable copy. It may have encrypted data ({escape_controls(str(removal.reason))}), and "
         f"{cause}"
     )
-    if remedy:
-        message += f". {remedy}"
-    return error_class(message)

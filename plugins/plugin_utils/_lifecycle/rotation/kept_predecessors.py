@@ -6,7 +6,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from typing import Any
 
 from ....module_utils._base.algorithms import SIGNING
@@ -22,10 +22,14 @@ def keep_unrecoverable(
     recovery_groups: Sequence[Any],
     read_inventory_groups: ReadGroups,
     planned: Iterable[PlannedKey],
+    stolen: Collection[str],
 ) -> list[str]:
     """Cancel the planned removal of old keys that could not be recovered afterwards, and return a warning for each.
 
     This clears ``retire`` for the predecessors that the module private_key would refuse to remove.
+
+    Args:
+        stolen: The IDs of the keys that this run bans, which check mode does not note.
     """
     due = {}
     removals = []
@@ -51,7 +55,7 @@ def keep_unrecoverable(
     # Not at the top: few runs remove a key, and it would add about 100 ms to each.
     from ..removal import removal_check
 
-    refusals = removal_check.find_refusals(vault, recovery_groups, read_inventory_groups, removals)
+    refusals = removal_check.find_refusals(vault, recovery_groups, read_inventory_groups, removals, stolen)
     for location in refusals:
         due[location]["retire"] = False
     return [str(refusal) for refusal in refusals.values()]

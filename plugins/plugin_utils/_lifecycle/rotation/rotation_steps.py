@@ -230,7 +230,11 @@ def retire(state: RotationState) -> None:
     """Remove the predecessors that are due for removal and recoverable."""
     planned = [state.planned[key] for key in state.list_open(state.planned)]
     state.warnings += kept_predecessors.keep_unrecoverable(
-        state.host.vault, state.params["recovery_groups"], state.host.read_inventory_groups, planned
+        state.host.vault,
+        state.params["recovery_groups"],
+        state.host.read_inventory_groups,
+        planned,
+        state.criteria.compromised,
     )
     done = {old["key"] for old in state.progress.removed}
     removals = {}

@@ -16,4 +16,11 @@ ENTRIES: tuple[Entry, ...] = (
         "Save each agent's `agent.yml` as a separate file, or give the lookup `agents` an absolute path",
         is_acceptable=False,
     ),
+    Entry(
+        "removal-before-proof",
+        Kind.REFUSAL,
+        "The last copy of a key would leave its host before a quorum of its agents has ever proven their keys",
+        "Run the playbook `agents`, and collect the replies to its letters",
+        is_acceptable=False,
+    ),
 )

@@ -4,8 +4,8 @@
 
 """Answer whether recovery agents are absent, and whether they have recently proven that they can decrypt their shares.
 
-A proof that follows an absence cancels it. The archiver may not read proofs, and sees none. Each function takes the
-agents' DER signing certificates by agent ID, and counts only the proofs that verify with them.
+A proof that follows an absence cancels it. Each function takes the agents' DER signing certificates by agent ID, and
+counts only the proofs that verify with them.
 """
 
 from __future__ import annotations
@@ -92,7 +92,7 @@ def record_absences(vault: Vault, states: Mapping[str, str], certificates: Mappi
 def record_proofs(vault: Vault, proofs: Mapping[str, Proof], certificates: Mapping[str, bytes]) -> bool:
     """Note the absences that these agents' latest proofs begin or end, and return whether there was any.
 
-    An archiver's credential can read these notes, but not the proofs.
+    These notes also reach a credential whose policy does not let it read the proofs.
     """
     existing = absences.read(vault, certificates)
     changed = False

@@ -17,7 +17,7 @@ def read(vault: Vault, signing_certificates: Mapping[str, bytes]) -> dict[str, P
     """Return, by agent ID, each recovery agent's latest signed report on whether they can decrypt their shares."""
     try:
         stored = numbered.read(vault, paths.proof, signing_certificates)
-    except vault.tolerated_refusal:  # the archiver may not read proofs, and relies on the notes of absences
+    except vault.tolerated_refusal:  # an archiver's outdated policy must not stop renewals; no proof counts then
         return {}
 
     proofs: dict[str, Proof] = {}

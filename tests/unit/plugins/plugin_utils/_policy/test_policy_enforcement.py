@@ -159,6 +159,7 @@ def test_a_key_that_goes_once_its_archive_is_confirmed_is_not_judged(scene: stor
     host = scene.machine("mail1")
     scene.generate(host, "mail.key", "key_transport", "rsa-2048")
     scene.archive(host)
+    scene.prove_once()
     item = {"key": str(host.folder / "mail.key"), "usage": "key_transport", "algorithm": "rsa-3072"}
     wanted = [{**item, "regenerate": "partial_idempotence"}]
     result = host.run("private_key", keys=wanted, policy={"usages": {"key_transport": {"algorithms": ["rsa-3072+"]}}})

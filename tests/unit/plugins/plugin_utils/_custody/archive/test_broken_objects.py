@@ -17,6 +17,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 import pytest
+from agents import first_proofs
 from faults import broken_objects
 from plays import story
 
@@ -273,6 +274,7 @@ def test_a_copy_with_signers_that_nobody_can_read_holds_no_freeze(world: World, 
 
 
 def _remove(world: World, name: str) -> dict:
+    first_proofs.add_to_open_vault(world.vault, [agent.folder for agent in world.scene.agents])
     item = {"key": str(world.host.folder / name), "state": "absent"}
     return world.host.run("private_key", keys=[item], check_mode=True)
 

@@ -50,6 +50,7 @@ def test_an_archive_that_lost_a_part_is_no_archive(scene: story.Scene, part: str
         remove(host)
     assert (host.folder / "mail.key").exists()
     assert scene.archive(host)["changed"]
+    scene.prove_once()
     assert remove(host)["changed"]
 
 
@@ -71,6 +72,7 @@ def test_a_nonsigning_key_goes_only_when_receipt_and_record_agree(scene: story.S
     with pytest.raises(NotArchivedRefused, match="no receipt"):
         remove(host)
     scene.archive(host)
+    scene.prove_once()
     assert remove(host, usage="key_agreement")["changed"]
     assert not (host.folder / "mail.key").exists()
     assert not remove(host)["changed"]

@@ -130,6 +130,7 @@ def test_a_key_that_was_never_archived_is_not_called_lost(scene: story.Scene, ho
 
 
 def test_a_removed_key_is_not_lost(scene: story.Scene, host: story.Machine) -> None:
+    scene.prove_once()
     host.run("private_key", keys=[item(host, state="absent")])
     assert known(host) == {}
     assert host.run("private_key", keys=[item(host)])["changed"]
@@ -187,6 +188,7 @@ def test_a_key_moves_from_a_declared_place_that_gets_another(scene: story.Scene,
 def test_a_vault_of_an_earlier_release_knows_lost_keys_too(scene: story.Scene, host: story.Machine) -> None:
     scene.generate(host, "removed.key")
     scene.archive(host, "removed.key")
+    scene.prove_once()
     host.run("private_key", keys=[item(host, "removed.key", state="absent")])
     forget_places(scene)
     lose(host, "mail.key")

@@ -66,6 +66,7 @@ class Archive:
         scene.archive(host)
         second_id = scene.generate(host, "second.key")
         scene.archive(host, "second.key", recovery_groups=[{**self.group, "agents": self.group["agents"][:2]}])
+        scene.prove_once()
 
         self.objects = {}
         with open_scene(scene) as vault:
@@ -189,6 +190,7 @@ def test_an_unfrozen_revision_counts_while_another_stays_frozen(scene):
     key_id = scene.generate(host)
     scene.archive(host)
     scene.archive(host, recovery_groups=scene.groups(threshold=3))
+    scene.prove_once()
     with open_scene(scene) as vault:
         freezes.freeze(vault, key_id, "it signed")
         freeze_id = freeze_standing.find_frozen(vault, [key_id])[key_id].freeze_id

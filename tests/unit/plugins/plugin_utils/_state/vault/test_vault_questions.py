@@ -50,6 +50,7 @@ def test_from_generation_to_recovery(scene: story.Scene) -> None:
         agent.approve(scene.vault_path, request_id, host.name)
     (host.folder / "mail.key").unlink()
     scene.recover(host, request_id, key_id)
+    scene.prove_once()
     host.run("private_key", keys=[{"key": str(host.folder / "mail.key"), "state": "absent"}])
 
 
