@@ -402,6 +402,7 @@ PLAIN_READS = {
     "engine_mounts.read": {"_certificates"},
     "entry_issuers.read": {"status"},
     "fresh_successors.find": {"rotation"},
+    "group_notes.read": {"membership"},
     "handover_notes.read": {"membership"},
     "issuer_notes.read": {"rotation", "issuer_kinds"},
     "issuer_notes.read_by_digest": {"_certificates"},

@@ -7,7 +7,8 @@
 1. Store the agents' replies.
 2. Carry out every step that has all its signatures, with the entry file of that step's module.
 3. Write the letters that are due, and withdraw all others.
-4. Record in the vault what other credentials cannot find out: absent agents, and the state of handovers.
+4. Record in the vault what other credentials cannot find out: absent agents, the state of handovers, and the
+   groups to which keys may be sealed.
 
 The vault has all the state, so a killed run can be repeated. In check mode, replies and new objects go to a copy in
 memory.
@@ -22,6 +23,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Any, TypeVar
 
+from ...module_utils._base import messages
 from ...module_utils._base.errors import MissingLibrary, ObjectNotFound
 from ...module_utils._base.formats import paths, spoken_code
 from ...module_utils._base.formats.freeze import compute_freeze_id
@@ -30,6 +32,7 @@ from ...module_utils._base.formats.record import Record, check_id
 from ...module_utils._base.fs import safe_files
 from ...module_utils._base.remedy_rows import offer
 from ...module_utils._custody.sealing.groups import parse_groups
+from ...module_utils._custody.sealing.sealed_keys import RecoveryGroup
 from ...module_utils._pki.statements.codec import check_reason
 from ...module_utils._pki.statements.letter_statement import DECLINED, DONE, STEPS, Letter, Step
 from ...module_utils._protocol import handover_completion as completion_protocol
@@ -37,10 +40,11 @@ from ...module_utils._protocol import key_destruction as destruction_protocol
 from ...module_utils._protocol import recovery_agents as protocol
 from ...module_utils._protocol import share_protection as protection_protocol
 from ...module_utils._protocol.common import GroupOption, TaskResult
+from .._ansible import agent_doubts
 from .._ansible.controller_task import ControllerTask
 from .._custody.approvals import mailbox
 from .._custody.approvals.mailbox import SentLetter
-from .._custody.membership import absence_recording, handover_states
+from .._custody.membership import absence_recording, allowed_groups, handover_states
 from .._custody.membership.group_policy import FindPolicy
 from .._custody.recoverability.explanations import format_key_count
 from .._custody.retention.revision_retirement import RevisionRetirement
@@ -109,6 +113,7 @@ def run(task: ControllerTask[protocol.Options], find_policy: FindPolicy | None =
 
     letters = work.write_letters(outbox)
     work.record_agent_states()
+    work.record_groups(parsed_groups)
     return work.build_result(letters, outbox)
 
 
@@ -168,6 +173,7 @@ class _Round:
         self._declines: list[tuple[Letter, str]] = []
         #: A sentence for each change that this run has made.
         self._change_messages: list[str] = []
+        self._group_messages: list[str] = []
         self._problems: list[str] = []
         self._warnings: list[str] = []
 
@@ -263,8 +269,8 @@ class _Round:
         if not selectors:
             return
         self._agenda = self._read_agenda_without_scan()
-        messages = writing_off.write_off(task.vault, task.log, self._agenda.survey, selectors, task.params["reason"])
-        self._change_messages.extend(messages)
+        sentences = writing_off.write_off(task.vault, task.log, self._agenda.survey, selectors, task.params["reason"])
+        self._change_messages.extend(sentences)
         self._agenda = self._read_agenda()
 
     def retire_revisions(self) -> None:
@@ -335,8 +341,8 @@ class _Round:
         current_ids = {pending.decision_id for pending in self._agenda.revision_retirements}
         self._has_new_notes |= retirement_waits.close_others(vault, current_ids)
 
-        messages = writing_off.end_outdated(vault, self._task.log, self._agenda.survey)
-        self._change_messages.extend(messages)
+        sentences = writing_off.end_outdated(vault, self._task.log, self._agenda.survey)
+        self._change_messages.extend(sentences)
 
     def record_agent_states(self) -> None:
         """Record which recovery agents are unavailable, and the progress of transferring secret shares to new agents.
@@ -352,6 +358,17 @@ class _Round:
         handover_states.record(
             vault, roster.agent_ids, self._agenda.incoming_agent_ids, records.collect_agent_ids(revisions)
         )
+
+    def record_groups(self, groups: Sequence[RecoveryGroup]) -> None:
+        """Allow keys to be sealed to the inventory's groups, unless the lookup may have read the wrong agents."""
+        doubt = agent_doubts.find(self._task.params["recovery_groups"] or [])
+        if doubt:
+            messages.report(doubt)
+            return
+        keys = [status.key for status in self._agenda.survey.keys.values()]
+        latest = [key.revisions[-1] for key in keys if key.revisions]
+        self._group_messages = allowed_groups.record(self._task.vault, groups, latest)
+        self._has_new_notes |= bool(self._group_messages)
 
     def complete_changes(self) -> None:
         """Complete each change of recovery agents that has all its signatures; in check mode, only the first."""
@@ -489,6 +506,7 @@ class _Round:
         prefix = "(check mode) " if check_mode else ""
         lines = [f"{prefix}{text}" for text in self._change_messages]
         lines += [f"Plan: {text}" for text in agenda.plan]
+        lines += [f"{prefix}{text}" for text in self._group_messages]
         lines += outbox.describe(letters, codes)
         if check_mode and agenda.completions:
             lines.append(prefix + offer("Run without --check to complete the change.", "repeat"))

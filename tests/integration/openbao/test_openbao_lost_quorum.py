@@ -89,6 +89,7 @@ def test_a_revision_is_retired_only_with_the_duty_destroyer(site, monkeypatch):
     clock = lost_quorum.Clock(monkeypatch)
     site.archive("gone")
     firm.lose(anna="dora", ben="emil", carl="finn")
+    site.officer.run()
     site.archive("mail1")
     officer.run(write_off=["gone"], reason="the host is gone")
 
@@ -132,6 +133,7 @@ def run_with_destroyer(site, duty, **options):
 
 def test_a_forged_mark_does_not_mislead_the_destroyer(site):
     site.firm.lose(anna="dora", ben="emil", carl="finn")
+    site.officer.run()
     site.archive("mail1")
     with open_vault(site.logins["migrator"]) as vault:
         retired_revisions.mark(vault, site.read_revisions("mail1")[:1], "0" * 64)

@@ -241,6 +241,7 @@ def test_a_disk_has_one_disk_key_after_each_change(project, tmp_path):
     assert (read_salt(), count_archived()) == (first, 1)
 
     group["agents"] = agents
+    project.run("agents")  # records the group, and fails because its letters have no replies
     apply(project)
     edited = read_salt()
     assert edited != first

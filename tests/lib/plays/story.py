@@ -10,6 +10,7 @@ the same workflows through Ansible and SSH.
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import importlib
 import json
@@ -45,7 +46,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger imp
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.signing_register import SigningKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import find_path_to_create, open_vault
-from plays import agent_steps
+from plays import agent_steps, group_recording
 
 _COLLECTION = Path(__file__).parents[3]
 _PLUGINS = "ansible_collections.keyops.lifecycle.plugins"
@@ -102,6 +103,7 @@ class Machine:
         store: The machine's PKCS#11 tokens. If it is set, each step runs in a separate process, as on a host.
         hosts: The names of the hosts in the inventory.
         inventory_groups: The recovery groups of those hosts.
+        records_groups: Whether an officer records a changed recovery group before a key is sealed to it.
     """
 
     name: str
@@ -114,6 +116,7 @@ class Machine:
     store: tokens.Store | None = None
     hosts: list[str] = field(default_factory=list)
     inventory_groups: list[dict] = field(default_factory=list)
+    records_groups: bool = True
 
     def run(self, module: str, check_mode: bool = False, transport: str = "local", **options: object) -> dict:
         """Run an Ansible module and its action plugin's logic for this simulated host, and return the task's result.
@@ -213,7 +216,8 @@ class Machine:
                 inventory=inventory,
                 transport=transport,
             )
-            result = process(task)
+            with group_recording.record_when_needed(check_mode) if self.records_groups else contextlib.nullcontext():
+                result = process(task)
             if guard:
                 warnings = [*warnings, *guard.warnings]
             task_warnings = drop_unreadable_ssh_files(result.get("warnings") or [])

@@ -147,6 +147,10 @@ class Office:
             self.agents[name].add_wrapping_key()
         return name
 
+    def enrol_trial_agents(self) -> list[Agent]:
+        """Enrol two agents who are never in the inventory."""
+        return [Agent(self._directory / name, self._authority) for name in ("trial1", "trial2")]
+
     def enrol_escrow_agents(self, is_post_quantum: bool) -> None:
         """Enrol the two agents of an escrow agency as a second recovery group."""
         self.escrow_members = [self.enrol() for _agent in range(2)]

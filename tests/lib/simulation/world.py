@@ -40,6 +40,7 @@ class World:
         stale_entries: By the name of a host whose machine is switched off, the host that has taken over its address.
         other_slice: The names of the hosts that job slicing has removed from the inventory.
         variables: Further variables of the group ``all``.
+        records_groups: Whether the officer records the recovery groups that a run finds.
         controller: The name of the controller from which the operators work.
         desk: The operators' working directory.
         ca_host: The name of the CA's host, which is in the inventory unless the CA is on the controller.
@@ -59,6 +60,7 @@ class World:
         self.vault_path = directory / "vault/vault.db"
         self.mistyped_vault_path = directory / "vault/valut.db"
         self.authority = pki.Authority(directory / "ca", clock)
+        self.records_groups = True
         self.is_ca_on_controller = True
         self.ca_host = "ca1"
         self.ca_items: list[dict] = []
@@ -227,4 +229,5 @@ class World:
             token_libraries=libraries,
             use_clock_of=self.clock.use_machine,
             key_lists=self._choose_lists(),
+            records_groups=self.records_groups,
         )

@@ -233,6 +233,11 @@ def handover_state(agent_id: str, number: int) -> str:
     return f"{HANDOVER_STATES}{agent_id}/{number}"
 
 
+def recovery_group(name_digest: str, number: int) -> str:
+    """Return the vault path of a note with which the playbook ``agents`` allows keys to be sealed to a group."""
+    return f"{DESTROYED}group/{name_digest}/{number}"
+
+
 def agent_state(agent_id: str, number: int) -> str:
     """Return the vault path of an object that marks a recovery agent as absent, or as available again."""
     return f"{AGENT_STATES}{agent_id}/{number}"

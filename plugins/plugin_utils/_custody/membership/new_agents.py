@@ -95,8 +95,8 @@ def _describe_declined(agent: str, detail: str) -> str:
     """Return the cause and remedy for a new recovery agent to whom the transfer of secret shares was declined."""
     remedy = offer("and run the playbook agents", "run", playbook="agents")
     return (
-        f"the handover to the new agent {agent!r} was declined ({escape_controls(detail)}). New keys are still "
-        "archived to this agent. If the inventory has the wrong agent.yml, replace it. Otherwise have the letter "
+        f"the handover to the new agent {agent!r} was declined ({escape_controls(detail)}). No key is "
+        "sealed to this agent. If the inventory has the wrong agent.yml, replace it. Otherwise have the letter "
         f"answered again, or have the agent enrol with new keys, {remedy}"
     )
 

@@ -33,6 +33,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import cache, partial
 from typing import TYPE_CHECKING
 
 from ....module_utils._base import messages
@@ -84,7 +85,7 @@ from ..._custody.archive.archive_plans import ReportedKeys, TaskPlan
 from ..._custody.archive.archive_results import Archived
 from ..._custody.archive.keys_in_vault import KeysInVault
 from ..._custody.archive.sealer import Sealer
-from ..._custody.membership import absence_recording, new_agents
+from ..._custody.membership import absence_recording, allowed_groups, new_agents
 from ..._custody.owners import former_owners
 from ..._items.typed_values import refuse_surrounding_whitespace
 from ..._state.ledger import destroyed_archives, prefetching, records, signing_conflicts, standing, stored_shares
@@ -283,16 +284,12 @@ def _check_reported_keys(job: Archiving, agents: _Agents, rows: Sequence[protoco
 
 
 def _read_vault(job: Archiving, rows: Iterable[protocol.FactsRow], reply: _Reply) -> tuple[KeysInVault, list[str]]:
-    """Return the vault's facts about the keys, and warnings if its log lacks a head that a receipt names.
-
-    The agents who are in the keys' records, and no longer in the inventory, are recorded as absent.
-    """
+    """Return the vault's facts about the keys, and warnings if its log lacks a head that a receipt names."""
     host = job.host
     in_vault = keys_in_vault.read(host.required_vault, _read_public_keys(rows))
     heads = reply.relay.get("heads", [])
     if not in_vault.list_latest():
         vault_guard.require_known_receipts(host.required_vault, heads, host.name, host.inventory)
-    _record_absent_agents(host, job.settings, in_vault.list_latest())
     return in_vault, vault_guard.warn_of_lost_heads(host.required_vault, heads)
 
 
@@ -321,25 +318,41 @@ def _decide(job: Archiving, facts: _Facts) -> _Decided:
     if being_destroyed:
         in_vault = replace(in_vault, destroyed=in_vault.destroyed | being_destroyed)
         decisions = decide(rows, certificates, in_vault, spec, key_owners)
-    decisions = _refuse_doubtful_groups(job, decisions, in_vault)
+    decisions = _refuse_doubtful_groups(job, spec.groups, decisions, in_vault)
     warnings += [problem.warning for problem in list_invalid_records(decisions, in_vault)]
     return _Decided(decisions, items, replace(facts, in_vault=in_vault), warnings)
 
 
 def _refuse_doubtful_groups(
-    job: Archiving, decisions: list[ArchiveDecision], in_vault: KeysInVault
+    job: Archiving, groups: Sequence[RecoveryGroup], decisions: list[ArchiveDecision], in_vault: KeysInVault
 ) -> list[ArchiveDecision]:
-    """Return the decisions without any sealing to agents who may be the wrong ones."""
+    """Return the decisions without any sealing to agents who may be the wrong ones (allowed_groups.py).
+
+    Unless the groups are refused, the agents who are in the keys' records and not in the groups are recorded as absent.
+    """
+    host = job.host
     doubt = agent_doubts.find(job.settings["recovery_groups"] or [])
-    if doubt is None:
-        return decisions
-    messages.report(doubt)
-    return [
-        withhold_sealing(decision, in_vault, job.host.name, doubt.format())
-        if decision.state == "seal" and not decision.revision
-        else decision
-        for decision in decisions
-    ]
+    problems = [doubt] if doubt else []
+    find_refusal = cache(partial(allowed_groups.find_refusal, host.required_vault, groups))
+
+    allowed = []
+    for decision in decisions:
+        refusal = None
+        if decision.state == "seal" and not decision.revision:
+            revisions = in_vault.list_valid(decision.key_id) if decision.row["key_id"] else ()
+            refusal = doubt or find_refusal(allowed_groups.list_current(revisions, host.name))
+        if refusal is None:
+            allowed.append(decision)
+            continue
+        allowed.append(withhold_sealing(decision, in_vault, host.name, refusal.format()))
+        if allowed[-1].state != "refused" or job.settings["on_refusal"] != "fail":  # otherwise the task fails
+            problems.append(refusal)
+
+    for problem in dict.fromkeys(problems):
+        messages.report(problem)
+    if allowed == decisions:
+        _record_absent_agents(host, job.settings, in_vault.list_latest())
+    return allowed
 
 
 def _read_spec(job: Archiving, facts: _Facts) -> tuple[ArchiveSpec, list[str]]:

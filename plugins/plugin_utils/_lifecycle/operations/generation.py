@@ -35,6 +35,7 @@ from ....module_utils._base.errors import (
     FormatError,
     KeyLost,
     PolicyRefused,
+    RecoveryGroupRefused,
     Refusal,
     SigningRegisterRefused,
 )
@@ -42,6 +43,7 @@ from ....module_utils._base.formats import canonical, times
 from ....module_utils._base.formats.canonical import check_digest
 from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._base.playbook_names import ROTATE
+from ....module_utils._custody.sealing.groups import parse_groups
 from ....module_utils._lifecycle.key_access import removal_evidence
 from ....module_utils._lifecycle.key_access.key_removal import Removal
 from ....module_utils._pki.keys import post_quantum
@@ -49,13 +51,13 @@ from ....module_utils._protocol import private_key as protocol
 from ....module_utils._protocol.common import Presealing
 from ....module_utils._protocol.removal import CheckedKey
 from ....module_utils._stores.age import item_options as age_options
-from ..._ansible import hsm_keys, stray_secrets
+from ..._ansible import agent_doubts, hsm_keys, stray_secrets
 from ..._ansible.failures import Failure
 from ..._ansible.host_reply import HostReply, add_warnings, explain_malformed_reply
 from ..._ansible.managed_host import KeyJob, ManagedHost, Placement
 from ..._ansible.outcomes import Outcome
 from ..._custody.archive import displaced_keys, lost_keys
-from ..._custody.membership import absence_recording
+from ..._custody.membership import absence_recording, allowed_groups
 from ..._state.ledger import overwrites, replaced_keys, signing_register, standing
 from ..._state.ledger.commands import format_rotation_option
 from ..._state.ledger.entries import key_notes, observed_keys, token_users
@@ -135,6 +137,7 @@ def _generate(job: Generation) -> Outcome[protocol.Row]:
     with host.log.refusals_recorded("provision", []):
         _refuse_unarchivable(job, expected)
         _refuse_stray_secrets(job, expected)
+        _refuse_doubtful_groups(job, expected)
         moved_roots = _find_moved_roots(job, expected)
         expected = generation_plans.expect_roots(expected, moved_roots)
         reply, expected = _change_keys(job, expected)  # 2, 3
@@ -384,6 +387,27 @@ def _refuse_stray_secrets(job: Generation, expected: lost_keys.ExpectedKeys) -> 
         refusal = refusals.get(row["key"])
         if refusal and row["action"] in ("created", "replaced"):
             raise refusal
+
+
+def _refuse_doubtful_groups(job: Generation, expected: lost_keys.ExpectedKeys) -> None:
+    """Raise RecoveryGroupRefused if the host would seal a key, as it generates it, to agents who may be wrong.
+
+    Its token never releases such a key, so it could not be sealed to the right agents later.
+    """
+    vault = job.host.vault
+    if vault is None or job.presealing is None:
+        return
+    locations = {item["key"] for item in job.items if item["key"] in job.presealing["owners"]}
+    if locations.issubset(expected.in_task):
+        return
+    options = job.presealing["recovery_groups"]
+    refusal = agent_doubts.find(options) or allowed_groups.find_refusal(vault, parse_groups(options, 1, None), ())
+    if refusal is None:
+        return
+    reply, _expected = _call_host(job, expected, {"announce": True})
+    for row in reply.results:
+        if row["key"] in locations and row["action"] in ("created", "replaced"):
+            raise RecoveryGroupRefused(f"{row['key']} was not generated. {refusal.format()}")
 
 
 def _change_keys(job: Generation, expected: lost_keys.ExpectedKeys) -> tuple[_Reply, lost_keys.ExpectedKeys]:

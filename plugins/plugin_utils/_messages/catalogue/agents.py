@@ -21,6 +21,19 @@ ENTRIES: tuple[Entry, ...] = (
         Kind.REFUSAL,
         "The last copy of a key would leave its host before a quorum of its agents has ever proven their keys",
         "Run the playbook `agents`, and collect the replies to its letters",
+    ),
+    Entry(
+        "unrecorded-group",
+        Kind.REFUSAL,
+        "A key would be sealed to a recovery group that is not in use for it, and that `agents` has not recorded",
+        "Correct the group or the agents' files. If the change is intended, run `agents`",
+        is_acceptable=False,
+    ),
+    Entry(
+        "declined-group",
+        Kind.REFUSAL,
+        "A key would be sealed to a recovery group although an agent has declined the change to that group",
+        "Correct the group's agents, or have the letter answered again. Then run `agents`",
         is_acceptable=False,
     ),
 )

@@ -135,7 +135,8 @@ def _recommend_for_keys(survey: Survey, undeclared: Collection[str]) -> Iterator
             mentioned_agents.update(cause.handover_agents)
             yield _Step(cause.remedy, "agents" if cause.handover_agents else None)
             if cause.is_final and assessed.key.key_id not in undeclared:
-                yield _Step("Archive the keys that are still on their hosts again.", "archive")
+                text = "Archive the keys that are still on their hosts again."
+                yield _Step(f"{text} If you have changed their group, run the playbook agents first.", "archive")
             if cause.is_final:
                 yield _Step(
                     "Write off the keys that are lost for good, by key ID (keyops_find shows it), owner or host.",

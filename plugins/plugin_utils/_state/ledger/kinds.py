@@ -503,6 +503,16 @@ KINDS = (
         Merge.LATEST,
         risks.AGENT_STATE,
     ),
+    Kind(
+        "recovery_group",
+        "recorded recovery group",
+        "destroyed/group/<id>/<n>",
+        "keyops-group",
+        _DESTROYERS,
+        Damage.IGNORED,
+        Merge.LATEST,
+        risks.GROUP,
+    ),
     # What hosts have. An index precedes the notes to which it leads.
     Kind(
         "key_holder",

@@ -95,6 +95,11 @@ def list_valid(revisions_or_problems: Iterable[RevisionOrProblem]) -> list[Recor
     return [revision for revision in revisions_or_problems if isinstance(revision, Record)]
 
 
+def iterate_key_ids(vault: Vault) -> Iterator[str]:
+    """Yield, sorted, the ID of each key that has any object among the records."""
+    return vault.list_level(paths.RECORDS)
+
+
 def iterate_all_valid(vault: Vault, skipped: Set[str] = frozenset()) -> Iterator[Record]:
     """Yield every valid revision of every archive record, sorted by key ID. The ``skipped`` keys are not read."""
     key_ids = (key_id for key_id in vault.list_level(paths.RECORDS) if key_id not in skipped)

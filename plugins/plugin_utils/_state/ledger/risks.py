@@ -87,6 +87,10 @@ AGENT_STATE = Risk(
     "A key stays on its host or keeps its groups; a false alarm; a hidden decline",
     "An agent's later proof cancels an absence, and the next run of `agents` corrects the state of a handover",
 )
+GROUP = Risk(
+    "Sealing to a recovery group is refused, or a mistake in the inventory's groups is not",
+    "The agents' certificates come only from the inventory, and the next run of `agents` corrects the note",
+)
 DISK = Risk(
     "A false status, or a disk key that is replaced early or late",
     "A [keyslot](#disk-keys-and-age-identities) is removed only if the volume's header agrees",

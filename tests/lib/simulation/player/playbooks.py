@@ -17,6 +17,7 @@ from unittest import mock
 
 import jinja2
 from ansible import constants
+from plays.group_recording import record_when_needed
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import late_warnings, run_logins, run_problems
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.plugin_errors import FilterFailed, LookupFailed
@@ -51,6 +52,7 @@ def play(site: Site, run: Run) -> Outcome:
         mock.patch.object(run_logins, "_run", memory),
         tempfile.TemporaryDirectory(prefix="keyops-run-") as run_directory,
         mock.patch.object(constants, "DEFAULT_LOCAL_TMP", run_directory),
+        record_when_needed(run.check_mode) if site.records_groups else contextlib.nullcontext(),
     ):
         goes_on = player.run_playbook(own_playbook or _PLAYBOOKS / f"{run.playbook}.yml", {})
         late_warnings.display(player.warn)

@@ -6,6 +6,12 @@
 
 from __future__ import annotations
 
+from unittest import mock
+
+import yaml
+
+from ansible_collections.keyops.lifecycle.plugins.lookup.agents import LookupModule
+from simulation.checks.transition import require
 from simulation.choices import Choices, NotApplicable
 from simulation.people import Agent
 from simulation.player.runs import Run
@@ -120,6 +126,28 @@ def resize_group(simulation: Simulation, choices: Choices) -> None:
     office.threshold = threshold
     if rounds:
         exchange_letters(simulation, rounds)
+
+
+@step("agents", weight=0.5)
+def use_wrong_agents(simulation: Simulation, _choices: Choices) -> None:
+    """Run ``archive`` once with the agents' directory of a trial. None of those agents may get a share."""
+    world = simulation.world
+    if not any(map(simulation.state.vault.is_archived, simulation.ledger.keys)):
+        raise NotApplicable
+    directory = world.desk / "trial-agents"
+    if not directory.exists():
+        directory.mkdir()
+        for agent in world.office.enrol_trial_agents():
+            option = agent.files.option()
+            (directory / f"{option['name']}.yml").write_text(yaml.safe_dump(option))
+    group = {"name": "office", "threshold": 2, "agents": LookupModule().run([str(directory)])[0]}
+
+    before = {path for path in simulation.state.vault.objects if path.startswith("shares/")}
+    wrong_inventory = mock.patch.dict(world.variables, keyops_recovery_groups=[group])
+    with wrong_inventory, mock.patch.object(world, "records_groups", False):
+        simulation.run(Run("archive"))
+    after = {path for path in simulation.state.vault.objects if path.startswith("shares/")}
+    require(after <= before, "3: wrong agents", "a key was sealed to the agents of a trial")
 
 
 @step("losses", weight=1.5)

@@ -12,7 +12,11 @@ import pytest
 import yaml
 
 from ansible_collections.keyops.lifecycle.plugins.lookup.agents import LookupModule
+from ansible_collections.keyops.lifecycle.plugins.module_utils._custody.sealing.groups import parse_groups
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_logins
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._custody.membership import allowed_groups
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import handover_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
 
 def build_group(agents, name="office"):
@@ -67,3 +71,65 @@ def test_two_directories_must_have_the_same_agents(
     start_new_run()
     found = LookupModule().run([str(tmp_path / "project/agents")], variables)
     assert not archive(host, "mail", build_group(*found))["refusal"]
+
+
+@pytest.fixture
+def host(scene, agents, start_new_run):
+    """A host whose key ``old`` was archived to all agents in an earlier run."""
+    machine = scene.machine("mail1")
+    machine.records_groups = False
+    archive(machine, "old", build_group(agents))
+    start_new_run()
+    return machine
+
+
+def run_agents(host, *groups):
+    return host.run("recovery_agents", recovery_groups=list(groups), letters_dir=str(host.folder / "letters"))
+
+
+def test_a_new_vault_accepts_all_groups_of_its_first_run(scene, agents):
+    machine = scene.machine("mail1")
+    machine.records_groups = False
+    assert archive(machine, "first", build_group(agents))["changed"]
+    assert archive(machine, "second", build_group(agents[:2], "team"))["changed"]
+
+
+def test_a_group_in_use_needs_no_record(host, agents, reported):
+    assert archive(host, "new", build_group(agents))["changed"]
+    assert not reported
+
+
+def test_a_smaller_group_is_refused_until_it_is_recorded(host, agents, reported):
+    smaller = build_group(agents[:2])
+    assert f"leaving: {agents[2]['name']}" in archive(host, "new", smaller)["refusal"]["message"]
+    assert [message.id for message in reported] == ["unrecorded-group"]
+
+    run_agents(host, smaller)
+
+    assert archive(host, "new", smaller)["changed"]
+    assert f"joining: {agents[2]['name']}" in archive(host, "newer", build_group(agents))["refusal"]["message"]
+
+
+def test_an_archived_key_keeps_its_groups_until_an_added_one_is_recorded(host, agents, reported):
+    groups = [build_group(agents), build_group(agents[:2], "escrow")]
+    row = archive(host, "old", *groups)
+    assert not row["changed"] and not row["refusal"]
+    assert [message.id for message in reported] == ["unrecorded-group"]
+
+    run_agents(host, *groups)
+
+    assert archive(host, "old", *groups)["changed"]
+
+
+def test_a_declined_group_gets_no_new_key(host, agents, reported):
+    group = build_group(agents)
+    member = next(iter(allowed_groups.identify(parse_groups([group], 2, None)[0]).members))
+    with contextlib.closing(open_vault({"backend": "sqlite", "path": str(host.vault_path)}, False)) as vault:
+        handover_notes.add(vault, member.agent_id, handover_notes.HandoverState("declined", "ben: wrong code"))
+
+    assert "wrong code" in archive(host, "new", group)["refusal"]["message"]
+    assert [message.id for message in reported] == ["declined-group"]
+
+    run_agents(host, group)
+
+    assert archive(host, "new", group)["changed"]

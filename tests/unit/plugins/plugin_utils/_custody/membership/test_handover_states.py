@@ -123,12 +123,13 @@ def test_the_decline_outlasts_its_letter(firm, officer, declined):
     assert "dora" not in list_agents(firm)
 
 
-def test_a_new_key_is_archived_and_opens_no_way_for_existing_keys(firm, officer, declined):
-    firm.archive("mail2")
-    assert "dora" in list_agents(firm, "mail2")
-    officer.run()
-    archive(firm)
-    assert "dora" not in list_agents(firm)
+def test_a_new_key_is_refused(firm, declined):
+    host = firm.scene.machine("mail2")
+    keys = [{"key": str(host.folder / "mail.key"), "usage": "key_agreement"}]
+    host.run("private_key", keys=[{**keys[0], "algorithm": "ec-p256"}])
+    result = host.run("key_archive", keys=keys, key_owner="owner", recovery_groups=firm.groups())
+    assert result["failed"]
+    assert "was declined (anna: wrong code)" in result["results"][0]["refusal"]["message"]
 
 
 def test_a_new_certificate_is_added_without_a_share(firm, declined):
