@@ -23,7 +23,8 @@ from simulation.player.runs import Run
 from simulation.player.templating import COLLECTION
 from simulation.vault_reader import VaultContents
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._custody.sealing import shares_split
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import MissingLibrary
+from ansible_collections.keyops.lifecycle.plugins.module_utils._custody.sealing import post_quantum_keys, shares_split
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import released_disk_keys, slot_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
@@ -427,3 +428,12 @@ def test_a_keyslot_stays_until_a_rollback_is_accepted(server):
     server.succeed("rotate", **selection)
     assert not luks_images.opens(server.image, old_key)
     assert luks_images.opens(server.image, server.read_key())
+
+
+@pytest.mark.system
+def test_no_key_is_enrolled_until_the_controller_can_add_the_layer(world):
+    world.office.add_post_quantum_keys()
+    server = Server(world)
+    with mock.patch.object(post_quantum_keys, "import_library", side_effect=MissingLibrary("it is too old")):
+        server.refuse("id: disk-key-without-layer")
+    server.succeed()

@@ -22,7 +22,8 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 
-from ....module_utils._base.errors import OptionError
+from ....module_utils._base import messages
+from ....module_utils._base.errors import OptionError, PostQuantumLayerRefused
 from ....module_utils._base.playbook_names import PROVISION
 from ....module_utils._base.remedy_rows import offer
 from ....module_utils._protocol import disk_keys as protocol
@@ -229,9 +230,33 @@ def _refuse_stale_vault(host: ManagedHost, state: HostDisks, disks: Sequence[Dis
     keyslot_removal.refuse_stale_vault(host.required_vault, affected)
 
 
+def _refuse_without_layer(job: DiskEnrolment, disks: Sequence[Disk]) -> Sequence[Disk]:
+    """Fail the disks whose new shares would lack the agents' post-quantum layer, and return the others.
+
+    A disk key has no public key from which a quantum computer could compute it, so the layer is what protects it.
+    """
+    if not disks:
+        return disks
+    _groups, _recipients, layer_warnings = archiving.read_groups(job.settings)
+    if not layer_warnings:
+        return disks
+    for disk in disks:
+        refusal = messages.Message(
+            "disk-key-without-layer",
+            "no disk key is enrolled, because the controller cannot add the post-quantum layer to its shares",
+            offer("Install cryptography 48 or later, with ML-KEM, on the controller.", "correct"),
+            place=disk.item["device"],
+        )
+        if not messages.is_accepted(refusal):
+            text = f"{refusal.cause}. {refusal.remedy} {messages.explain_acceptance(refusal)}"
+            disk.fail(text, PostQuantumLayerRefused.__name__)
+    return [disk for disk in disks if not disk.error]
+
+
 def _enrol(job: DiskEnrolment, state: HostDisks, disks: Sequence[Disk]) -> list[str]:
     """Give each of the disks a new key (steps 3 to 5), and return warnings."""
     host = job.host
+    disks = _refuse_without_layer(job, disks)
     if not disks:
         return []
     planned = [disk_archives.describe_planned_key(disk.volume["uuid"]) for disk in disks]

@@ -36,4 +36,10 @@ ENTRIES: tuple[Entry, ...] = (
         "Correct the group's agents, or have the letter answered again. Then run `agents`",
         is_acceptable=False,
     ),
+    Entry(
+        "disk-key-without-layer",
+        Kind.REFUSAL,
+        "Agents have post-quantum keys, but the controller cannot add that layer to the shares of a new disk key",
+        "Install `cryptography` 48 or later on the controller",
+    ),
 )
