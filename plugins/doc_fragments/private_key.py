@@ -206,7 +206,7 @@ options:
           - Generate a V(certificate_signing) key on a token as extractable, so that the vendor's backup can include it.
             Anyone with the PIN may then be able to wrap the key. This collection neither archives nor exports it.
           - It takes effect only if O(policy) sets C(usages.certificate_signing.extractable) to V(allowed). Otherwise,
-            for other signing keys, and for an existing key that is not extractable, it causes only a warning.
+            and for other signing keys, no key is generated. For an existing key or a successor, it causes a warning.
           - Ignored for key files, and for nonsigning keys, which follow O(keys[].archive).
         type: bool
         default: false

@@ -52,10 +52,12 @@ def _site(tmp_path):
         (ALLOWED, "authentication"),
     ],
 )
-def test_the_option_alone_only_warns(site, policy, usage):
+def test_the_option_alone_generates_no_key(site, policy, usage):
     options = {"policy": policy} if policy else {}
-    result = site.succeed("private_key", keys=[{**site.reference, "usage": usage, "extractable": True}], **options)
-    assert NO_EFFECT in read_messages(result)
+    item = {**site.reference, "usage": usage}
+    assert NO_EFFECT in site.run("private_key", {"keys": [{**item, "extractable": True}], **options})["msg"]
+    assert site.list_extractable() == []
+    site.succeed("private_key", keys=[item], **options)
     assert site.list_extractable() == [False]
 
 

@@ -4,19 +4,29 @@
 
 """Decide whether the option ``extractable`` reaches the host for a signing key on a token.
 
-It does only for a CA's key, and only if the policy allows it explicitly. Otherwise the option is ignored with a
-warning (the rule ``extractable`` in docs/reference/policy.md).
+It does only for a CA's key, and only if the policy allows it explicitly. Otherwise no first key is generated, since
+it could never be backed up. An existing key and its successors only cause a warning, so that a withdrawn permission
+stops no rotation (the rule ``extractable`` in docs/reference/policy.md).
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable
+from typing import NamedTuple
 
+from ....module_utils._base.errors import Refusal
 from ....module_utils._base.locations.location import KeyLocation
+from ....module_utils._base.messages import Message
+from ....module_utils._base.remedy_rows import offer
 from ....module_utils._pki.usage.usages import SIGNING
 from ....module_utils._protocol.private_key import KeyItem
 
 _CA_USAGE = "certificate_signing"
+
+
+class _Obstacle(NamedTuple):
+    cause: str
+    remedy: str
 
 
 def restrict(policy_option: object, items: Iterable[KeyItem]) -> tuple[list[KeyItem], list[str]]:
@@ -26,9 +36,22 @@ def restrict(policy_option: object, items: Iterable[KeyItem]) -> tuple[list[KeyI
     for item in items:
         obstacle = _find_obstacle(policy_option, item) if _asks_for_extractable_signing_key(item) else None
         if obstacle:
-            warnings.append(f"{item['key']}: extractable has no effect, because {obstacle}")
+            warnings.append(f"{item['key']}: extractable has no effect, because {obstacle.cause}. {obstacle.remedy}")
         restricted.append(_remove_option(item) if obstacle else item)
     return restricted, warnings
+
+
+def find_refusals(policy_option: object, items: Iterable[KeyItem]) -> dict[str, Refusal]:
+    """Return, by location, the refusal of each new key whose option ``extractable`` would be ignored."""
+    refusals = {}
+    for item in filter(_asks_for_extractable_signing_key, items):
+        key = item["key"]
+        obstacle = _find_obstacle(policy_option, item)
+        if obstacle and not KeyLocation.parse(key).is_successor:
+            cause = f"{key} was not generated: extractable has no effect, because {obstacle.cause}"
+            message = Message("ineffective-extractable", cause, offer(obstacle.remedy, "correct"), place=key)
+            refusals[key] = Refusal(message.format())
+    return refusals
 
 
 def _asks_for_extractable_signing_key(item: KeyItem) -> bool:
@@ -37,15 +60,16 @@ def _asks_for_extractable_signing_key(item: KeyItem) -> bool:
     return KeyLocation.of_item(item).capabilities.enforces_key_attributes
 
 
-def _find_obstacle(policy_option: object, item: KeyItem) -> str | None:
+def _find_obstacle(policy_option: object, item: KeyItem) -> _Obstacle | None:
     """Return why a signing key must not be extractable, with the remedy, or None."""
     if item["usage"] != _CA_USAGE:
-        return f"a key of the usage {item['usage']} is never extractable; remove the option"
+        return _Obstacle(f"a key of the usage {item['usage']} is never extractable", "Remove the option")
     if _is_allowed(policy_option):
         return None
-    return (
-        f"the policy does not allow it. For the vendor's backup, set usages.{_CA_USAGE}.extractable: allowed in the "
-        "policy before the key is generated or rotated; otherwise remove the option"
+    return _Obstacle(
+        "the policy does not allow it",
+        f"For the vendor's backup, set usages.{_CA_USAGE}.extractable: allowed in the policy before the key is "
+        "generated or rotated; otherwise remove the option",
     )
 
 

@@ -80,7 +80,7 @@ class Generation(KeyJob[protocol.KeyItem]):
 
     Attributes:
         recovery_groups: Today's agents, who must be able to recover a decryption key before it is removed.
-        unarchivable: By location, the refusal of a new key that could not be archived.
+        refusals: By location, why no key may be generated there, such as that it could not be archived.
         retiring: The hosts that this run retires. They keep no key on a token, even before that is recorded.
         derived: By location, the checked keys of items that a run has derived; None if the operator has written them.
         knows_namesakes: ``placement`` has the keys' locations on the other attached tokens with the same label.
@@ -94,7 +94,7 @@ class Generation(KeyJob[protocol.KeyItem]):
 
     recovery_groups: Sequence[Any]
     placement: Placement
-    unarchivable: Mapping[str, Refusal] = field(default_factory=dict)
+    refusals: Mapping[str, Refusal] = field(default_factory=dict)
     retiring: Collection[str] = ()
     derived: Mapping[str, DerivedRemoval] | None = None
     knows_namesakes: bool = False
@@ -116,8 +116,9 @@ class _NamesakesFound(Exception):
 
 def generate(job: Generation) -> Outcome[protocol.Row]:
     """Have the host generate, keep, replace or remove its keys, and record the changes in the vault."""
+    refusals = {**extractable_keys.find_refusals(job.host.policy, job.items), **job.refusals}
     items, warnings = extractable_keys.restrict(job.host.policy, job.items)
-    job = replace(job, items=items)
+    job = replace(job, items=items, refusals=refusals)
     try:
         return _generate(job).add_warnings(warnings)
     except _NamesakesFound as found:
@@ -135,7 +136,7 @@ def _generate(job: Generation) -> Outcome[protocol.Row]:
     expected = _release_identities(host, waived, known.expected)
 
     with host.log.refusals_recorded("provision", []):
-        _refuse_unarchivable(job, expected)
+        _refuse_new_keys(job, expected)
         _refuse_stray_secrets(job, expected)
         _refuse_doubtful_groups(job, expected)
         moved_roots = _find_moved_roots(job, expected)
@@ -364,9 +365,9 @@ def _check_bans_and_replacements(host: ManagedHost, reply: _Reply) -> list[str]:
     ]
 
 
-def _refuse_unarchivable(job: Generation, expected: lost_keys.ExpectedKeys) -> None:
-    """Raise a refusal if the host would generate a key that could not be archived."""
-    refusals = job.unarchivable
+def _refuse_new_keys(job: Generation, expected: lost_keys.ExpectedKeys) -> None:
+    """Raise a refusal if the host would generate a key at a location that has one."""
+    refusals = job.refusals
     if not any(item["key"] in refusals for item in job.items):
         return
     reply, _expected = _call_host(job, expected, {"announce": True})

@@ -30,4 +30,11 @@ ENTRIES: tuple[Entry, ...] = (
         "Replace the key with `rotate`. If the owner was only renamed, set `former_owner` in the item",
         is_acceptable=False,
     ),
+    Entry(
+        "ineffective-extractable",
+        Kind.REFUSAL,
+        "A signing key on a token is not generated, because its item's `extractable` would have no effect",
+        "Remove the option. For a CA's key, you can allow it in the policy instead",
+        is_acceptable=False,
+    ),
 )

@@ -320,8 +320,12 @@ def test_a_malformed_reply_is_discarded(site, relay):
 @pytest.mark.parametrize("action", ["created", "replaced"])
 def test_no_key_is_generated_that_could_not_be_archived(site, action):
     prediction = build_reply(build_row(OTHER_FILE), build_row(action=action))
-    with pytest.raises(errors.PostQuantumLayerRefused, match=f"{FILE} was not generated.*no layer"):
-        site.run([build_item(OTHER_FILE), build_item()], prediction, unarchivable={FILE: "no layer"})
+    with pytest.raises(errors.PostQuantumLayerRefused, match="no layer"):
+        site.run(
+            [build_item(OTHER_FILE), build_item()],
+            prediction,
+            refusals={FILE: errors.PostQuantumLayerRefused("no layer")},
+        )
 
     assert site.requests[0]["announce"] is True
     assert site.read_events() == [("provision", "refused", [])]
@@ -330,7 +334,12 @@ def test_no_key_is_generated_that_could_not_be_archived(site, action):
 def test_an_existing_key_that_cannot_be_archived_blocks_no_other_key(site):
     reply = build_reply(build_row(OTHER_FILE, "created", OTHER_ID), build_row())
 
-    assert site.run([build_item(OTHER_FILE), build_item()], reply, reply, unarchivable={FILE: "no layer"}).changed
+    assert site.run(
+        [build_item(OTHER_FILE), build_item()],
+        reply,
+        reply,
+        refusals={FILE: errors.PostQuantumLayerRefused("no layer")},
+    ).changed
 
 
 def test_the_policy_needs_no_prediction_if_the_options_decide(site):
