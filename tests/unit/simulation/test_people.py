@@ -539,7 +539,7 @@ def test_the_agents_are_cautioned_if_a_row_has_become_another_person(staff_site,
     person.set_addresses("dan@example.com")
     if not keeps_name:
         person.names.append("Dan Eck")
-    _succeed(staff_site)
+    _succeed(staff_site, keyops_people_confirm=person.id)
 
     outcome = _succeed(staff_site, **staff_site.order(person, "add_device"))
 

@@ -78,6 +78,8 @@ def classify(
         else:
             change = _classify_known(person, row, today, staff)
             change = _compare_stations(person, change, other_stations, is_confirmed=person_id in confirmed)
+            if change.kind in (Kind.CHANGED, Kind.RETURNS) and _may_have_passed_on(person, row):
+                mixed.setdefault(person_id, _explain_other_person())
         if person_id in mixed and person_id not in confirmed:
             change = RowChange(Kind.MIXED, row, mixed[person_id])
         changes[person_id] = change
@@ -120,21 +122,19 @@ def _classify_known(person: Person, row: Row, today: datetime.date, staff: Staff
         warning = f"{person.id} had left on {person.left}, and returns with new keys. If that is wrong, correct the row"
         return RowChange(Kind.RETURNS, row, warning)
     if not has_same_names(person, row, staff.domains):
-        warnings = [_warn_of_other_person(person, row), _warn_of_former_upn(person, row)]
-        return RowChange(Kind.CHANGED, row, ". ".join(filter(None, warnings)))
+        return RowChange(Kind.CHANGED, row, _warn_of_former_upn(person, row))
     if not logins.has_same_upn(person, row):
         return RowChange(Kind.NEW_UPN, row, _warn_of_former_upn(person, row))
     return RowChange(Kind.UNCHANGED if _format_names(person) == _format_names(row) else Kind.RESPELLED, row)
 
 
-def _warn_of_other_person(person: Person, row: Row) -> str:
-    if not may_be_other_person(person, row.name, row.addresses):
-        return ""
-    return (
-        f"{_describe(row)} may be another person than {escape_controls(_format_names(person))}, who had this id, and "
-        "whose keys an order for a device would request. If so, copy the row with a new id and no former_owners, and "
-        "give this one a past date in the column left"
-    )
+def _may_have_passed_on(person: Person, row: Row) -> bool:
+    """Return whether a row seems to give an ID to another person."""
+    if not person.left:
+        return may_be_other_person(person, row.name, row.addresses)
+    # A leaver's row may have lost its name and addresses.
+    known = [delivery for delivery in person.deliveries if not delivery.is_history]
+    return bool(known) and may_be_other_person(known[-1], row.name, row.addresses)
 
 
 def _warn_of_former_upn(person: Person, row: Row) -> str:
@@ -294,6 +294,14 @@ def _explain_mixture() -> str:
     return (
         "these rows take other people's names or addresses, and could get their mail or keys, so they "
         f"were not applied. {remedy}. If each id is still the same person, {_CONFIRMATION}"
+    )
+
+
+def _explain_other_person() -> str:
+    remedy = offer("Give the new person a new id, and the former one a past date in the column left", "correct")
+    return (
+        "the row keeps no address and no word of the name, so it may be another person, who could get the former "
+        f"one's keys. It was not applied. {remedy}. If it is still the same person, {_CONFIRMATION}"
     )
 
 

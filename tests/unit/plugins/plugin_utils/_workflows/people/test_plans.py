@@ -517,15 +517,22 @@ def test_leavers_address_names_the_person_whose_main_address_it_is(company):
 
 
 @pytest.mark.parametrize(
-    ("name", "address", "warns"),
+    ("name", "address", "is_held"),
     [("Dan M. Eck", "dan", True), ("Dan Eck", "anna", False), ("ECK-BERG, A.", "eck", False)],
 )
-def test_row_that_keeps_no_address_and_no_word_may_be_another_person(name, address, warns):
+@pytest.mark.parametrize("has_left", [False, True])
+def test_row_that_keeps_no_address_and_no_word_needs_a_confirmation(name, address, is_held, has_left):
     company = Company(replace(ANNA, name="Anna M. Berg")).settle()
+    if has_left:
+        company.rows = [Row(ANNA.id, "", (), left=PAST)]
+        company.run()
     company.rows = [Row(ANNA.id, name, (f"{address}@example.com",))]
     plan = company.plan()
-    assert list_started(plan)
-    assert ("may be another person" in plan.changes["007"].message) == warns
+    assert bool(list_started(plan)) != is_held
+    assert ("may be another person" in plan.mistakes.get("007", "")) == is_held
+
+    company.wanted["confirmed_rows"] = {"007"}
+    assert list_started(company.plan())
 
 
 def test_remedy_for_a_row_that_has_passed_to_another_person_is_applied():
