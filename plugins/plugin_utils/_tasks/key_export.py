@@ -134,6 +134,7 @@ def _export(task: _Task, owners: Mapping[str, str]) -> TaskResult:
     with task.log.refusals_recorded("export", []):
         keys = _list_keys(task, request, failures) if rules or addresses or task.vault is not None else []
         warnings = _apply_export_rules(rules, keys, failures)  # 1
+        exported_addresses.check(addresses, keys, failures)
         if task.vault is not None:
             _check_standing(task, owners, keys, request["signing"], failures)  # 2
             request["certificates"] = _exchange_certificates(task, keys, failures)
@@ -146,7 +147,6 @@ def _export(task: _Task, owners: Mapping[str, str]) -> TaskResult:
             failed_exports.add_reported(failures, reply.relay, len(items))
 
     finished = [item for position, item in enumerate(items) if position not in failures]
-    warnings += exported_addresses.list_warnings(addresses, [key for key in keys if key["position"] not in failures])
     result = add_warnings(_add_owners(reply, finished, owners), warnings)
     if task.vault is not None and not task.check_mode:
         _record_exports(task, _read_unrecorded_exports(reply), result, kem_recipients)  # 4

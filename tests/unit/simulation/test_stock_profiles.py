@@ -4,6 +4,8 @@
 
 """A CA's profile overrides the CSR: it adds key usages, or puts a placeholder where the address belongs."""
 
+from pathlib import Path
+
 import pytest
 import yaml
 from cryptography import x509
@@ -64,9 +66,9 @@ def test_a_certificate_without_the_address_is_held_back_until_the_operator_order
     assert addresses == [set(person.addresses)] * 2
 
 
-@pytest.mark.parametrize("is_faulty", [True, False])
-def test_deliver_warns_of_a_certificate_without_the_address(simulation, monkeypatch, is_faulty):
-    Profile(monkeypatch).is_faulty = is_faulty
+def test_deliver_refuses_a_certificate_without_the_address(simulation, monkeypatch):
+    profile = Profile(monkeypatch)
+    profile.is_faulty = True
     host = simulation.world.add_host()
     item = host.add_item("alice")
     item["request"]["subject_alt_name"] = ["email:alice@example.com"]
@@ -77,8 +79,14 @@ def test_deliver_warns_of_a_certificate_without_the_address(simulation, monkeypa
 
     outcome = simulation.run(Run("deliver"))
 
-    assert outcome.succeeded, outcome.message
-    assert ("none of the requested addresses (alice@example.com)" in outcome.screen) == is_faulty
+    assert "none of the requested addresses (alice@example.com)" in outcome.message
+    assert Path(item["key"]).exists() and not Path(export["dest"]).exists()
+
+    profile.is_faulty = False
+    Path(item["certificate"]).unlink()
+    for playbook in ("provision", "deliver"):
+        outcome = simulation.run(Run(playbook))
+        assert outcome.succeeded, outcome.message
 
 
 def test_a_key_with_a_stock_server_certificate_is_adopted_for_tls_and_never_archived(simulation):

@@ -2,13 +2,17 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Warn of a person's exported certificate that has none of the addresses that its item of ``keyops_keys`` requests."""
+"""Refuse to export a person's certificate that has none of the addresses that its item of ``keyops_keys`` requests."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 
+from ....module_utils._base import messages
+from ....module_utils._base.errors import CertificateRefused
 from ....module_utils._base.formats import canonical
+from ....module_utils._base.remedy_rows import offer
+from ....module_utils._lifecycle.export.export_failures import ExportFailures
 from ....module_utils._lifecycle.pkcs12 import key_certificates
 from ....module_utils._protocol.key_export import FactsRow
 from ..._items.declarations import Declaration
@@ -25,19 +29,27 @@ def read_requested(items: Iterable[Declaration]) -> dict[str, frozenset[str]]:
     return requested
 
 
-def list_warnings(requested: Mapping[str, frozenset[str]], keys: Sequence[FactsRow]) -> list[str]:
-    """Return a warning for each key to export whose current certificate has none of its requested addresses."""
-    warnings = []
+def check(requested: Mapping[str, frozenset[str]], keys: Sequence[FactsRow], failures: ExportFailures) -> None:
+    """Fail each export with a key whose current certificate has none of its requested addresses."""
     for key in keys:
         addresses = requested.get(key["key"])
-        if not addresses:
+        if not addresses or key["format"] == "pkcs8":  # that format has no certificate
             continue
         certificates = key_certificates.parse_all(map(canonical.decode_base64, key["local_certificates"]))
         own = [certificate.der for certificate in certificates if certificate.key_id == key["key_id"]]
         if own and addresses.isdisjoint(certified_names.read_certificate(own[0]).addresses):
-            warnings.append(
-                f"{key['key']}: its certificate has none of the requested addresses ({', '.join(sorted(addresses))}), "
-                "so mail programs will not use it. Have the CA's profile copy the addresses from the CSR, and deliver "
-                "a new certificate"
-            )
-    return warnings
+            with failures.catch(key["position"]):
+                messages.refuse(_build_refusal(key["key"], addresses), CertificateRefused)
+
+
+def _build_refusal(key: str, addresses: frozenset[str]) -> messages.Message:
+    remedy = (
+        "Have the CA's profile copy the addresses from the CSR, remove the key's certificate, and provision it again"
+    )
+    return messages.Message(
+        "export-without-address",
+        f"{key}: its certificate has none of the requested addresses ({', '.join(sorted(addresses))}), so mail "
+        "programs would not use it, and it is not exported",
+        offer(remedy, "correct"),
+        place=key,
+    )

@@ -55,4 +55,10 @@ ENTRIES: tuple[Entry, ...] = (
         "Give `password_to.post_quantum_certificate`, or `password`",
         is_acceptable=False,
     ),
+    Entry(
+        "export-without-address",
+        Kind.REFUSAL,
+        "The certificate of a key to deliver has none of the email addresses that its item requests",
+        "Correct the CA's profile, and obtain a new certificate",
+    ),
 )
