@@ -1,0 +1,39 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""A recovery group that ``agents`` has not recorded stops a key's replacement, but not its renewal."""
+
+import os
+from pathlib import Path
+from unittest import mock
+
+import pytest
+from simulation.player import playbooks
+from simulation.player.runs import Run
+
+
+@pytest.mark.system
+def test_a_due_key_is_renewed_until_its_group_is_recorded(simulation):
+    world = simulation.world
+    world.records_groups = False
+    item = world.add_host("mail").items["mail"]
+
+    def run(playbook):
+        with mock.patch.dict(os.environ, world.build_environment()):
+            return playbooks.play(world.build_site(), Run(playbook))
+
+    assert run("apply").succeeded
+    key, certificate = Path(item["key"]).read_bytes(), Path(item["certificate"]).read_bytes()
+    world.office.members.pop()
+    world.clock.advance(days=80)
+
+    outcome = run("apply")
+
+    assert not outcome.succeeded and "leaving: carl" in outcome.message
+    assert Path(item["key"]).read_bytes() == key and Path(item["certificate"]).read_bytes() != certificate
+    run("agents")
+    world.clock.advance(days=80)
+    outcome = run("apply")
+    assert outcome.succeeded, outcome.message
+    assert Path(item["key"]).read_bytes() != key
