@@ -66,7 +66,7 @@ from .._items import typed_values, unknown_names
 from .._items.declarations import Declaration
 from .._state.vault.contract import Vault
 from .._state.vault.named import rename_option_in_errors
-from .._state.vault.open import describe_missing, find_path_to_create, open_vault
+from .._state.vault.open import describe_missing, find_path_to_create, open_vault, report_network_storage
 from .._state.vault.required import MISSING_VAULT
 from .._state.vault.servers import outages
 from . import (
@@ -582,6 +582,8 @@ class LifecycleAction(ModuleRunner):
             open_vaults.callback(vault.close)
             self._vaults = [*self._vaults, vault]
         if isinstance(vault, Vault) and options:
+            if name != "source":  # a migration from there is the remedy
+                report_network_storage(options)
             expected_heads.watch(self._templar, self._variables, options, vault, self._warn)
             open_vaults.callback(run_heads.note, vault)
         return vault

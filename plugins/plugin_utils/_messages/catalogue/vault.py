@@ -16,4 +16,11 @@ ENTRIES: tuple[Entry, ...] = (
         "Correct the path, or restore a backup. The playbook `vault` creates a new vault, which recovers no old key",
         is_acceptable=False,
     ),
+    Entry(
+        "vault-on-network-file-system",
+        Kind.REFUSAL,
+        "A SQLite vault would be created on a network file system, where it can be corrupted. An existing one is used, "
+        "but fails the run",
+        "Keep the file on a local disk, or use a vault server",
+    ),
 )

@@ -11,7 +11,7 @@ import os
 from collections.abc import Mapping
 
 from ....module_utils._base import messages, portability
-from ....module_utils._base.errors import OptionError, VaultReadOnly, VaultUnavailable
+from ....module_utils._base.errors import OptionError, VaultReadOnly, VaultUnavailable, VaultUnsafe
 from ....module_utils._base.remedy_rows import offer
 from . import backends, sqlite_file
 from .contract import Paths, Vault
@@ -75,6 +75,16 @@ def find_path_to_create(options: Mapping[str, object]) -> str | None:
     return path
 
 
+def report_network_storage(options: Mapping[str, object]) -> None:
+    """Report a problem if an existing SQLite vault is on a network file system."""
+    if backends.select(options) is backends.OPENBAO:
+        return
+    path = _get_sqlite_path(options)
+    network_storage = sqlite_file.find_network_storage(path) if os.path.exists(path) else None
+    if network_storage:
+        messages.report(network_storage)
+
+
 def _get_sqlite_path(options: Mapping[str, object]) -> str:
     """Return the normalized path of a SQLite vault's file; raise OptionError unless it is an absolute file path."""
     path = options.get("path")
@@ -101,6 +111,10 @@ def _open_sqlite(options: Mapping[str, object], check_mode: bool, may_create: bo
 
     if options.get("create") is False:
         raise explain_missing(path)
+    # A deposit, which omits ``create``, has only one writer, so a network file system cannot harm it.
+    network_storage = sqlite_file.find_network_storage(path) if may_create and options.get("create") else None
+    if network_storage:
+        messages.refuse(network_storage, VaultUnsafe)
     if allow_missing or (may_create and check_mode):
         return EmptyVault()
     if not may_create:

@@ -36,7 +36,7 @@ from ....module_utils._base.errors import (
     VaultUnavailable,
 )
 from ....module_utils._base.remedy_rows import offer
-from . import readme, sqlite_file
+from . import readme
 from .contract import Paths, Vault
 
 _Result = TypeVar("_Result")
@@ -131,10 +131,6 @@ class SqliteVault(Vault):
         """Drop cached data, including SQLite's page cache."""
         super().release_memory()
         self._run(lambda connection: connection.execute("PRAGMA shrink_memory"))
-
-    def warnings(self) -> Paths:
-        """Return a warning if the vault file is on a network file system."""
-        return sqlite_file.list_warnings(self._path)
 
     def require_writable(self) -> None:
         """Raise VaultReadOnly unless the file is writable. SQLite itself reports that only at the first write."""

@@ -16,6 +16,8 @@ import re
 import stat
 
 from ....module_utils._base.errors import NotAVault, OptionError, VaultForbidden, VaultFull, VaultUnsafe
+from ....module_utils._base.messages import Message
+from ....module_utils._base.remedy_rows import offer
 
 _MOUNTS = "/proc/self/mountinfo"
 _NETWORK_TYPES = frozenset(
@@ -23,23 +25,28 @@ _NETWORK_TYPES = frozenset(
 )
 
 
-def list_warnings(path: str) -> list[str]:
-    """Return a warning if the file is on a network file system, whose clients do not share SQLite's WAL index."""
+def find_network_storage(path: str) -> Message | None:
+    """Return a message if the file is, or would be, on a network file system, whose clients share no WAL index."""
+    existing = path
+    while not os.path.exists(existing):
+        existing = os.path.dirname(existing)
     try:
-        device = os.stat(path).st_dev
+        device = os.stat(existing).st_dev
         with open(_MOUNTS, encoding="utf-8", errors="replace") as mounts:
             table = mounts.read()
     except OSError:
-        return []  # only Linux has this table
+        return None  # only Linux has this table
 
     # A line has the mount ID, the parent's ID, major:minor and further fields, then " - " and the file system type.
     mount = re.search(rf"^\d+ \d+ {os.major(device)}:{os.minor(device)} .*? - (\S+)", table, re.MULTILINE)
     if not mount or mount[1] not in _NETWORK_TYPES:
-        return []
-    return [
-        f"vault.path: {path} is on a network file system ({mount[1]}), where SQLite can corrupt it; move it to a "
-        "local disk, or migrate to a vault server"
-    ]
+        return None
+    return Message(
+        "vault-on-network-file-system",
+        f"The vault's path {path} is on a network file system ({mount[1]}), where SQLite can corrupt the file",
+        offer("Keep the vault on a local disk and set its path accordingly, or use a vault server", "correct"),
+        place=path,
+    )
 
 
 def check(path: str) -> bool:

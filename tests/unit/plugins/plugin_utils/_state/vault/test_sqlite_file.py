@@ -18,10 +18,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open
 def test_the_type_of_its_own_mount_decides(tmp_path, monkeypatch, own, other, warns):
     table, device = tmp_path / "mountinfo", tmp_path.stat().st_dev
     monkeypatch.setattr(sqlite_file, "_MOUNTS", str(table))
-    with open_vault({"path": str(tmp_path / "vault" / "vault.db")}) as vault:
-        assert vault.warnings() == [], "a system without the table"
+    path = str(tmp_path / "vault" / "vault.db")
+    with open_vault({"path": path}):
+        assert sqlite_file.find_network_storage(path) is None, "a system without the table"
         table.write_text(
             f"20 1 4095:1 / / rw - {other} source rw\n"
             f"21 20 {os.major(device)}:{os.minor(device)} / /my\\040files rw shared:7 - {own} source rw\n"
         )
-        assert len(vault.warnings()) == warns
+        assert bool(sqlite_file.find_network_storage(path)) == warns
