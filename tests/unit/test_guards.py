@@ -12,6 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from pathlib import Path
+from unittest import mock
 
 import pytest
 import yaml
@@ -20,7 +21,7 @@ from guarded.bench import Attempt, Bench, read_messages
 from plays.story import Scene
 from simulation.player.modules import load_action
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards, run_problems
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._roles.routines.step_action import CallingAction
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -125,10 +126,11 @@ def test_another_vault_than_the_host_s_is_noticed(bench, action):
     other.folder.mkdir()
     other.generate(other.machine("first"), usage="signature")
 
-    result = bench.run(action, {**options, "vault": {"path": str(other.vault_path), "create": True}})
+    with mock.patch.object(run_problems, "add") as add_problem:
+        result = bench.run(action, {**options, "vault": {"path": str(other.vault_path), "create": True}})
 
-    if action in wrong_vaults.ONLY_WARN:
-        assert "in a different vault" in read_messages(result)
+    if action in wrong_vaults.ONLY_REPORT:
+        assert {call.args[1].id for call in add_problem.call_args_list} == {"host-has-another-vault"}
     else:
         assert result.get("error_class") == "WrongVault", read_messages(result)
 

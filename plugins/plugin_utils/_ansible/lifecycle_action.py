@@ -128,9 +128,6 @@ run_problems.fail_at_exit()
 class Guard(Protocol):
     """The interface of ``_custody.archive.vault_guard.VaultGuard``."""
 
-    #: Warnings about the host's other keys, which were archived in a different vault.
-    warnings: list[str]
-
     def __init__(self, call: SendStep, host: str, inventory: Sequence[str], params: Mapping[str, Any]) -> None:
         """Prepare to check that the task's vault (key archive) is the one in which ``host`` archived the task's keys.
 
@@ -207,10 +204,9 @@ class LifecycleAction(ModuleRunner):
 
     #: The options as the user gave them. The task itself keeps only a masked copy.
     _user_options: dict[str, Any]
-    #: Warnings about options that may not mean what the user typed, and about a newly created vault.
+    #: Warnings about options that may not mean what the user typed.
     _option_warnings: Sequence[str] = ()
     _policy_warnings: Sequence[str] = ()
-    _guard_warnings: Sequence[str] = ()
     _attribute_warnings: Sequence[str] = ()
     _vaults: Sequence[Any] = ()
     _host_vaults: HostVaults | None = None
@@ -373,7 +369,6 @@ class LifecycleAction(ModuleRunner):
             guard = self.vault_guard(call, host, inventory, params)
             if self.is_called:
                 guard.include(role_drift.list_keys_in_same_vault(self._templar, self._variables))
-            self._guard_warnings = guard.warnings
         new_path = None
         if self._may_create_vault():
             new_path = find_path_to_create(vault_options.get("vault") or {})
@@ -638,7 +633,6 @@ class LifecycleAction(ModuleRunner):
         warnings = list(supported.list_version_warnings("the controller", supported.CONTROLLERS))
         warnings += self._policy_warnings
         warnings += self._option_warnings
-        warnings += self._guard_warnings
         warnings += self._attribute_warnings
         for vault in self._vaults:
             warnings += vault.warnings()

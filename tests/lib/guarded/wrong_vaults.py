@@ -58,5 +58,5 @@ ROWS = {
     "provisioned_keys": _declare_key,
     "rotated_keys": _declare_key,
 }
-#: These tasks name none of the host's archived keys, so they only warn.
-ONLY_WARN = ("hsm_token", "key_import")
+#: These tasks name none of the host's archived keys, so they do their work, and report a problem.
+ONLY_REPORT = ("hsm_token", "key_import")

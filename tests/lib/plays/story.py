@@ -218,8 +218,6 @@ class Machine:
             )
             with group_recording.record_when_needed(check_mode) if self.records_groups else contextlib.nullcontext():
                 result = process(task)
-            if guard:
-                warnings = [*warnings, *guard.warnings]
             task_warnings = drop_unreadable_ssh_files(result.get("warnings") or [])
             return {**result, "warnings": [*warnings, *task_warnings]}
         except HostFailed as error:

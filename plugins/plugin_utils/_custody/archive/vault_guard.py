@@ -6,8 +6,9 @@
 
 Invariant: if a task's key locations have receipts, the host is changed only if the vault has at least one of the events
 or archives that they name, or if the vault's log records that a rollback or a new vault was accepted. A missing vault
-is never created for such a task. The receipts of other locations cause only a warning, because a host may archive
-different keys in different vaults. For a role with a line in the inventory, all listed keys count as the task's.
+is never created for such a task. The receipts of other locations are a problem that stops no work, because a host
+may archive different keys in different vaults on purpose. For a role with a line in the inventory, all listed keys
+count as the task's.
 
 The check travels with the task's first call (module_utils/_vault_match.py), so it normally costs no call of its own.
 The reply also has the newest receipts, as evidence for the task's later checks for a rollback
@@ -23,7 +24,7 @@ from functools import partial
 from typing import Any
 
 from ....module_utils import _vault_match
-from ....module_utils._base import option_specs, sync_points
+from ....module_utils._base import messages, option_specs, sync_points
 from ....module_utils._base.errors import FormatError, WrongVault
 from ....module_utils._base.formats import age_locations, paths, record
 from ....module_utils._base.formats.canonical import check_digest
@@ -59,7 +60,6 @@ class VaultGuard:
         ``call`` runs the task's module on the host. ``inventory`` has the ``-i`` values for commands in error messages,
         and ``params`` the task's options.
         """
-        self.warnings: list[str] = []
         self._call = call
         self._host = host
         self._inventory = inventory
@@ -80,7 +80,7 @@ class VaultGuard:
             return
         if _are_of_task(reply):
             raise _explain_mismatch(self._host, self._inventory, f"there is no vault at {path}")
-        self._warn_of_other_vault(path)
+        self._report_other_vault(path)
 
     def watch(self, vault: Vault) -> Mapping[str, str]:
         """Make the next module run on the host check that the host archived its keys in this vault, not another.
@@ -137,11 +137,11 @@ class VaultGuard:
             return self._call(step, relay, predicting, **option_overrides)
 
     def _compare_heads(self, vault: Vault, heads: Sequence[Head], are_of_task: bool) -> None:
-        """Raise WrongVault if the vault has none of these events, or only warn if they concern other keys."""
+        """Raise WrongVault if the vault has none of these events, or report a problem if they are of other keys."""
         if are_of_task:
             _require_match(vault, heads, self._host, self._inventory)
         elif not _has_any(vault, heads) and not acceptances.is_recorded(vault):
-            self._warn_of_other_vault(_get_location(vault))
+            self._report_other_vault(_get_location(vault), known_heads.list_warnings(vault))
 
     def _read_receipted(self, vault: Vault, receipts: object) -> list[Head]:
         """Return the heads of the reported receipts whose archives the vault should have, and lacks.
@@ -172,12 +172,14 @@ class VaultGuard:
         """Return the sealed keys, by key ID, that the host compares with its receipts in a call with these options."""
         return self._archives
 
-    def _warn_of_other_vault(self, location: str) -> None:
-        correct = offer("If keyops_vault is wrong, correct it", "correct")
-        self.warnings.append(
+    def _report_other_vault(self, location: str, rollback_warnings: Sequence[str] = ()) -> None:
+        """Report that the vault lacks the host's other keys. A known rollback has its own remedy."""
+        cause = (
             f"{escape_controls(self._host)} has archived other keys in a different vault, or this one has lost them. "
-            f"This task uses the vault at {location}. {correct}"
+            f"This task uses the vault at {location}"
         )
+        remedy = rollback_warnings[0] if rollback_warnings else _describe_remedies(self._inventory)
+        messages.report(messages.Message("host-has-another-vault", cause, remedy, place=location))
 
 
 class StationVaultGuard(VaultGuard):
@@ -249,13 +251,20 @@ def _explain_mismatch(host: str, inventory: Sequence[str], finding: str) -> Wron
 
     ``finding`` is a clause that says what is wrong with this vault.
     """
+    return WrongVault(
+        f"vault: {escape_controls(host)} has receipts for archived keys, but {finding}. Nothing was "
+        f"changed. {_describe_remedies(inventory)}"
+    )
+
+
+def _describe_remedies(inventory: Sequence[str]) -> str:
+    """Return what to do about a vault that lacks a host's archived keys."""
     command = format_command(inventory, "merge", "keyops_accept_new_vault=REASON")
     correct = offer("If keyops_vault is wrong, correct it", "correct")
     accept = offer("accept this vault", "run", playbook="merge", keyops_accept_new_vault="REASON")
     archive = offer("then run the playbook archive", "run", playbook="archive")
-    return WrongVault(
-        f"vault: {escape_controls(host)} has receipts for archived keys, but {finding}. Nothing was "
-        f"changed. {correct}. If a backup was restored and a newer copy exists, merge that first "
+    return (
+        f"{correct}. If a backup was restored and a newer copy exists, merge that first "
         "(docs/how-to/restore-a-backup.md). If the vault is right, because the other vault is lost or was created by "
         f"mistake, or because this is an older backup, {accept} and {archive}: {command}"
     )

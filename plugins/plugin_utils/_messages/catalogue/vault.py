@@ -17,6 +17,12 @@ ENTRIES: tuple[Entry, ...] = (
         is_acceptable=False,
     ),
     Entry(
+        "host-has-another-vault",
+        Kind.PROBLEM,
+        "A host has archived other keys, and the task's vault has none of them",
+        "Correct `keyops_vault`. If the other vault is lost, accept this one with the playbook `merge`",
+    ),
+    Entry(
         "vault-on-network-file-system",
         Kind.REFUSAL,
         "A SQLite vault would be created on a network file system, where it can be corrupted. An existing one is used, "

@@ -12,6 +12,11 @@
   vars:
     keyops_hosts: staging
     keyops_vault: {path: "{{ site_dir }}/vaults/billing.db", create: true}
+    keyops_audit_accepted:
+      - id: host-has-another-vault
+        host: stage1
+        reason: The billing team has its own vault
+        expires: "{{ '%Y-%m-%d' | strftime(now().timestamp() | int + 30 * 86400) }}"
     keyops_keys:
       - {key: "{{ host_dir }}/billing.key", usage: key_agreement, algorithm: ec-p256}
   tags: [keys, billing]

@@ -74,12 +74,20 @@ def test_another_vault_is_refused(site, module, check_mode):
 
 @every_mode
 @pytest.mark.parametrize("exists", [False, True])
-def test_other_keys_of_the_host_may_go_to_another_vault(site, exists, check_mode):
+def test_another_vault_for_other_keys_of_the_host_is_a_problem(site, exists, check_mode, reported):
     other = _create_other_vault(site) if exists else {"path": str(site.directory / "other" / "vault.db")}
     del site.keys[0]
     result = site.provision(vault=other, check_mode=check_mode)
     assert result["changed"]
-    assert any(f"uses the vault at {other['path']}" in warning for warning in result["warnings"])
+    assert {(message.id, message.place) for message in reported} == {("host-has-another-vault", other["path"])}
+
+
+def test_the_problem_ends_when_the_other_vault_is_accepted(site, reported):
+    other = _create_other_vault(site)
+    del site.keys[0]
+    site.firm.controller.run("vault_merge", vault=other, accept_new_vault="the old one is lost", recovery_groups=[])
+    site.provision(vault=other)
+    assert not reported
 
 
 def test_each_of_two_vaults_serves_only_its_own_keys(site):
