@@ -76,6 +76,23 @@ def find_refusal(vault: Vault, groups: Sequence[RecoveryGroup], current: Collect
     return None
 
 
+def predict_refusal(vault: Vault, groups: Sequence[RecoveryGroup]) -> Message | None:
+    """Return why a new key would be refused. The run remembers allowed groups, because the sealing asks again."""
+    topic = f"allowed groups in {vault.address}"
+    text = " ".join(_format(identify(group)) for group in groups)
+    if text in run_notes.read(topic):
+        return None
+    refusal = find_refusal(vault, groups, ())
+    if refusal is None:
+        run_notes.add(topic, text)
+    return refusal
+
+
+def _format(group: Membership) -> str:
+    """Return a text that is the same for equal groups."""
+    return repr((group.name, group.threshold, sorted((member.agent_id, member.signer_id) for member in group.members)))
+
+
 def _find_decline(vault: Vault, group: Membership, note: GroupNote | None) -> str:
     """Return who has declined the change to a group and why, or an empty string."""
     if note and note.group == group and note.declined:
@@ -90,8 +107,7 @@ def _search_groups_in_use(vault: Vault, wanted: Membership) -> list[Membership]:
     The run remembers what it has found. It also remembers an empty vault, which its other hosts are about to fill.
     """
     topic = f"groups in use in {vault.address}"
-    agents = sorted((member.agent_id, member.signer_id) for member in wanted.members)
-    text = repr((wanted.name, wanted.threshold, agents))
+    text = _format(wanted)
     with run_notes.lock(topic):
         if run_notes.read(topic) & {_NEW_VAULT, text}:
             return [wanted]

@@ -176,7 +176,7 @@ class RotationState:
             groups = parse_groups(options, 1, None)
         except RecoveryGroupError:  # the preparation reports that for the keys that need the groups
             return None
-        return agent_doubts.find(options) or allowed_groups.find_refusal(self.host.vault, groups, ())
+        return agent_doubts.find(options) or allowed_groups.predict_refusal(self.host.vault, groups)
 
     def accept_plans(self, keys: Iterable[str]) -> None:
         """Take over the warnings of the keys' plans, and stop the keys that cannot proceed."""
