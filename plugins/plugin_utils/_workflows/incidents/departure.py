@@ -200,8 +200,9 @@ class Departure:
                 blocking.append(f"{item.host}:{item.location}")
         if blocking:
             remedy = (
-                "To keep such a key in use, give its item another key_owner, take the address out of its request, and "
-                "run provision. To revoke its certificate too, set state: absent in the item"
+                "To keep such a key in use, give its item another key_owner and this owner as former_owner, take the "
+                "address out of its request, and run provision. To revoke its certificate too, set state: absent in "
+                "the item"
             )
             raise OptionError(
                 f"departed_owner: a service or CA depends on a key of {self.owner!r}, so nothing was changed: "
