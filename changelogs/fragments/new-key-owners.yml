@@ -2,7 +2,8 @@
 security_fixes:
   - >-
     A changed ``key_owner`` archived and certified the former owner's key for the new owner, who could then request it. Earlier runs warned that the key
-    ``passes from`` one to the other. To find such keys, compare the key IDs that ``key_archive_info`` returns for the two owners, and rotate those in both lists.
+    ``passes from`` one to the other. To find such keys, compare the key IDs that ``key_archive_info`` returns for the two owners, and rotate those in both
+    lists.
 breaking_changes:
   - >-
     A key does not pass to another person when its item names a new ``key_owner``; the run fails for that key. For another person, run ``rotate`` with the

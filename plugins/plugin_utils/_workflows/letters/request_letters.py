@@ -128,7 +128,7 @@ class RequestLetters:
         """Return the paths of the shares that the vault lacks. An escrow deposit has only those of one group."""
         if not self.vault.is_local_database:  # a server does not show its shares to a restorer, and is no deposit
             return set()
-        listed = set()
+        listed: set[str] = set()
         for revisions in revisions_of_keys:
             for revision in revisions:
                 listed.update(_locate_share(agent) for group in revision.groups for agent in group.agents)

@@ -85,9 +85,7 @@ def test_a_list_with_an_odd_member_stays_a_list():
     assert read_variable(commands.format_variable("places", places)) == {"places": places}
 
 
-@pytest.mark.parametrize(
-    "text", ["{{ 7 * 191 }}", "{% if 1 %}a{% endif %}", "{# b #}", "#jinja2:trim_blocks:True\na"]
-)
+@pytest.mark.parametrize("text", ["{{ 7 * 191 }}", "{% if 1 %}a{% endif %}", "{# b #}", "#jinja2:trim_blocks:True\na"])
 def test_ansible_evaluates_no_value(text):
     values = {"host": text, "places": ["/a.key", text], "keys": [{"key": text}]}
     variables = [commands.format_variable(name, values[name]) for name in ("host", "places")]
