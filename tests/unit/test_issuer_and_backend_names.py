@@ -58,6 +58,7 @@ MAY_TEST_ISSUER = {
 }
 MAY_TEST_BACKEND = {
     "_state/vault/open.py": "opens each backend",
+    "plugins/action/_create_vault.py": "it creates only a SQLite vault, and sends a server to the role vault",
     "roles/vault/tasks/main.yml": "the role configures only OpenBao and HashiCorp Vault",
 }
 

@@ -22,7 +22,7 @@ from ....module_utils._base.playbook_names import ROTATE
 from ....module_utils._base.remedy_rows import offer
 from ....module_utils._pki.disks.locations import is_disk
 from ....module_utils._protocol.key_archive import FactsRow, KeyItem
-from ..._state.ledger import owner_spellings, records, standing
+from ..._state.ledger import held_owners, owner_spellings, standing
 from ..._state.ledger.commands import format_rotation_option
 from ..._state.ledger.entries import owner_notes
 from ..._state.ledger.entries.observed_keys import ObservedKeys
@@ -124,20 +124,16 @@ def find_takeovers(
     personal = [item for item in items if item.location in key_ids and item.owner != host and not item.is_ca]
     if vault is None or not personal:
         return {}
-    personal_ids = {key_ids[item.location] for item in personal}
-    noted = owner_notes.read_owners(vault, host, personal_ids)
-    archived = records.read_valid(vault, personal_ids - noted.keys())
+    owners = held_owners.read(vault, host, {key_ids[item.location] for item in personal})
 
     takeovers = []
     for item in personal:
         key_id = key_ids[item.location]
-        revisions = archived.get(key_id, ())
-        owner = noted.get(key_id)
-        if revisions and all(revision.key_owner != item.owner for revision in revisions):
-            owner = revisions[-1].key_owner
-        hosts = {host, *(revision.host for revision in revisions)}
-        if owner and _is_takeover(owner, item.owner, item.former_owner, hosts):
-            takeovers.append(Takeover(item.location, key_id, owner, item.owner))
+        held = owners.get(key_id)
+        if held is None or item.owner in held.names:
+            continue
+        if held.names[-1] and _is_takeover(held.names[-1], item.owner, item.former_owner, held.hosts):
+            takeovers.append(Takeover(item.location, key_id, held.names[-1], item.owner))
     if not takeovers:
         return {}
 

@@ -27,7 +27,7 @@ ENTRIES: tuple[Entry, ...] = (
         "key-of-another-owner",
         Kind.REFUSAL,
         "An item names a new `key_owner` for an existing key, which is neither archived nor certified for that owner",
-        "Replace the key with `rotate`. If the owner was only renamed, set `former_owner` in the item",
+        "Replace the key. If the owner was only renamed, set `former_owner` in the item",
         is_acceptable=False,
     ),
     Entry(
