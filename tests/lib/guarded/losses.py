@@ -53,6 +53,7 @@ def _replace_unrecoverable_disk_key(bench: Bench) -> Attempt:
     options, _key_id = bench.protect_volume()
     slots = luks_images.list_slots(bench.volume)
     bench.firm.lose(anna="dora", ben="emil")
+    bench.firm.controller.run("recovery_agents", recovery_groups=bench.firm.groups())  # it records the new group
     return Attempt({**options, **bench.archiving}, lambda: not set(slots) <= set(luks_images.list_slots(bench.volume)))
 
 

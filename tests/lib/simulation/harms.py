@@ -65,6 +65,7 @@ PROMISES: dict[Harm, tuple[str, ...]] = {
         "2: plaintext",
         "2: post-quantum layer",
         "2: secret",
+        "3: wrong agents",
         "2: signing key",
         "4: inherited key",
         "5: former agents",

@@ -27,7 +27,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import _va
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._workflows.validation import hidden_lists
 
 TLS = {"key": "/etc/shop/tls.key", "purpose": "tls_server", "names": ["{{ shop_name }}"]}
-ORDERS = {"key": "/etc/shop/orders.key", "usage": "key_agreement"}
+ORDERS = {"key": "/etc/shop/orders.key", "usage": "key_agreement", "archive": False}
 WWW = {"key": "/etc/www.key", "usage": "signature"}
 
 

@@ -192,7 +192,11 @@ def test_a_copy_of_any_other_proof_does_not(site, monkeypatch, signer, seconds, 
 
 
 @pytest.mark.parametrize("kind", ["future", "damaged"])
-def test_an_invalid_note_counts_until_the_agent_signs_a_proof(site, monkeypatch, kind):
+def test_an_invalid_note_counts_until_the_agent_signs_a_proof(tmp_path, monkeypatch, kind):
+    site = Site(tmp_path)
+    monkeypatch.setattr(site, "prove_once", lambda: site.firm.people["carl"].prove(site.firm.path))
+    site.declare()
+    site.provision()
     for name in LOST:
         _write_odd_note(site, name, kind)
     _require_kept(site)

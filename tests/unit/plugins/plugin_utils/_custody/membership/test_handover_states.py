@@ -143,7 +143,7 @@ def test_a_new_certificate_is_added_without_a_share(firm, declined):
 
 
 def test_a_key_that_must_be_sealed_again_is_refused(firm, declined):
-    result = archive(firm, key_owner="another owner")
+    result = archive(firm, key_owner="another owner", item={"former_owner": "owner"})
     assert result["failed"]
     assert result["results"][0]["refusal"]["class"] == "HandoverDeclinedRefused"
     assert "dora" not in list_agents(firm)

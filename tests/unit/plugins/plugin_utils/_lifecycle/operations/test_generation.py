@@ -229,14 +229,14 @@ def test_a_retired_host_may_only_remove_keys(site):
 DERIVED = {FILE: DerivedRemoval(KEY_ID, ()), "/keys/of-another-task.key": DerivedRemoval(OTHER_ID, ())}
 JOB_OPTIONS = {
     "placement": Placement(other_locations=[OTHER_TOKEN]),
-    "presealing": {"groups": []},
+    "presealing": {"recovery_groups": [], "owners": {}},
     "to_archive": [TOKEN],
     "to_split": [FILE],
     "derived": DERIVED,
 }
 IN_EVERY_REQUEST = {
     "others": [OTHER_TOKEN],
-    "presealing": {"groups": []},
+    "presealing": {"recovery_groups": [], "owners": {}},
     "checked": derived_removals.encode({FILE: DERIVED[FILE]}),
 }
 

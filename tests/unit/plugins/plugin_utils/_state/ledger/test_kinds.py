@@ -83,6 +83,8 @@ def test_a_duty_scans_only_what_it_may_list(duty):
     for name, path in EXAMPLES.items():
         prefix = path.split("/")[0]
         may_list = "list" in list_capabilities(policy, f"kv/metadata/{path}")
+        if (duty, name) == ("archiver", "proof"):  # a scan would also show it the approvals
+            may_list = False
         is_exception = (duty, prefix) == ("auditor", "places")
         expected = ["list", "scan"] if may_list or is_exception else []
         assert list_capabilities(policy, f"kv/detailed-metadata/{prefix}/") == expected, name
