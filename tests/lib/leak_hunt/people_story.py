@@ -14,7 +14,7 @@ from leak_hunt.world import World
 #: The prefix of the names of the delivery's secrets.
 NAME = "person"
 #: The issuer of one of host2's keys. A copy would put the CA's passphrase into a further file.
-_ISSUER = "{{ (keyops_keys | selectattr('issuer', 'defined') | first).issuer }}"
+_ISSUER = "{{ (keyops_keys | selectattr('key', 'search', '/issued[.]') | first).issuer }}"
 _PRIVATE_KEY_END = b"-----END PRIVATE KEY-----\n"
 
 
