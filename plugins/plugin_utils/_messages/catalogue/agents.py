@@ -21,6 +21,7 @@ ENTRIES: tuple[Entry, ...] = (
         Kind.REFUSAL,
         "The last copy of a key would leave its host before a quorum of its agents has ever proven their keys",
         "Run the playbook `agents`, and collect the replies to its letters",
+        is_acceptable=False,
     ),
     Entry(
         "unrecorded-group",
