@@ -155,7 +155,8 @@ def test_delivered_keys_are_no_findings(estate):
         protection = {"format": form, "profile": "legacy", "password": "a long password"}
         exports.append({"dest": f"{item['key']}.{form}", "keys": [exported], **protection})
     rows = estate.host.run("key_export", exports=exports, key_owner="owner")["results"]
-    estate.host.run("private_key", keys=delivered_keys(exports, rows, items), recovery_groups=estate.scene.groups())
+    removals = delivered_keys(exports, rows, items)
+    estate.host.run("private_key", keys=removals, recovery_groups=estate.scene.groups(), _exports=rows)
     assert audit(estate, *items) == []
 
     story.openssl("pkey", "-in", estate.authority.key, "-aes256", "-passout", "pass:other", "-out", exports[1]["dest"])

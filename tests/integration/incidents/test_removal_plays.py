@@ -12,6 +12,7 @@ from pathlib import Path
 
 import pytest
 import yaml
+from agents import first_proofs
 from issuers.authorities import authority
 from plays import local_play, story
 from rotation import removal_site
@@ -70,6 +71,7 @@ def test_a_mistyped_vault_fails_and_the_printed_command_accepts_a_new_one(site):
     command = re.findall(r"ansible-playbook -i .*?=REASON", output)[0]
     _succeed(site, command.replace("REASON", "lost"), keyops_vault=vault)
     _succeed(site, "archive", keyops_vault=vault)
+    first_proofs.add(vault, [site.firm.people[name].folder for name in site.firm.list_present()])
     assert site.remove_alone(vault=vault)["changed"]
 
 
@@ -130,6 +132,7 @@ def test_retire_host_revokes_after_its_checks_and_spares_a_delivered_key(site):
         request.update(subject_alt_name=[f"email:{name}@example.com"], extended_key_usage=["emailProtection"])
         site.declare(name, certificate=str(site.key_dir / f"{name}.pem"), request=request)
     _succeed(site, "provision", keyops_issuer=issuer)
+    site.prove_once()
     exports, rows = site.export(site.keys[1])
     site.remove_delivered(exports, rows)
     signing = site.declare("signing", "signature")

@@ -175,6 +175,8 @@ def expect_rights(cluster: Cluster, duty: str) -> dict[str, str]:
     rights = {prefix: letters.replace("L", "LST") for prefix, letters in rights.items()}
     if duty == "auditor":
         rights["places/p/"] += "ST"
+    if duty == "archiver":  # a scan would also show it the approvals
+        rights[f"approvals/proof/{OWN}/{OWN}/"] = "RML"
     return rights
 
 

@@ -53,7 +53,7 @@ def test_an_archiver_removes_a_key_only_while_its_agents_are_present(tmp_path: P
 
         prove(on_relay=_damage_shares)
         run_agents()
-        with pytest.raises(NotArchivedRefused, match="anna as having failed a proof"):
+        with pytest.raises(NotArchivedRefused, match=r"needs 2 agents and has 1 \(lost: anna\)"):
             site.remove_alone(vault=archiver, recovery_groups=site.firm.groups())
 
         prove()

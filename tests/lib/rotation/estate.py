@@ -10,6 +10,7 @@ import subprocess
 from dataclasses import dataclass
 from pathlib import Path
 
+from agents import first_proofs
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from issuers.authorities import CaFiles, create_csr, signed_by_openssl
 from plays import story
@@ -125,7 +126,7 @@ class Estate:
 
     def retire(self, *items: dict) -> None:
         """Delete the old keys that a rotation of these keys has replaced, without a retention period."""
-        self.scene.prove_once()
+        first_proofs.add(self.host.vault_path, [agent.folder for agent in self.scene.agents])
         rows = self.plan(*items, keep="0d")
         self.host.run("private_key", keys=retired_keys(rows, items))
 

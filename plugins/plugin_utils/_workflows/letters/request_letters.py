@@ -108,6 +108,8 @@ class RequestLetters:
             revisions = [revision for revision in current[key_id] if revision.key_owner == request.key_owner]
             poll = approval_statement.build_poll(self.request_id, request, key_id, approvals.get(key_id, {}))
             awaited = _list_awaited(revisions, poll, absent_ids, missing_shares)
+            if awaited is None:  # a key without its shares must not block the others; the agents' answers report it
+                awaited = _list_awaited(revisions, poll, absent_ids, missing_shares=set())
             if awaited is None:
                 return None
             awaited_agents.update(awaited)
