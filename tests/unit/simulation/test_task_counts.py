@@ -107,14 +107,14 @@ def test_a_host_with_another_ca_asks_that_itself(fleet: CountedFleet) -> None:
 
 
 def test_archive_warns_of_mistakes_although_every_host_has_lost_a_key(fleet: CountedFleet) -> None:
-    fleet.hosts["host0"]["keyops_key_owner"] = 1234  # lacks quotes
+    fleet.hosts["host0"]["keyops_key_ownre"] = "alice"
     assert fleet.measure(Run("provision")).outcome.succeeded
     (fleet.directory / "host0/mail.key").unlink()
 
     outcome = fleet.measure(Run("archive", {"keyops_hosts": "host0"})).outcome
 
     assert [failure["error_class"] for failure in outcome.failures] == ["KeyLost"]
-    assert "keyops_key_owner" in outcome.screen
+    assert "keyops_key_ownre" in outcome.screen
 
 
 @pytest.mark.full

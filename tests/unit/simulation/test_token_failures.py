@@ -92,14 +92,16 @@ def test_failing_token_blocks_no_other_key(world, rejections, fault, cause):
         {"uri": host.token.locate(), "pin": token_reader.PIN},
     ][fault == "absent" :]
 
-    outcome = play(world, "provision", keyops_recovery_groups=[])
+    host.items["file"].update(archive=False)
+    outcome = play(world, "provision")
     assert cause in outcome.message and WRONG_PIN not in outcome.output
     assert find_key_id(host, "other") and certificate.exists()
 
+    del host.items["file"]["archive"]
     outcome = play(world, "archive")
     assert cause in outcome.message
     (archived,) = re.findall(r"^\S+ keyops.lifecycle.key_archive (.*)", outcome.output, re.MULTILINE)
-    assert [row["state"] for row in json.loads(archived)["results"]] == ["archived", "archived"]
+    assert [row["state"] for row in json.loads(archived)["results"]] == ["present", "archived"]
 
     first_key_id = find_key_id(host, "other")
     assert cause in play(world, "rotate", keyops_rotate_key_ids=[first_key_id]).message

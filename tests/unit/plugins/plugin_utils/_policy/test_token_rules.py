@@ -42,7 +42,7 @@ def test_forbidden_memory_stops_generation(tmp_path):
 @pytest.mark.system
 def test_forbidden_memory_stops_rotation_but_not_recovery(tmp_path):
     site = TokenSite(tmp_path, through_memory=True)
-    key_id = get_key_id(site.provision(policy={"all_usages": {"protection": ["token"]}}))
+    key_id = get_key_id(site.provision(policy={"usages": {"key_agreement": {"protection": ["token"]}}}))
     options = {"keys": [site.item], "issuer": site.issuer, "key_ids": [key_id], **site.archiving}
     assert RULE in read_messages(site.run("rotated_keys", {**options, "policy": NO_MEMORY}))
     assert len(site.list_objects("privkey", "ID")) == 1
