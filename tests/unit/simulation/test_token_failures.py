@@ -101,7 +101,8 @@ def test_failing_token_blocks_no_other_key(world, rejections, fault, cause):
     outcome = play(world, "archive")
     assert cause in outcome.message
     (archived,) = re.findall(r"^\S+ keyops.lifecycle.key_archive (.*)", outcome.output, re.MULTILINE)
-    assert [row["state"] for row in json.loads(archived)["results"]] == ["present", "archived"]
+    rows = json.loads(archived)["results"]
+    assert [(row["state"], row["changed"]) for row in rows] == [("archived", False), ("archived", True)]
 
     first_key_id = find_key_id(host, "other")
     assert cause in play(world, "rotate", keyops_rotate_key_ids=[first_key_id]).message
