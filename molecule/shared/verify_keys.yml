@@ -61,11 +61,12 @@
       - recorded | map(attribute='problems') | flatten == []
       - state_files.files | selectattr('isdir') | map(attribute='mode') | unique == ['0700']
       - state_files.files | selectattr('isreg') | map(attribute='mode') | unique == ['0600']
-      # No one-time key stays behind. Which keys were replaced is noted.
-      - state_files.files | selectattr('isreg') | rejectattr('path', 'search', '/(receipts/[0-9a-f]{64}|(replaced|served)/[0-9a-f]{32})[.]json$') | length == 0
+      # No one-time key stays behind. Which keys were replaced is noted, and so is the issuer of a certificate.
+      - state_files.files | selectattr('isreg') | rejectattr('path', 'search', lasting_files) | length == 0
     fail_msg: "{{ {'ids': key_ids, 'recorded': recorded, 'receipts': receipts, 'files': state_files.files | map(attribute='path')} | to_nice_yaml }}"
     quiet: true
   vars:
+    lasting_files: /((receipts|certificates)/[0-9a-f]{64}|(replaced|served)/[0-9a-f]{32})[.]json$
     to_archive: "{{ keyops_keys | keyops.lifecycle.key_options('key_archive') | map(attribute='key') }}"
     archived_ids: "{{ to_archive | map('extract', key_ids) }}"
     other_ids: "{{ key_ids.values() | difference(archived_ids) }}"
