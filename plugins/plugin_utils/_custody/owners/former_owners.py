@@ -104,7 +104,9 @@ def keep(
             kept.items[index] = {**items[index], "key_owner": owner}
             kept.warnings.append(_explain(rows[index], owner))
             continue
-        item, location, key_id = items[index], rows[index]["key"], str(rows[index]["key_id"])
+        item = items[index]
+        location = rows[index]["key"]
+        key_id = str(rows[index]["key_id"])
         new_owner = item["key_owner"] or default_owner
         hosts = {host, *(revision.host for revision in vault_facts.list_valid(key_id))}
         if _is_takeover(owner, new_owner, item["former_owner"], hosts):
