@@ -37,6 +37,7 @@ from ._base import (
     playbook_names,
     predictions,
     rejected_pins,
+    remedies,
     remedy_rows,
     supported,
 )
@@ -123,7 +124,7 @@ def run_module(argument_spec: ArgumentSpec, flow: Callable[[HostTask[Any]], AnyF
     if verdicts:
         for_action["logins"] = list(verdicts.values())
     if collector.reported:
-        for_action["messages"] = _escape_file_names([vars(message) for message in collector.reported])
+        for_action["messages"] = _escape_file_names([message.dump() for message in collector.reported])
     if isinstance(outcome, dict):
         return module.fail_json(invocation=invocation, **for_action, **_escape_file_names(remedy_rows.attach(outcome)))
 
@@ -168,14 +169,13 @@ def run_flow(flow: Callable[[HostTask[Any]], AnyFlowResult], task: HostTask[Any]
         require_libraries()
         return _vault_match.run_guarded(flow, task)
     except KeyopsError as error:
-        failed_keys = {"failed_keys": list(error.failed_keys)} if error.failed_keys else {}
-        return {"msg": str(error), "error_class": type(error).__name__, **failed_keys}
+        return _describe_failure(error)
     except MemoryError:
         return {"msg": explain_lack_of_memory("the host"), "error_class": "HostError"}
     except Exception as error:  # noqa: BLE001 - a defect: report its line, since its message may contain secrets
         if isinstance(error, OSError) and error.errno:  # an errno and a path are not secret
             path = error.filename if isinstance(error.filename, str) else "a file of this task"
-            return {"msg": str(explain_error(error, path)), "error_class": "FileError"}
+            return {**_describe_failure(explain_error(error, path)), "error_class": "FileError"}
 
         frame = traceback.extract_tb(error.__traceback__)[-1]
         line = f"{frame.filename.rsplit('/', 1)[-1]}:{frame.lineno}"
@@ -186,6 +186,15 @@ def run_flow(flow: Callable[[HostTask[Any]], AnyFlowResult], task: HostTask[Any]
             f"Internal error {type(error).__name__} at {line}. This is a defect of keyops.lifecycle: please report it."
         )
         return {"msg": message, "error_class": "InternalError"}
+
+
+def _describe_failure(error: KeyopsError) -> TaskResult:
+    failure: TaskResult = {"msg": str(error), "error_class": type(error).__name__}
+    if error.failed_keys:
+        failure["failed_keys"] = list(error.failed_keys)
+    if error.remedy.steps:
+        failure["remedies"] = remedies.list_steps([error.remedy])
+    return failure
 
 
 def _build_module_result(module: AnsibleModule, outcome: AnyFlowResult) -> TaskResult:

@@ -74,11 +74,12 @@ def render_findings() -> str:
 
 
 def render_messages() -> str:
-    """Return the table of the catalogue's messages."""
+    """Return the table of the catalogue's problems and refusals. Advice needs no page, since nobody accepts it."""
     rows = []
     for entry in entries.ENTRIES:
-        is_acceptable = entry.is_acceptable and entry.kind is not Kind.ADVICE
-        rows.append([f"`{entry.id}`", entry.kind.value, entry.title, entry.remedy, "yes" if is_acceptable else ""])
+        if entry.kind is not Kind.ADVICE:
+            can_be_accepted = "yes" if entry.is_acceptable else ""
+            rows.append([f"`{entry.id}`", entry.kind.value, entry.title, entry.remedy, can_be_accepted])
     return _render_table(["ID", "kind", "what", "remedy", "can be accepted"], rows)
 
 

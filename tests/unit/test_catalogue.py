@@ -23,7 +23,7 @@ RELAY = PLUGINS / "plugin_utils/_ansible/task_messages.py"
 def list_reported_ids(path):
     for node in ast.walk(ast.parse(path.read_text())):
         if isinstance(node, ast.Call) and ast.unparse(node.func) in ("Message", "messages.Message"):
-            if path == RELAY and not node.args:
+            if path == RELAY and ast.unparse(node.args[0]) == "row['id']":
                 continue
             assert node.args and isinstance(node.args[0], ast.Constant), f"{path}:{node.lineno}: the ID is no literal"
             yield node.args[0].value

@@ -13,6 +13,13 @@ with ``msg`` and ``error_class``.
 from __future__ import annotations
 
 import sys
+from typing import TYPE_CHECKING
+
+from . import remedies
+from .remedies import Remedy
+
+if TYPE_CHECKING:
+    from .._protocol.common import ErrorRow
 
 #: The failed imports of this process, which ``require_libraries`` reports as one error.
 _missing_libraries: list[ImportError] = []
@@ -36,10 +43,26 @@ def require_libraries() -> None:
 
 
 class KeyopsError(Exception):
-    """The base class of all errors."""
+    """The base class of all errors. Its text is the cause, followed by the remedy.
+
+    To add context, raise another error with both fields: ``FileError(f"{path}: {error.cause}", error.remedy)``.
+    """
 
     #: The locations of the keys that it is about, if the code that raises it has set them.
     failed_keys: tuple[str, ...] = ()
+
+    def __init__(self, cause: str = "", remedy: Remedy = remedies.NONE) -> None:
+        """Keep the cause and the remedy apart, for code that passes them on."""
+        super().__init__(remedies.format_line(cause, remedy))
+        self.cause = cause
+        self.remedy = remedy
+
+    def build_row(self) -> ErrorRow:
+        """Return it as the error of one key or file in a result."""
+        row: ErrorRow = {"class": type(self).__name__, "message": str(self)}
+        if self.remedy.steps:
+            row["remedies"] = remedies.list_steps([self.remedy])
+        return row
 
 
 def explain_lack_of_memory(machine: str) -> str:
@@ -84,10 +107,10 @@ class HostError(KeyopsError):
 class MissingLibrary(HostError):
     """A required Python library is missing or too old."""
 
-    def __init__(self, names: list[str] | str) -> None:
-        """Build the message from the libraries' import names, or use a string as the complete message."""
+    def __init__(self, names: list[str] | str, remedy: Remedy = remedies.NONE) -> None:
+        """Build the message from the libraries' import names, or use a string as the cause."""
         if isinstance(names, str):
-            super().__init__(names)
+            super().__init__(names, remedy)
             return
 
         # Debian has no package of python-pkcs11.
@@ -120,9 +143,9 @@ class FileMissing(FileError):
 class KeyUnreadable(HostError):
     """The file or object at the key reference cannot be read as a private key. It is never overwritten."""
 
-    def __init__(self, message: str, algorithm: str | None = None) -> None:
+    def __init__(self, cause: str, remedy: Remedy = remedies.NONE, *, algorithm: str | None = None) -> None:
         """Set ``algorithm`` only for a key whose type is unsupported here, and not known to be damaged."""
-        super().__init__(message)
+        super().__init__(cause, remedy)
         self.algorithm = algorithm
 
 

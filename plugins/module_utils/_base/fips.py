@@ -91,7 +91,7 @@ def translate_for_key(
     prefix = f"{subject}: " if subject else ""
 
     def build_error(message: str) -> AlgorithmUnavailable:
-        return AlgorithmUnavailable(prefix + message, algorithm)
+        return AlgorithmUnavailable(prefix + message, algorithm=algorithm)
 
     return translate(f"{algorithm} keys", OTHER_KEY, build_error, is_input_valid=is_input_valid)
 

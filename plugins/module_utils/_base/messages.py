@@ -16,10 +16,25 @@ import contextlib
 import fnmatch
 import json
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, field
-from typing import TypedDict
+from dataclasses import dataclass, field, replace
+from typing import TypedDict, TypeVar
 
+from . import remedies, remedy_rows
 from .errors import KeyopsError
+from .remedies import Remedy, RemedyRow
+
+ErrorT = TypeVar("ErrorT", bound=KeyopsError)
+
+
+class MessageRow(TypedDict):
+    """A message in JSON."""
+
+    id: str
+    cause: str
+    remedy: str
+    remedies: list[RemedyRow]
+    place: str
+    key_id: str
 
 
 @dataclass(frozen=True)
@@ -29,19 +44,50 @@ class Message:
     Attributes:
         id: The entry's ID, always written as a literal.
         cause: One or two sentences that name the key or file.
-        remedy: The one step that ends it, with its command if there is one.
+        remedy: The one step that ends it, with its command if there is one. Without it, the entry's is shown.
         place: The key, file or person's ID that an acceptance names. A URI must be without its query.
     """
 
     id: str
     cause: str
-    remedy: str
+    remedy: Remedy = remedies.NONE
     place: str = ""
     key_id: str = ""
 
+    def __post_init__(self) -> None:
+        """Accept a remedy that is a text."""
+        if isinstance(self.remedy, str):
+            object.__setattr__(self, "remedy", Remedy(self.remedy, tuple(remedy_rows.find([self.remedy]))))
+
+    @classmethod
+    def load(cls, row: MessageRow) -> Message:
+        """Return a message that the controller has dumped. A host's are read by task_messages.py."""
+        remedy = Remedy(row["remedy"], tuple(row["remedies"]))
+        return cls(row["id"], row["cause"], remedy, row["place"], row["key_id"])
+
+    def dump(self) -> MessageRow:
+        """Return it in JSON."""
+        return MessageRow(
+            id=self.id,
+            cause=self.cause,
+            remedy=self.remedy.text,
+            remedies=remedies.list_steps([self.remedy]),
+            place=self.place,
+            key_id=self.key_id,
+        )
+
     def format(self) -> str:
-        """Return the cause and the remedy, on separate lines."""
-        return f"{self.cause.removesuffix('.')}.\n{self.remedy}"
+        """Return the cause and the remedy as one line."""
+        return remedies.format_line(self.cause, self.remedy)
+
+    def build_error(self, error_class: type[ErrorT]) -> ErrorT:
+        """Return the error for a refusal that cannot be accepted."""
+        return error_class(f"{self.cause.removesuffix('.')} ({self.id})", self.remedy)
+
+    def build_acceptable_error(self, error_class: type[ErrorT]) -> ErrorT:
+        """Return the error for a refusal that the operator has not accepted, with the entry that would do so."""
+        remedy = Remedy(self.remedy.text.removesuffix("."), self.remedy.steps) + f". {explain_acceptance(self)}"
+        return replace(self, remedy=remedy).build_error(error_class)
 
 
 class Accepted(TypedDict):
@@ -65,13 +111,20 @@ _collectors: list[Collector] = []
 
 @contextlib.contextmanager
 def collect(accepted: Sequence[Accepted] = ()) -> Iterator[Collector]:
-    """Collect the messages of a block. Only an action and a module do that."""
+    """Collect the messages of a block. Each task, call on a host, lookup and command does that once."""
     collector = Collector(accepted)
     _collectors.append(collector)
     try:
         yield collector
     finally:
         _collectors.pop()
+
+
+@contextlib.contextmanager
+def hold() -> Iterator[list[Message]]:
+    """Hold back the messages of a block, such as a prediction. The caller reports those that remain true."""
+    with collect(list_accepted()) as collector:
+        yield collector.reported
 
 
 def list_accepted() -> Sequence[Accepted]:
@@ -84,19 +137,17 @@ def is_accepted(message: Message) -> bool:
     return any(_covers(entry, message) for entry in list_accepted())
 
 
-def report(message: Message) -> None:
+def report(*reported: Message) -> None:
     """Report advice, which becomes a warning, or a problem, which fails the run at its end unless it is accepted."""
-    if not is_accepted(message):
-        _collectors[-1].reported.append(message)
+    for message in reported:
+        if not is_accepted(message):
+            _collectors[-1].reported.append(message)
 
 
 def refuse(message: Message, error_class: type[KeyopsError]) -> None:
-    """Raise an error that shows how to accept the step, unless the operator has done so.
-
-    A refusal that cannot be accepted is ``raise error_class(message.format())``.
-    """
+    """Raise an error that shows how to accept the step, unless the operator has done so."""
     if not is_accepted(message):
-        raise error_class(f"{message.format()}\n{explain_acceptance(message)}")
+        raise message.build_acceptable_error(error_class)
 
 
 def explain_acceptance(message: Message, host: str = "") -> str:
@@ -104,7 +155,7 @@ def explain_acceptance(message: Message, host: str = "") -> str:
     names = {"host": host, "place": message.place} if message.place else {"host": host, "key_id": message.key_id}
     scope = ", ".join(f"{name}: {_quote(value)}" for name, value in names.items() if value)
     entry = f"{{id: {message.id}, {scope}, reason: WHY, expires: YYYY-MM-DD}}"
-    return f"To accept this, add to keyops_audit_accepted: {entry}"
+    return f"{remedies.ACCEPTANCE_LABEL} {entry}"
 
 
 def _quote(text: str) -> str:

@@ -40,7 +40,9 @@ def offer(text: str, action: str, **details: str) -> str:
 
 def attach(result: Mapping[str, object]) -> dict[str, object]:
     """Return a result with ``remedies`` added if it contains the text of any, in the order of their texts."""
-    remedies = find([value for name, value in result.items() if name != "invocation"])
+    remedies = list(result.get("remedies") or ())  # type: ignore[call-overload]
+    found = find([value for name, value in result.items() if name not in ("invocation", "remedies")])
+    remedies = found + [remedy for remedy in remedies if remedy not in found]
     return {**result, "remedies": remedies} if remedies else dict(result)
 
 

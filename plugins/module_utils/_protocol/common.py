@@ -80,7 +80,13 @@ class LogHead(TypedDict):
 
 
 #: The class and message of an error or refusal that affects one key.
-ErrorRow = TypedDict("ErrorRow", {"class": str, "message": str})
+_ErrorText = TypedDict("_ErrorText", {"class": str, "message": str})
+
+
+class ErrorRow(_ErrorText, total=False):
+    """The error of one key or file. ``message`` ends with the text of the steps in ``remedies``."""
+
+    remedies: list[dict[str, str]]
 
 
 class AliasOption(TypedDict, total=False):

@@ -9,12 +9,13 @@ A host keeps its failures while it serves its other keys, and fails once, when a
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, TypedDict
 
 from ...module_utils._base import errors as error_classes
 from ...module_utils._base import remedy_rows
+from ...module_utils._base.remedies import Remedy, RemedyRow, list_steps
 from ...module_utils._protocol.common import ErrorRow, TaskResult
 from . import quoted_variables
 from .host_reply import HostFailed
@@ -31,7 +32,7 @@ class FailureValues(TypedDict, total=False):
     fails_later: bool
     msg: str
     error_class: str
-    remedies: list[remedy_rows.Remedy]
+    remedies: list[RemedyRow]
 
 
 @dataclass(frozen=True)
@@ -41,13 +42,13 @@ class Failure:
     Attributes:
         error_class: Empty if the failure is not from this collection, or its module was killed.
         key: The key, disk or person concerned; empty for several, or for a whole host.
-        remedies: Those that the message offers. Only the process that has worded them knows them otherwise.
+        remedies: The steps that the message offers.
     """
 
     message: str = ""
     error_class: str = ""
     key: str = ""
-    remedies: Sequence[remedy_rows.Remedy] = field(default=(), compare=False)
+    remedies: Sequence[RemedyRow] = field(default=(), compare=False)
 
     @classmethod
     def of_error(cls, error: error_classes.KeyopsError) -> Failure:
@@ -55,12 +56,12 @@ class Failure:
         error_class = type(error).__name__
         if isinstance(error, HostFailed):
             error_class = error.result.get("error_class") or ""
-        return cls(str(error), error_class, remedies=remedy_rows.find([str(error)]))
+        return cls(str(error), error_class, remedies=error.remedy.steps or remedy_rows.find([str(error)]))
 
     @classmethod
     def of_row(cls, error: ErrorRow, key: str = "") -> Failure:
         """Return the failure in a row of a result."""
-        return cls(error["message"], error["class"], key)
+        return cls(error["message"], error["class"], key, error.get("remedies", ()))
 
     @classmethod
     def of_keys(cls, errors: Mapping[str, ErrorRow]) -> Failure:
@@ -74,7 +75,8 @@ class Failure:
             unnamed = [key for key in keys if key not in message]
             messages.append(f"{', '.join(unnamed)}: {message}" if unnamed else message)
         first_error = next(iter(errors.values()))
-        return cls(". ".join(messages), first_error["class"])
+        steps = _list_distinct(step for error in errors.values() for step in error.get("remedies", ()))
+        return cls(". ".join(messages), first_error["class"], remedies=steps)
 
     @classmethod
     def read(cls, result: Mapping[str, Any]) -> Failure:
@@ -95,10 +97,8 @@ class Failure:
         *earlier, last = dict.fromkeys(failure.message or _NO_MESSAGE for failure in failures)
         sentences = [message.removesuffix(".") for message in earlier]
         error_class = next((failure.error_class for failure in failures if failure.error_class), "")
-        remedies: list[remedy_rows.Remedy] = []
-        for failure in failures:
-            remedies += failure.remedies
-        return cls(". ".join([*sentences, last]), error_class, remedies=remedies)
+        steps = _list_distinct(step for failure in failures for step in failure.remedies)
+        return cls(". ".join([*sentences, last]), error_class, remedies=steps)
 
     def add_context(self, context: str, default_class: type[error_classes.KeyopsError] | None = None) -> Failure:
         """Return a copy whose message begins with ``context``."""
@@ -114,14 +114,14 @@ class Failure:
 
     def build_row(self) -> ErrorRow:
         """Return it as the error of one key."""
-        return {"class": self.error_class or error_classes.HostError.__name__, "message": self.message}
+        row: ErrorRow = {"class": self.error_class or error_classes.HostError.__name__, "message": self.message}
+        if self.remedies:
+            row["remedies"] = list(self.remedies)
+        return row
 
     def build_result(self) -> TaskResult:
-        """Return the members that make a module's result a failure. Its action adds the remedies."""
-        result: TaskResult = {"failed": True, "msg": self.message}
-        if self.error_class:
-            result["error_class"] = self.error_class
-        return result
+        """Return the members that make a module's result a failure."""
+        return {"failed": True, **self.dump()}
 
     def dump(self) -> FailureValues:
         """Return the JSON values from which a later task can ``read`` it. They do not have the key."""
@@ -143,3 +143,7 @@ def repeat(results: Sequence[Mapping[str, Any]]) -> TaskResult:
     """Return a failed result for rescued or deferred ones. Unlike ``fail``, it keeps their class and remedies."""
     joined = Failure.join([Failure.read(result) for result in results]) or Failure(_NO_MESSAGE)
     return {"failed": True, "changed": False, **joined.dump()}
+
+
+def _list_distinct(steps: Iterable[RemedyRow]) -> list[RemedyRow]:
+    return list_steps([Remedy(steps=tuple(steps))])

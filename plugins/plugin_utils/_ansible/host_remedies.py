@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Take over the remedies that a module on a host has offered."""
+"""Limit the remedies in a host's reply to those that a host may offer."""
 
 from __future__ import annotations
 
@@ -13,6 +13,24 @@ from ...module_utils._base import remedy_rows
 _NAME = re.compile("[a-z_]+")
 #: Each text costs a search of the result, so a host cannot make the controller's work grow without a limit.
 _MAX_TEXTS = 100
+
+
+def restrict(reply: object) -> None:
+    """Remove from a host's reply, at any depth, each step of a remedy that a host may not offer.
+
+    A malformed one is ignored, because the message has its text. So are variables of a playbook: a host may name a
+    playbook, but never the keys or hosts that it acts on.
+    """
+    pending = [reply]
+    while pending:
+        value = pending.pop()
+        if isinstance(value, list):
+            pending += value
+        elif isinstance(value, dict):
+            if "remedies" in value:
+                steps = value["remedies"] if isinstance(value["remedies"], list) else []
+                value["remedies"] = list(filter(_is_well_formed, steps))
+            pending += value.values()
 
 
 def offer_again(remedies: object) -> None:

@@ -11,6 +11,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Generic, Protocol
 
+from ...module_utils._base import remedies
 from ...module_utils._base.errors import FormatError, KeyopsError
 from ...module_utils._protocol.common import TaskResult
 from ...module_utils._protocol.step import ReplyT, RequestT, RowT, Step
@@ -21,7 +22,7 @@ class HostFailed(KeyopsError):
 
     def __init__(self, result: TaskResult) -> None:
         """Keep the failed module's return values, and use their ``msg`` as the error message."""
-        super().__init__(str(result.get("msg", "the module failed")))
+        super().__init__(str(result.get("msg", "the module failed")), remedies.read(result))
         self.result = result
 
 

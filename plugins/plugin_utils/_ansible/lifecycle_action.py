@@ -44,6 +44,7 @@ from ...module_utils._base import (
     mistaken_secrets,
     option_specs,
     playbook_names,
+    remedies,
     remedy_rows,
     supported,
 )
@@ -252,12 +253,45 @@ class LifecycleAction(ModuleRunner):
 
     def _run_and_note_failure(self) -> TaskResult:
         with self._share_host_process(), self._share_vault_waits():
-            result = task_messages.run(self._templar, self._variables, self._run_and_catch_errors)
+            result = self._run_with_messages()
         if result.get("failed") and not (self.is_called or self._hides_result or self._ignores_failure):
             is_for_all = self._runs_once and self._is_in_lockstep()
             host = failure_notes.ALL_HOSTS if is_for_all else str(self._variables.get("inventory_hostname"))
             failure_notes.add(self._variables, host, result)
+        if isinstance(result.get("msg"), str) and not self.is_called:
+            result["msg"] = remedies.break_lines(result["msg"])
         return result
+
+    def _run_with_messages(self) -> TaskResult:
+        """Run the task, and publish what it has reported."""
+        host = str(self._variables.get("inventory_hostname"))
+        with task_messages.collect(self._templar, self._variables) as reported:
+            try:
+                result = self._redirect_remedies(self._run_and_catch_errors(), reported)
+            except Exception:  # a host that becomes unreachable still has its messages
+                self._display_warnings(task_messages.publish({}, reported, host))
+                raise
+        result = task_messages.publish(result, reported, host)
+        if not self.is_called:  # otherwise the calling task has them in its result
+            self._display_warnings(result)
+        return result
+
+    def _redirect_remedies(self, result: TaskResult, reported: list[messages.Message]) -> TaskResult:
+        """Make the remedies of a result, and those of the task's messages, act on the task's vault."""
+        if self._host_vaults is None:
+            return result
+        if not reported:
+            return vault_remedies.redirect(result, self._host_vaults, SELECTOR in self._variables)
+        with messages.hold() as added:
+            rows = {**result, "messages": [message.dump() for message in reported]}
+            redirected = vault_remedies.redirect(rows, self._host_vaults, SELECTOR in self._variables)
+        reported[:] = [*map(messages.Message.load, redirected.pop("messages")), *added]
+        return redirected
+
+    def _display_warnings(self, result: TaskResult) -> None:
+        """Display them at once: Ansible hides those of a task that is ok with ``display_ok_hosts=false``."""
+        for warning in result.get("warnings") or ():
+            self._warn(warning)
 
     def _share_vault_waits(self) -> contextlib.AbstractContextManager[None]:
         """Return a context in which the task's hosts wait together for a vault server that is down."""
@@ -476,10 +510,11 @@ class LifecycleAction(ModuleRunner):
             if not self.fails_if_unreachable:
                 raise
             result = {"msg": self._explain_unreachable(error), "error_class": "HostError"}
-        task_messages.report_from_host(result.pop("messages", []))
-        host_remedies.offer_again(result.pop("remedies", None))
+        messages.report(*task_messages.read_from_host(result.pop("messages", [])))
+        host_remedies.offer_again(result.get("remedies"))
         if result.get("failed") or "digest" not in result:
             result.pop("results", None)
+            host_remedies.restrict(result)
             if "msg" in result and self._is_delegated_outside_inventory():
                 result["msg"] = f"{named_hosts.describe_absent(self._get_target_host())}. {result['msg']}"
             raise HostFailed({**result, "failed": True})
@@ -488,6 +523,8 @@ class LifecycleAction(ModuleRunner):
             raise FormatError("the host's reply has no results; check the host's Python interpreter, and run again")
         if result.pop("digest") != compute_result_digest(result["results"], answer):
             raise DigestMismatch("the host's reply was altered in transit (digest mismatch) and was discarded")
+        result.pop("remedies", None)
+        host_remedies.restrict([result, answer])
         if result.get("changed") and not self._is_check_mode:
             changes = {name: result[name] for name in ("changed", "results", "diff") if result.get(name)}
             self._host_changes = {**self._host_changes, **changes}
@@ -638,10 +675,7 @@ class LifecycleAction(ModuleRunner):
             warnings += vault.warnings()
         if warnings:
             result["warnings"] = [*warnings, *(result.get("warnings") or [])]
-        result = remedy_rows.attach(result)
-        if self._host_vaults is None:
-            return result
-        return vault_remedies.redirect(result, self._host_vaults, SELECTOR in self._variables)
+        return remedy_rows.attach(result)
 
 
 def _list_inventory_arguments(variables: Mapping[str, Any]) -> tuple[str, ...]:

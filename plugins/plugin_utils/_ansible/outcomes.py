@@ -23,7 +23,7 @@ OutcomeT = TypeVar("OutcomeT", bound="Outcome[Any]")
 ErrorClasses = tuple[type[errors.KeyopsError], ...]
 
 #: The return values that are attributes of an Outcome or of its Failure.
-_TYPED_VALUES = ("changed", "results", "diff", "warnings", "failed", "msg", "error_class")
+_TYPED_VALUES = ("changed", "results", "diff", "warnings", "failed", "msg", "error_class", "remedies")
 
 
 @dataclass(frozen=True)
@@ -114,7 +114,7 @@ class Outcome(Generic[RowT]):
 
 def build_error_row(error: errors.KeyopsError) -> ErrorRow:
     """Return the class and message of an error."""
-    return {"class": type(error).__name__, "message": str(error)}
+    return error.build_row()
 
 
 def _select_further(values: Mapping[str, object]) -> dict[str, object]:

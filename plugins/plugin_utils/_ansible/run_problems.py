@@ -16,8 +16,9 @@ import sys
 from dataclasses import asdict, dataclass
 from typing import NoReturn
 
-from ...module_utils._base import messages, remedy_rows
+from ...module_utils._base import messages, remedies
 from ...module_utils._base.formats.names import escape_controls, join_first
+from ...module_utils._base.remedies import RemedyRow
 from . import run_logins, run_notes
 
 _TOPIC = "problems of the run"
@@ -45,7 +46,7 @@ class Problem:
     place: str
     lines: list[str]
     acceptance: str
-    remedies: list[remedy_rows.Remedy]
+    remedies: list[RemedyRow]
 
     @property
     def text(self) -> str:
@@ -59,9 +60,9 @@ def add(host: str, message: messages.Message, is_acceptable: bool) -> None:
         host=host,
         id=message.id,
         place=message.place,
-        lines=[escape_controls(line) for line in message.format().splitlines()],
+        lines=remedies.break_lines(escape_controls(message.format())).split("\n"),
         acceptance=messages.explain_acceptance(message, host) if is_acceptable else "",
-        remedies=remedy_rows.find([message.remedy]),
+        remedies=remedies.list_steps([message.remedy]),
     )
     run_logins.get_memory().report_problem()
     run_notes.add(_TOPIC, json.dumps(asdict(problem)))

@@ -11,17 +11,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
-from dataclasses import fields
+import contextlib
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import replace
 from typing import Any
 
-from ...module_utils._base import messages
+from ...module_utils._base import messages, remedies
 from ...module_utils._base.errors import FormatError, OptionError
 from ...module_utils._base.formats import names, times
-from ...module_utils._base.messages import Message
+from ...module_utils._base.messages import Message, MessageRow
+from ...module_utils._base.remedies import Remedy
 from ...module_utils._protocol.common import TaskResult
-from . import run_problems
-from .host_reply import add_warnings, explain_malformed_reply
+from . import host_remedies, run_problems
+from .host_reply import explain_malformed_reply
 from .variable_scope import VariableScope
 
 _VARIABLE = "keyops_audit_accepted"
@@ -29,34 +31,65 @@ _MAX_MESSAGES_OF_HOST = 1000
 _MAX_TEXT_LENGTH = 4000
 
 
-def run(templar: Any, variables: Mapping[str, Any], work: Callable[[], TaskResult]) -> TaskResult:
-    """Do a task's work. Return its result with the advice as warnings, and note its problems for the run's end."""
-    host = str(variables.get("inventory_hostname"))
+@contextlib.contextmanager
+def collect(templar: Any, variables: Mapping[str, Any]) -> Iterator[list[Message]]:
+    """Collect the messages of a task that its host has not accepted."""
     with messages.collect() as collector:
         if variables.get(_VARIABLE):
-            collector.accepted = _read_accepted(templar, variables, host)
-        try:
-            result = work()
-        finally:  # a host that becomes unreachable still has its problems
-            advice = _publish(collector.reported, host)
-    return add_warnings(result, advice) if advice else result
+            collector.accepted = _read_accepted(templar, variables, str(variables.get("inventory_hostname")))
+        yield collector.reported
 
 
-def report_from_host(rows: object) -> None:
-    """Report the messages in a host's reply, or raise FormatError."""
+def publish(result: TaskResult, reported: Iterable[Message], host: str) -> TaskResult:
+    """Note the problems for the run's end. Return the result with the advice as warnings, and with its remedies."""
+    distinct = dict.fromkeys(reported)
+    if not distinct:
+        return result
+    from .._messages.catalogue import entries, entry  # not at the top: a healthy run has no message
+
+    warnings = list(result.get("warnings") or ())
+    offered = [remedies.read(result)]
+    for message in distinct:
+        listed = entries.BY_ID[message.id]
+        complete = replace(message, remedy=message.remedy or Remedy(listed.remedy))
+        if listed.kind is entry.Kind.ADVICE:
+            prefix = f"{host}: " if host and listed.is_about_host else ""
+            warnings.append(prefix + remedies.break_lines(complete.format()))
+            offered.append(complete.remedy)
+        else:
+            run_problems.add(host, complete, listed.is_acceptable)
+    added = {"warnings": list(dict.fromkeys(warnings)), "remedies": remedies.list_steps(offered)}
+    return {**result, **{name: values for name, values in added.items() if values}}
+
+
+def display(reported: Iterable[Message], host: str = "") -> None:
+    """Publish messages that no task's result can carry, such as those of a lookup."""
+    from ansible.utils.display import Display  # not at the top: the agents' CLI lacks Ansible
+
+    for warning in publish({}, reported, host).get("warnings", ()):
+        Display().warning(warning)
+
+
+def read_from_host(rows: object) -> list[Message]:
+    """Return the messages that a host has dumped, or raise FormatError."""
     if not rows:
-        return
-    from .._messages.catalogue import entries  # not at the top: a healthy run has no message
-
-    members = {member.name for member in fields(Message)}
+        return []
     with explain_malformed_reply("its messages"):
         if not isinstance(rows, list):
             raise FormatError("they are not a list")
-        for row in rows[:_MAX_MESSAGES_OF_HOST]:
-            if not isinstance(row, dict) or set(row) != members or str(row["id"]) not in entries.BY_ID:
-                raise FormatError("one is not in the catalogue")
-            texts = {name: names.escape_controls(str(text))[:_MAX_TEXT_LENGTH] for name, text in row.items()}
-            messages.report(Message(**texts))
+        return [_read_host_message(row) for row in rows[:_MAX_MESSAGES_OF_HOST]]
+
+
+def _read_host_message(row: object) -> Message:
+    from .._messages.catalogue import entries  # not at the top: a healthy run has no message
+
+    if not isinstance(row, dict) or set(row) != set(MessageRow.__annotations__) or str(row["id"]) not in entries.BY_ID:
+        raise FormatError("one is not in the catalogue")
+    host_remedies.restrict(row)
+    cause, remedy, place, key_id = (
+        names.escape_controls(str(row[name]))[:_MAX_TEXT_LENGTH] for name in ("cause", "remedy", "place", "key_id")
+    )
+    return Message(row["id"], cause, Remedy(remedy, tuple(row["remedies"])), place, key_id)
 
 
 def require_not_from_facts(templar: Any, variables: Mapping[str, Any]) -> None:
@@ -90,21 +123,5 @@ def _read_accepted(templar: Any, variables: Mapping[str, Any], host: str) -> lis
         items = VariableScope(templar, variables).evaluate_fully(variables[_VARIABLE], _VARIABLE)
         return accepted_messages.select(items or [], host, times.now().date())
     except OptionError as error:
-        messages.report(Message("invalid-acceptance", str(error), "Until you correct it, the list accepts nothing"))
+        messages.report(Message("invalid-acceptance", str(error)))
         return []
-
-
-def _publish(reported: list[Message], host: str) -> list[str]:
-    """Note the problems for the run's end, and return the advice."""
-    if not reported:
-        return []
-    from .._messages.catalogue import entries, entry  # not at the top: a healthy run has no message
-
-    advice = []
-    for message in dict.fromkeys(reported):
-        listed = entries.BY_ID[message.id]
-        if listed.kind is entry.Kind.ADVICE:
-            advice.append(f"{host}: {message.format()}")
-        else:
-            run_problems.add(host, message, listed.is_acceptable)
-    return advice

@@ -32,8 +32,7 @@ def redirect(result: TaskResult, vaults: HostVaults, is_selected: bool) -> TaskR
     Args:
         is_selected: Whether the user has set that variable for this run.
     """
-    remedies = result.get("remedies", [])
-    playbooks = sorted({_get_playbook(remedy) for remedy in remedies}.intersection(_PLAYBOOKS))
+    playbooks = sorted({_get_playbook(step) for step in _list_steps(result)}.intersection(_PLAYBOOKS))
     # Few results have such a remedy, so most tasks read no other host's variables.
     host = vaults.find_selector() if playbooks or is_selected else None
     if host is None:
@@ -44,11 +43,16 @@ def redirect(result: TaskResult, vaults: HostVaults, is_selected: bool) -> TaskR
     if not playbooks:
         return redirected
 
-    for remedy in redirected["remedies"]:
+    for remedy in _list_steps(redirected):
         if _get_playbook(remedy) in playbooks:
             remedy[SELECTOR] = host
     warning = f"The inventory has several vaults. For that of {host}, run {' and '.join(playbooks)} with {argument}"
     return add_warnings(redirected, [warning])
+
+
+def _list_steps(result: TaskResult) -> list[dict[str, str]]:
+    """Return the steps of the result's own remedies, and of those of its ``messages``."""
+    return [step for holder in (result, *result.get("messages", ())) for step in holder.get("remedies", ())]
 
 
 def _get_playbook(remedy: Mapping[str, str]) -> str:

@@ -63,8 +63,8 @@ try:
         done = importlib.import_module(asked["flow"]).run(tasks.HostTask(*asked["task"]))
     answer = done.__dict__
 except errors.KeyopsError as error:
-    answer = {"error_class": type(error).__name__, "msg": str(error)}
-answer["messages"] = [vars(message) for message in collector.reported]
+    answer = {"error_class": type(error).__name__, "msg": str(error), "remedies": error.remedy.steps}
+answer["messages"] = [message.dump() for message in collector.reported]
 print(json.dumps(answer))
 """
 
@@ -116,7 +116,7 @@ class Store:
         """
         answer = self.python(_STEP, flow=flow, task=task, now=now, accepted=messages.list_accepted())
         for members in answer.pop("messages"):
-            messages.report(messages.Message(**members))
+            messages.report(messages.Message.load(members))
         return answer
 
     def python(self, code: str, **inputs: object) -> dict:

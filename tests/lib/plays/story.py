@@ -28,7 +28,7 @@ from hsm import tokens
 from key_files.made_keys import create_key_and_certificate
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _vault_match
-from ansible_collections.keyops.lifecycle.plugins.module_utils._base import errors
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import errors, messages, remedies
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import KeyopsError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats.record import Record
@@ -37,11 +37,15 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.key_ac
 from ansible_collections.keyops.lifecycle.plugins.module_utils._module import compute_result_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.statements import signing_proof
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks.agent_post_quantum_key import run as make_key
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import task_messages
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.failures import Failure
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed, HostReply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._custody.archive.vault_guard import VaultGuard
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations, typed
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.declaration import declared_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._messages.catalogue import entries
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._messages.catalogue.entry import Kind
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.signing_register import SigningKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.contract import Vault
@@ -126,6 +130,17 @@ class Machine:
         Raises:
             KeyopsError: The error that the user would see. A HostFailed is converted back to its original class.
         """
+        reported: list[messages.Message] = []
+        try:
+            with messages.hold() as reported:
+                result = self._run(module, check_mode, transport, options)
+        finally:
+            messages.report(*reported)  # for the fixture ``reported``
+        advice = [message for message in reported if entries.BY_ID[message.id].kind is Kind.ADVICE]
+        result = task_messages.publish(result, advice, host="")
+        return {**result, "warnings": drop_unreadable_ssh_files(result.get("warnings") or [])}
+
+    def _run(self, module: str, check_mode: bool, transport: str, options: dict) -> dict:
         spec, flow, process = _load_module_parts(module)
         if "state_dir" in spec:
             options.setdefault("state_dir", str(self.folder / "state"))
@@ -167,8 +182,7 @@ class Machine:
             try:
                 outcome = self._step(flow, HostTask({**params, **changed}, check_mode or predicting, step, carried))
             except KeyopsError as error:
-                failed = HostFailed({"failed": True, "msg": str(error), "error_class": type(error).__name__})
-                raise failed from error
+                raise HostFailed(Failure.of_error(error).build_result()) from error
             results, back = json.loads(json.dumps([outcome.results, outcome.relay]))
             assert compute_result_digest(results, back) == compute_result_digest(outcome.results, outcome.relay)
             if self.on_reply:
@@ -218,12 +232,11 @@ class Machine:
             )
             with group_recording.record_when_needed(check_mode) if self.records_groups else contextlib.nullcontext():
                 result = process(task)
-            task_warnings = drop_unreadable_ssh_files(result.get("warnings") or [])
-            return {**result, "warnings": [*warnings, *task_warnings]}
+            return {**result, "warnings": [*warnings, *(result.get("warnings") or [])]}
         except HostFailed as error:
             cause = error.__cause__
             if not isinstance(cause, KeyopsError):  # The controller raised it after part of the work was done.
-                cause = getattr(errors, error.result["error_class"])(error.result["msg"])
+                cause = getattr(errors, error.result["error_class"])(error.cause, error.remedy)
                 cause.result = error.result
             raise cause from None
         finally:
@@ -236,7 +249,7 @@ class Machine:
             return flow(task)
         answer = self.store.step(flow.__module__, [task.params, task.check_mode, task.step, task.relay])
         if "error_class" in answer:
-            raise getattr(errors, answer["error_class"])(answer["msg"])
+            raise getattr(errors, answer["error_class"])(answer["msg"], remedies.read(answer))
         return FlowResult(**answer)
 
 

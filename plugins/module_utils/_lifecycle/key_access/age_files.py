@@ -107,7 +107,7 @@ def read(key: str) -> IdentityFile:
     try:
         lines = age.read_lines(file.content if file else b"")
     except KeyUnreadable as error:
-        raise type(error)(f"{path}: {offer(str(error), 'correct')}", error.algorithm) from error
+        raise type(error)(f"{path}: {offer(str(error), 'correct')}", algorithm=error.algorithm) from error
 
     keys = {}
     for line in lines:

@@ -90,7 +90,7 @@ def path_in_errors(path: str) -> Iterator[None]:
     try:
         yield
     except KeyUnreadable as error:
-        raise type(error)(f"{path}: {error}", error.algorithm) from error
+        raise type(error)(f"{path}: {error}", algorithm=error.algorithm) from error
 
 
 @contextmanager

@@ -37,6 +37,6 @@ def _derive_with_cryptodome(secret: bytes) -> bytes:
     try:
         from Cryptodome.Protocol.DH import import_x25519_private_key
     except ImportError as error:
-        raise AlgorithmUnavailable(fips.explain("X25519", _ALTERNATIVE), "x25519") from error
+        raise AlgorithmUnavailable(fips.explain("X25519", _ALTERNATIVE), algorithm="x25519") from error
     public_key = import_x25519_private_key(secret).public_key()
     return bytes(public_key.export_key(format="DER"))

@@ -167,7 +167,7 @@ def _extract_public_key_by_algorithm(info: PrivateKeyInfo) -> bytes:
         raise KeyUnreadable(
             "ml-kem-512 keys are not supported: keep this file for the data that is encrypted to it, and generate an "
             "ml-kem-768 or ml-kem-1024 key at another path",
-            "ml-kem-512",
+            algorithm="ml-kem-512",
         )
     raise FormatError(f"private keys of the type {info.algorithm_oid} are not supported")
 

@@ -76,7 +76,7 @@ def derive_public_key(algorithm: Algorithm, private_key: bytes) -> bytes:
     """
     seed, expanded = _split(algorithm, private_key)
     if not _is_implemented(algorithm):
-        raise AlgorithmUnavailable(_explain_old_library(algorithm.name), algorithm.name)
+        raise AlgorithmUnavailable(_explain_old_library(algorithm.name), algorithm=algorithm.name)
     try:
         key = algorithm.get_key_class("Private").from_seed_bytes(seed)
     except ValueError as error:
@@ -101,7 +101,7 @@ def _split(algorithm: Algorithm, private_key: bytes) -> tuple[bytes, bytes | Non
             f"this {algorithm.name} key is in the expanded form without a seed (OpenSSL's priv-only), which is not "
             "supported. The seed cannot be computed from it: use a copy that has the seed, or keep this file and "
             "generate a new key at another path. If nothing needs the key, delete the file by hand",
-            algorithm.name,
+            algorithm=algorithm.name,
         )
     parts = element.expect(der.SEQUENCE).children()
     if len(parts) != 2:

@@ -6,7 +6,37 @@
 
 from __future__ import annotations
 
-from . import agents, certificates, inventory, keys, people, vault
+from . import (
+    agents,
+    archives,
+    authorities,
+    certificates,
+    incidents,
+    inventory,
+    keys,
+    oversight,
+    people,
+    recovery,
+    rotation,
+    runs,
+    stores,
+    vault,
+)
 
-ENTRIES = (*inventory.ENTRIES, *vault.ENTRIES, *agents.ENTRIES, *keys.ENTRIES, *certificates.ENTRIES, *people.ENTRIES)
+ENTRIES = (
+    *runs.ENTRIES,
+    *inventory.ENTRIES,
+    *vault.ENTRIES,
+    *agents.ENTRIES,
+    *archives.ENTRIES,
+    *recovery.ENTRIES,
+    *keys.ENTRIES,
+    *stores.ENTRIES,
+    *rotation.ENTRIES,
+    *certificates.ENTRIES,
+    *authorities.ENTRIES,
+    *people.ENTRIES,
+    *incidents.ENTRIES,
+    *oversight.ENTRIES,
+)
 BY_ID = {entry.id: entry for entry in ENTRIES}

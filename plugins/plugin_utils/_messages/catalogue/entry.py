@@ -28,12 +28,14 @@ class Entry:
     Attributes:
         id: The name that users write in ``keyops_audit_accepted``.
         title: What has happened, in one sentence without a full stop.
-        remedy: What ends it, in general terms. Each message words that for its own key.
+        remedy: What ends it. A message may word that for its own key. Only advice may leave nothing to do.
         is_acceptable: False if an acceptance would waive a rule that never bends, or if an option states the intention.
+        is_about_host: False for advice that is the same for all hosts. It names none, so Ansible displays it once.
     """
 
     id: str
     kind: Kind
     title: str
-    remedy: str
+    remedy: str = ""
     is_acceptable: bool = True
+    is_about_host: bool = True

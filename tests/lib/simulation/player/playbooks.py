@@ -403,8 +403,9 @@ class _Player:
         message = result.get("msg")
         if isinstance(message, list) and "\n".join(map(str, message)) in (displayed or ()):
             message = None  # Ansible does not show the result of a task that has displayed its report
-        self._outcome.screen += json.dumps([message, result.get("warnings"), displayed])
-        self._outcome.warnings += [*result.get("warnings", ()), *(displayed or ())]
+        warnings = list(dict.fromkeys([*result.get("warnings", ()), *(displayed or ())]))  # Ansible shows each once
+        self._outcome.screen += json.dumps([message, warnings])
+        self._outcome.warnings += warnings
         for remedy in result.get("remedies", ()):
             if {**remedy, "from": host} not in self._outcome.remedies:
                 self._outcome.remedies.append({**remedy, "from": host})

@@ -90,7 +90,7 @@ def build_key(secret: bytes) -> PrivateKey:
         public_key = pkcs8.extract_public_key(info)
     except AlgorithmUnavailable as error:
         alternative = "age has no approved key type, so manage this identity on a host that is not in FIPS mode"
-        raise AlgorithmUnavailable(fips.explain("x25519 keys", alternative), error.algorithm) from error
+        raise AlgorithmUnavailable(fips.explain("x25519 keys", alternative), algorithm=error.algorithm) from error
     facts = KeyFacts(hashlib.sha256(public_key).hexdigest(), "x25519", public_key, info.usage, "age")
     return PrivateKey(pkcs8.encode(info), facts)
 

@@ -28,5 +28,5 @@ User ops may run the following commands on web1:
 def test_the_input_log_is_reported_until_the_account_is_exempt(variables: dict, expected: str) -> None:
     message = sudo_settings.find_input_log(LISTING.format(settings="log_input"), variables)
 
-    assert message.id == expected and "'Defaults:ops !log_input'" in message.remedy
+    assert message.id == expected and "'Defaults:ops !log_input'" in message.remedy.text
     assert sudo_settings.find_input_log(LISTING.format(settings="log_input, !log_input"), variables) is None

@@ -19,12 +19,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._base import mess
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import FormatError, StateError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.messages import Message
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.remedies import Remedy, break_lines
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_logins, run_problems, task_messages
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._messages.catalogue import entries
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._messages.catalogue.entry import Entry, Kind
 
-PROBLEM = Message("a-problem", "/a.key is in danger", "Save it", place="/a.key")
-REFUSAL = Message("a-refusal", "/a.key is in doubt", "Check it", place="/a.key")
+PROBLEM = Message("a-problem", "/a.key is in danger", Remedy("Save it"), place="/a.key")
+REFUSAL = Message("a-refusal", "/a.key is in doubt", Remedy("Check it"), place="/a.key")
 
 
 @pytest.fixture(autouse=True)
@@ -44,13 +45,10 @@ def accept(days=0, **members):
 
 def run(work, *accepted, **variables):
     """Run a task on web1, and return its result."""
-
-    def do_work():
-        work()
-        return {}
-
     variables = {"inventory_hostname": "web1", "keyops_audit_accepted": list(accepted), **variables}
-    return task_messages.run(modules._Templar(), variables, do_work)
+    with task_messages.collect(modules._Templar(), variables) as reported:
+        work()
+    return task_messages.publish({}, reported, "web1")
 
 
 def report_problem():
@@ -62,20 +60,20 @@ def list_problems():
 
 
 def test_advice_is_a_warning_with_the_cause_and_the_remedy_on_separate_lines():
-    result = run(lambda: messages.report(Message("a-advice", "It is old", "Renew it")))
-    assert result == {"warnings": ["web1: It is old.\nRenew it"]}
+    result = run(lambda: messages.report(Message("a-advice", "It is old", Remedy("Renew it"))))
+    assert result == {"warnings": ["web1: It is old.\nRemedy: Renew it"]}
     assert list_problems() == []
 
 
 def test_a_problem_fails_no_task_and_is_listed_once():
     assert run(report_problem) == run(report_problem) == {}
     (problem,) = run_problems.read()
-    assert problem.text.splitlines()[:2] == ["web1: /a.key is in danger. (a-problem)", "  Save it"]
+    assert problem.text.splitlines()[:2] == ["web1: /a.key is in danger. (a-problem)", "  Remedy: Save it"]
 
 
 @pytest.mark.parametrize("place", ["/a.key", '/a "b": [c].key', "/{{ 7 * 191 }}.key"])
 def test_the_printed_entry_accepts_the_problem(place):
-    message = Message("a-problem", "Cause", "Remedy", place=place)
+    message = Message("a-problem", "Cause", place=place)
     printed = messages.explain_acceptance(message, "web1").partition("keyops_audit_accepted: ")[2]
     assert ("!unsafe" in printed) == ("{{" in place)
     entry = dict(DataLoader().load(printed.replace("YYYY-MM-DD", str(times.now().date()))))
@@ -126,16 +124,16 @@ def test_a_refusal_raises_until_its_key_is_accepted():
 
     with pytest.raises(StateError) as caught:
         run(refuse, accept())
-    cause, remedy, acceptance = str(caught.value).splitlines()
-    assert (cause, remedy) == ("/a.key is in doubt.", "Check it")
+    cause, remedy, acceptance = break_lines(str(caught.value)).splitlines()
+    assert (cause, remedy) == ("/a.key is in doubt (a-refusal).", "Remedy: Check it.")
     entry = yaml.safe_load(acceptance.partition("keyops_audit_accepted: ")[2])
     run(refuse, {**entry, "expires": times.now().date()})
 
 
 def test_a_hosts_message_is_escaped_and_must_be_in_the_catalogue():
-    row = {**vars(PROBLEM), "cause": "one\nPLAY RECAP\x1b[2J"}
-    run(lambda: task_messages.report_from_host([row]))
+    row = {**PROBLEM.dump(), "cause": "one\nPLAY RECAP\x1b[2J"}
+    run(lambda: messages.report(*task_messages.read_from_host([row])))
     (problem,) = run_problems.read()
     assert problem.lines[0] == "one\\u000aPLAY RECAP\\u001b[2J."
     with pytest.raises(FormatError, match="not in the catalogue"):
-        run(lambda: task_messages.report_from_host([{**row, "id": "unknown"}]))
+        run(lambda: task_messages.read_from_host([{**row, "id": "unknown"}]))

@@ -1,0 +1,94 @@
+# Copyright: keyops.lifecycle contributors
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""What a user can do about an error or a message: a text, and its steps for a program (docs/reference/errors.md).
+
+A remedy is a field of its error, message, row or failure, and reaches the task's result through them.
+
+A message is stored and passed on as one line, because every text from a host is escaped. ``break_lines`` gives the
+remedy its own line when the message is displayed.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field
+
+from . import playbook_names, remedy_rows
+
+#: ``text``, ``action``, and the action's details.
+RemedyRow = dict[str, str]
+
+_LABEL = "Remedy:"
+#: The start of the sentence with the entry of ``keyops_audit_accepted``.
+ACCEPTANCE_LABEL = "To accept this, add to keyops_audit_accepted:"
+
+
+@dataclass(frozen=True)
+class Remedy:
+    """An instruction for the user. ``+`` joins it with words or with another one, and keeps the steps of both.
+
+    Attributes:
+        text: Empty if there is no instruction, or if the message that it came with has the text already.
+        steps: The parts that a program can follow. Each has its own words in ``text``.
+    """
+
+    text: str = ""
+    steps: tuple[RemedyRow, ...] = field(default=(), hash=False)
+
+    def __str__(self) -> str:
+        """Return the text."""
+        return self.text
+
+    def __bool__(self) -> bool:
+        """Return whether there is anything to do."""
+        return bool(self.text or self.steps)
+
+    def __add__(self, later: Remedy | str) -> Remedy:
+        """Return a remedy with more words, or another remedy, at its end."""
+        if isinstance(later, str):
+            return Remedy(self.text + later, self.steps)
+        return Remedy(self.text + later.text, self.steps + later.steps)
+
+    def __radd__(self, earlier: str) -> Remedy:
+        """Return a remedy with more words at its start."""
+        return Remedy(earlier + self.text, self.steps)
+
+
+NONE = Remedy()
+
+
+def offer(text: str, action: str, **details: str) -> Remedy:
+    """Return a remedy of one step, which a program can follow."""
+    step = {"text": text, "action": action, **details}
+    if playbook_names.is_apply() and details.get("playbook") in playbook_names.NAMES:
+        step["action"] = "repeat"  # the play does the work of that playbook
+        del step["playbook"]
+    remedy_rows.offer(text, action, **details)
+    return Remedy(text, (step,))
+
+
+def list_steps(remedies: Iterable[Remedy]) -> list[RemedyRow]:
+    """Return the distinct steps of these remedies, as the member ``remedies`` of a result or a row has them."""
+    steps = {tuple(step.items()): step for remedy in remedies for step in remedy.steps}
+    return [dict(step) for step in steps.values()]
+
+
+def read(values: Mapping[str, object]) -> Remedy:
+    """Return the steps in the member ``remedies`` of a result or a row, whose message has their text."""
+    steps = values.get("remedies")
+    return Remedy(steps=tuple(steps)) if isinstance(steps, (list, tuple)) else NONE
+
+
+def format_line(cause: str, remedy: Remedy) -> str:
+    """Return a cause and its remedy as one line."""
+    if not remedy.text:
+        return cause
+    return f"{cause.removesuffix('.')}. {_LABEL} {remedy.text}"
+
+
+def break_lines(text: str) -> str:
+    """Return a text for display, in which each remedy and each acceptance begins a line."""
+    for label in (_LABEL, ACCEPTANCE_LABEL):
+        text = text.replace(f" {label} ", f"\n{label} ")
+    return text
