@@ -44,9 +44,11 @@ from ._base import (
 from ._base.errors import AlgorithmUnavailable, AnsibleNotKnown, KeyopsError, explain_lack_of_memory, require_libraries
 from ._base.formats import canonical
 from ._base.formats.names import escape_bytes
-from ._base.fs import extended_attributes, selinux_labels
+from ._base.fs import selinux_labels
 from ._base.fs.safe_directories import explain_error
 from ._base.host_task import AnyFlowResult, HostTask
+from ._base.messages import Message
+from ._base.remedies import Remedy
 from ._protocol.common import ArgumentSpec, TaskResult
 
 _REMEDY = "install a supported release (docs/reference/supported.md), or update keyops.lifecycle"
@@ -56,7 +58,7 @@ _UNKNOWN_MASKING = (
 )
 _NO_LOG_ENTRY = (
     "this ansible-core release lacks _log_invocation, which keyops.lifecycle uses to write a module's masked options "
-    f"to the system log. The run continues without that; {_REMEDY}"
+    "to the system log. The run continues without that"
 )
 
 
@@ -101,8 +103,6 @@ def run_module(argument_spec: ArgumentSpec, flow: Callable[[HostTask[Any]], AnyF
     invocation = {"module_args": _mask_invocation(spec, module.params)}
     if not _disable_substring_masking(module):
         return module.fail_json(msg=_UNKNOWN_MASKING, error_class=AnsibleNotKnown.__name__, invocation=invocation)
-    if not _can_mask_log():
-        module.warn(_NO_LOG_ENTRY)
     standalone = bool(module.params["standalone"])
     if module.check_mode and not standalone:
         predictions.enter_check_mode()
@@ -114,12 +114,12 @@ def run_module(argument_spec: ArgumentSpec, flow: Callable[[HostTask[Any]], AnyF
         rejected_pins.remembered(json.loads(module.params["logins"] or "[]")) as verdicts,
         playbook_names.use(bool(module.params["_is_apply"])),
         messages.collect(json.loads(module.params["_accepted"] or "[]")) as collector,
-        selinux_labels.use_policy(find_type) as label_warnings,
-        extended_attributes.collect_warnings() as attribute_warnings,
+        selinux_labels.use_policy(find_type),
     ):
+        if not _can_mask_log():
+            messages.report(Message("ansible-lacks-feature", _NO_LOG_ENTRY, Remedy(_REMEDY)))
         outcome = run_flow(flow, task)
-    for warning in [*label_warnings.values(), *attribute_warnings]:
-        module.warn(escape_bytes(warning))
+        supported.report_untested("a host", supported.HOSTS)  # now the flow has loaded its libraries
     for_action: dict[str, object] = {}
     if verdicts:
         for_action["logins"] = list(verdicts.values())
@@ -128,10 +128,7 @@ def run_module(argument_spec: ArgumentSpec, flow: Callable[[HostTask[Any]], AnyF
     if isinstance(outcome, dict):
         return module.fail_json(invocation=invocation, **for_action, **_escape_file_names(remedy_rows.attach(outcome)))
 
-    warnings = supported.list_version_warnings("a host", supported.HOSTS)
-    warnings.extend(outcome.warnings)
-    warnings.extend(predictions.list_warnings())
-    for warning in warnings:
+    for warning in outcome.warnings:
         module.warn(escape_bytes(warning))
     result = remedy_rows.attach(_build_module_result(module, outcome))
     return module.exit_json(invocation=invocation, **for_action, **result)

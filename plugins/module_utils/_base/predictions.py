@@ -3,31 +3,30 @@
 
 """Tolerate missing prerequisites in check mode.
 
-A directory or user that an earlier task of the play creates does not exist yet in check mode. Its absence is then a
-warning instead of an error.
+A directory or user that an earlier task of the play creates does not exist yet in check mode. Its absence is then
+advice instead of an error.
 """
 
 from __future__ import annotations
 
+from . import messages
 from .errors import KeyopsError
+from .messages import Message
 
-#: The warnings as an ordered set, or None outside check mode.
-_state: dict[str, dict[str, None] | None] = {"warnings": None}
+#: The ID of that advice.
+MISSING_PREREQUISITE = "missing-prerequisite"
+
+_state = {"is_check_mode": False}
 
 
 def enter_check_mode() -> None:
-    """Enter check mode: from now on, missing prerequisites cause warnings instead of errors."""
-    _state["warnings"] = {}
+    """Enter check mode: from now on, missing prerequisites cause advice instead of errors."""
+    _state["is_check_mode"] = True
 
 
 def raise_unless_check_mode(error: KeyopsError) -> None:
-    """Raise the error about a missing prerequisite; in check mode, record a warning instead."""
-    warnings = _state["warnings"]
-    if warnings is None:
+    """Raise the error about a missing prerequisite; in check mode, report it as advice instead."""
+    if not _state["is_check_mode"]:
         raise error
-    warnings[f"{error}. Check mode assumes that an earlier task takes care of this"] = None
-
-
-def list_warnings() -> list[str]:
-    """Return one warning for each missing prerequisite that check mode has tolerated."""
-    return list(_state["warnings"] or ())
+    cause = f"{error.cause}. Check mode assumes that an earlier task takes care of this"
+    messages.report(Message("missing-prerequisite", cause, error.remedy))

@@ -211,7 +211,7 @@ def _serve(work: Callable[[Any], Any], task_pipe: int, result_pipe: int) -> None
             task = pickle.loads(content)  # noqa: S301 - from this process's parent
             reply = (True, work(task))
         except KeyopsError as error:
-            reply = (False, type(error)(str(error)))
+            reply = (False, type(error)(error.cause, error.remedy))
         except Exception as error:  # noqa: BLE001 - a defect; report only its location, as its message may hold content
             frame = traceback.extract_tb(error.__traceback__)[-1]
             location = f"{os.path.basename(frame.filename)}:{frame.lineno}"

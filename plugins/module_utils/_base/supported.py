@@ -12,22 +12,27 @@ import platform
 import re
 import sys
 
+from . import messages
+from .messages import Message
+
 #: The oldest and newest versions. An omitted part matches any number: 51 includes 51.0.1.
 HOSTS = {"Python": ("3.9", "3.14"), "cryptography": ("3.4.8", "51")}
 CONTROLLERS = {"Python": ("3.10", "3.14"), "cryptography": ("38", "51"), "hvac": ("2.4", "2.4")}
 
 
-def list_version_warnings(side: str, tested: dict[str, tuple[str, str]]) -> list[str]:
-    """Return a warning for each version of Python or a loaded library outside its (oldest, newest) in ``tested``.
+def report_untested(side: str, tested: dict[str, tuple[str, str]]) -> None:
+    """Report each version of Python or a loaded library outside its (oldest, newest) in ``tested``.
 
     ``side`` names the machine.
     """
-    warnings = []
-    for name, bounds in tested.items():
-        warning = _build_version_warning(side, name, _read_version(name), bounds)
-        if warning:
-            warnings.append(warning)
-    return warnings
+    for name, (oldest, newest) in tested.items():
+        version = _read_version(name)
+        if _is_outside(_parse_version(version), _parse_version(oldest), _parse_version(newest)):
+            cause = (
+                f"{name} {version} on {side} is outside the versions that keyops.lifecycle was tested with ({oldest} "
+                f"to {newest}); continuing. See docs/reference/supported.md"
+            )
+            messages.report(Message("untested-version", cause))
 
 
 def _read_version(name: str) -> str:
@@ -37,17 +42,8 @@ def _read_version(name: str) -> str:
     return getattr(sys.modules.get(name), "__version__", "")
 
 
-def _build_version_warning(side: str, name: str, version: str, bounds: tuple[str, str]) -> str:
-    """Return a warning if a version is outside the tested range, or else an empty string."""
-    oldest = _parse_version(bounds[0])
-    newest = _parse_version(bounds[1])
-    installed = _parse_version(version)
-    if not installed or (installed >= oldest and installed[: len(newest)] <= newest):
-        return ""
-    return (
-        f"{name} {version} on {side} is outside the versions that keyops.lifecycle was tested with ({bounds[0]} to "
-        f"{bounds[1]}); continuing. See docs/reference/supported.md"
-    )
+def _is_outside(installed: tuple[int, ...], oldest: tuple[int, ...], newest: tuple[int, ...]) -> bool:
+    return bool(installed) and (installed < oldest or installed[: len(newest)] > newest)
 
 
 def _parse_version(version: str) -> tuple[int, ...]:

@@ -44,6 +44,7 @@ from ...module_utils._base import (
     mistaken_secrets,
     option_specs,
     playbook_names,
+    predictions,
     remedies,
     remedy_rows,
     supported,
@@ -59,7 +60,6 @@ from ...module_utils._base.errors import (
     explain_lack_of_memory,
     require_libraries,
 )
-from ...module_utils._base.fs import extended_attributes
 from ...module_utils._lifecycle.key_access.key_files import read_private_key
 from ...module_utils._module import compute_result_digest
 from ...module_utils._protocol.common import ArgumentSpec, TaskResult
@@ -208,7 +208,6 @@ class LifecycleAction(ModuleRunner):
     #: Warnings about options that may not mean what the user typed.
     _option_warnings: Sequence[str] = ()
     _policy_warnings: Sequence[str] = ()
-    _attribute_warnings: Sequence[str] = ()
     _vaults: Sequence[Any] = ()
     _host_vaults: HostVaults | None = None
     _sharing: shared_hsms.DeclaredSharing
@@ -271,6 +270,8 @@ class LifecycleAction(ModuleRunner):
             except Exception:  # a host that becomes unreachable still has its messages
                 self._display_warnings(task_messages.publish({}, reported, host))
                 raise
+        if not self._is_check_mode:  # what a predicting call has assumed does not matter: the real call checks it
+            reported = [message for message in reported if message.id != predictions.MISSING_PREREQUISITE]
         result = task_messages.publish(result, reported, host)
         if not self.is_called:  # otherwise the calling task has them in its result
             self._display_warnings(result)
@@ -303,7 +304,6 @@ class LifecycleAction(ModuleRunner):
         try:
             with contextlib.ExitStack() as resources:
                 resources.callback(_imports.report)
-                self._attribute_warnings = resources.enter_context(extended_attributes.collect_warnings())
                 require_evaluated(self._user_options)
                 self._inherit_options()
                 stray_secrets.report()
@@ -667,10 +667,9 @@ class LifecycleAction(ModuleRunner):
         result = {name: value for name, value in result.items() if name not in internal}
         result["invocation"] = {"module_args": self._mask(self._user_options)}
 
-        warnings = list(supported.list_version_warnings("the controller", supported.CONTROLLERS))
-        warnings += self._policy_warnings
+        supported.report_untested("the controller", supported.CONTROLLERS)
+        warnings = list(self._policy_warnings)
         warnings += self._option_warnings
-        warnings += self._attribute_warnings
         for vault in self._vaults:
             warnings += vault.warnings()
         if warnings:

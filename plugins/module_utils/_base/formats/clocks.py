@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import datetime
 
-from ..remedy_rows import offer
+from ..remedies import Remedy, offer
 from . import times
 
 #: Clocks that differ by at most this much agree.
@@ -50,7 +50,7 @@ def find_conflict(new: Validity | None, installed: Validity | None, host_time: d
     )
 
 
-def offer_correction() -> str:
+def offer_correction() -> Remedy:
     """Return the remedy for clocks that disagree."""
     return offer("Correct the clock of the controller or the host, and run again", "correct_clock")
 

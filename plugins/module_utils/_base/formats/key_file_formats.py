@@ -13,7 +13,7 @@ import posixpath
 from collections.abc import Mapping
 
 from ..errors import OptionError
-from ..remedy_rows import offer
+from ..remedies import offer
 
 DER = "der"
 COMBINED = "combined"
@@ -33,7 +33,7 @@ def check_declared(item: Mapping[str, object]) -> None:
     """Raise OptionError if an item that declares keys has a ``format`` or an ``alias`` that does not apply to it."""
     if read(item) in FOR_MATCHES and item.get("match") is None:
         remedy = offer("give the directory as key, and the file's name as match", "correct")
-        raise OptionError(f"format: {item['format']} applies only with match; {remedy}")
+        raise OptionError(f"format: {item['format']} applies only with match", remedy)
     check_alias(item)
 
 
@@ -42,12 +42,10 @@ def check_alias(item: Mapping[str, object]) -> None:
     if item.get("alias") is None:
         return
     if read(item) != PKCS12:
-        raise OptionError(
-            f"alias: it applies only with format: pkcs12; {offer('set that, or leave it out', 'correct')}"
-        )
+        raise OptionError("alias: it applies only with format: pkcs12", offer("set that, or leave it out", "correct"))
     alias = str(item["alias"])
     if not alias or not alias.isprintable():
-        raise OptionError(f"alias: it must be printable text; {offer('copy it from keytool -list', 'correct')}")
+        raise OptionError("alias: it must be printable text", offer("copy it from keytool -list", "correct"))
 
 
 def choose_alias(path: str, declared: str | None) -> str:

@@ -11,12 +11,13 @@ On systems and file systems without extended attributes, nothing is copied.
 
 from __future__ import annotations
 
-import contextlib
 import errno
 import os
 import stat
 import struct
-from collections.abc import Iterator
+
+from .. import messages
+from ..messages import Message
 
 _POSIX_ACL = "system.posix_acl_access"
 _SELINUX_LABEL = "security.selinux"
@@ -32,18 +33,6 @@ _OWNER = 0x01
 _GROUP = 0x04
 _MASK = 0x10
 _OTHERS = 0x20
-
-_warning_lists: list[list[str]] = []
-
-
-@contextlib.contextmanager
-def collect_warnings() -> Iterator[list[str]]:
-    """Yield the list that gets a warning for whatever ``inherit`` cannot copy during the block."""
-    _warning_lists.append([])
-    try:
-        yield _warning_lists[-1]
-    finally:
-        _warning_lists.pop()
 
 
 def inherit(target: int, directory: int, path: str, mode: int) -> None:
@@ -66,7 +55,7 @@ def inherit(target: int, directory: int, path: str, mode: int) -> None:
     except FileNotFoundError:
         return
     except OSError as error:
-        _warn(path, "any extended attributes", error)
+        _report_loss(path, "any extended attributes", error)
         return
 
     changes.pop(_SELINUX_LABEL, None)
@@ -74,7 +63,7 @@ def inherit(target: int, directory: int, path: str, mode: int) -> None:
         try:
             os.setxattr(target, attribute, value)
         except OSError as error:
-            _warn(path, f"the extended attribute {attribute}", error)
+            _report_loss(path, f"the extended attribute {attribute}", error)
 
 
 def _may_inherit_from(source: os.stat_result, target: int, mode: int) -> bool:
@@ -84,12 +73,9 @@ def _may_inherit_from(source: os.stat_result, target: int, mode: int) -> bool:
     return stat.S_ISREG(source.st_mode) and (is_public or is_trusted)
 
 
-def _warn(path: str, lost: str, error: OSError) -> None:
-    for warnings in _warning_lists:
-        warnings.append(
-            f"{path} did not keep {lost} of the file that it replaces ({error.strerror}); if a program needs that, "
-            "set it again with setfattr or setfacl"
-        )
+def _report_loss(path: str, lost: str, error: OSError) -> None:
+    cause = f"{path} did not keep {lost} of the file that it replaces ({error.strerror})"
+    messages.report(Message("attribute-not-kept", cause, place=path))
 
 
 def copy_attributes(source: int, target: int, mode: int) -> None:

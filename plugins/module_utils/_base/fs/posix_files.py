@@ -13,7 +13,7 @@ from collections.abc import Callable, Collection, Iterable, Sequence
 
 from .. import portability
 from ..errors import FileError, FileMissing, KeyopsError
-from ..remedy_rows import offer
+from ..remedies import offer
 from . import bounded_reads, extended_attributes, file_locks, file_owners, safe_directories
 from .draft_files import NewFile, create_drafts, sync
 from .file_system import DEFAULT_LIMIT, ExistingFile, Protection
@@ -175,7 +175,7 @@ def set_attributes(
                 status = os.fstat(file)
                 if status.st_nlink != 1 or status.st_uid != existing.uid:
                     raise FileError(
-                        f"{existing.path}: another process changed it meanwhile; {offer('run again', 'repeat')}"
+                        f"{existing.path}: another process changed it meanwhile", offer("run again", "repeat")
                     )
                 # Narrow the mode first, so that the new owner or group never has the old, wider permissions.
                 os.fchmod(file, mode & existing.mode)
@@ -246,7 +246,7 @@ def _check_unchanged(directory: int, name: str, path: str, observed: ExistingFil
     """Raise FileError if a file has changed since it was read; None means that it did not exist."""
     current = _read_at(directory, name, path, DEFAULT_LIMIT + (len(observed.content) if observed else 0))
     if _build_comparison_key(current) != _build_comparison_key(observed):
-        raise FileError(f"{path}: another process changed it meanwhile; {offer('run again', 'repeat')}")
+        raise FileError(f"{path}: another process changed it meanwhile", offer("run again", "repeat"))
 
 
 def _build_comparison_key(file: ExistingFile | None) -> tuple[bytes, int, int, int] | None:

@@ -23,7 +23,7 @@ from collections.abc import Collection, Iterator
 
 from .. import portability, predictions
 from ..errors import FileError, FileMissing
-from ..remedy_rows import offer
+from ..remedies import offer
 from . import selinux_labels
 
 _TEMPORARY_NAME = re.compile(r"\.keyops-[0-9a-f]{16}\.tmp")
@@ -36,8 +36,8 @@ _REMEDIES = {
     errno.ENOENT: "it does not exist",
     errno.EBUSY: "it is a mount point, as when a container mounts a single file; mount its directory instead",
     errno.EROFS: "the file system is read-only",
-    errno.ENOSPC: "the disk is full; free some space and run again",
-    errno.EDQUOT: "the disk quota is used up; free some space and run again",
+    errno.ENOSPC: "the disk is full",
+    errno.EDQUOT: "the disk quota is used up",
     errno.EISDIR: IS_DIRECTORY,
     errno.ENOTDIR: "a component of the path is not a directory",
     errno.ELOOP: "it is a symbolic link; give the path of the file itself, or remove the link if you gave no such path",
@@ -61,10 +61,10 @@ def explain_error(error: OSError, path: str) -> FileError:
     """Convert an OSError into a FileError that names the path and the remedy."""
     if error.errno in (errno.EACCES, errno.EPERM):
         return explain_denied(path)
+    cause = f"{path}: {_REMEDIES.get(error.errno or 0, error.strerror)}"
     if error.errno in (errno.ENOSPC, errno.EDQUOT):
-        offer("free some space and run again", "free_space")
-    explanation = _REMEDIES.get(error.errno or 0, error.strerror)
-    return FileError(f"{path}: {explanation}")
+        return FileError(cause, offer("free some space and run again", "free_space"))
+    return FileError(cause)
 
 
 def explain_denied(path: str) -> FileError:

@@ -18,8 +18,12 @@ import errno
 import os
 import stat
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Callable, Optional
+
+from .. import messages
+from ..messages import Message
+from ..remedies import Remedy
 
 #: Returns the type that the policy gives a path and a file type (``stat.S_IFREG``, ``stat.S_IFDIR``), or None.
 TypeLookup = Callable[[str, int], Optional[str]]
@@ -32,23 +36,22 @@ _REFUSALS = (errno.EACCES, errno.EPERM, errno.EINVAL)
 
 @dataclass(frozen=True)
 class _Policy:
-    """The host's policy, and the warning for each directory in which a label was refused."""
+    """The host's policy, and the directories in which a refused label has been reported."""
 
     find_type: TypeLookup
-    warnings: dict[str, str]
+    reported_directories: set[str] = field(default_factory=set)
 
 
 _policies: list[_Policy] = []
 
 
 @contextlib.contextmanager
-def use_policy(find_type: TypeLookup | None) -> Iterator[dict[str, str]]:
-    """Label new files by this policy (None: SELinux is disabled), and yield the warnings by directory."""
-    warnings: dict[str, str] = {}
+def use_policy(find_type: TypeLookup | None) -> Iterator[None]:
+    """Label new files by this policy. None means that SELinux is disabled."""
     if find_type is not None:
-        _policies.append(_Policy(find_type, warnings))
+        _policies.append(_Policy(find_type))
     try:
-        yield warnings
+        yield
     finally:
         _policies.clear()
 
@@ -76,7 +79,7 @@ def label_before_move(source: int, name: str, target: int, new_name: str) -> Non
         if os.fstat(file).st_nlink == 1:
             _set_label(file, label, target, new_name)
         else:  # another user may have planted a hard link, through which /etc/shadow would change its label
-            _warn(target, new_name, label, "the file has several hard links")
+            _report_refusal(target, new_name, label, "the file has several hard links")
     finally:
         os.close(file)
 
@@ -178,19 +181,20 @@ def _set_label(file: int, label: str | None, directory: int, name: str) -> None:
         if error.errno not in _REFUSALS:
             raise
         if _get_type(label) != _get_type(current):
-            _warn(directory, name, label, os.strerror(error.errno))
+            _report_refusal(directory, name, label, os.strerror(error.errno))
 
 
-def _warn(directory: int, name: str, label: str | None, cause: str) -> None:
-    """Record that an entry of an open directory did not get its label, unless that directory has a warning."""
+def _report_refusal(directory: int, name: str, label: str | None, reason: str) -> None:
+    """Report that an entry of an open directory did not get its label, once for each directory."""
     path = _resolve(directory)
+    if not _policies or path in _policies[-1].reported_directories:
+        return
+    _policies[-1].reported_directories.add(path)
     wanted = _get_type(label)
-    for policy in _policies:
-        policy.warnings.setdefault(
-            path,
-            f"{os.path.join(path, name)} did not get the SELinux type {wanted} ({cause}), so a confined service may be "
-            f"unable to read it. As root, set it with chcon -t {wanted}, and check the other files in {path}",
-        )
+    file = os.path.join(path, name)
+    cause = f"{file} did not get the SELinux type {wanted} ({reason}), so a confined service may be unable to read it"
+    remedy = Remedy(f"As root, set it with chcon -t {wanted}, and check the other files in {path}")
+    messages.report(Message("selinux-label-refused", cause, remedy, place=file))
 
 
 def _get_type(label: str | None) -> str | None:

@@ -147,7 +147,7 @@ def _run_nested(
 @contextlib.contextmanager
 def _own_process() -> Iterator[None]:
     """Give a task or a call on a host the global state of a new process."""
-    with mock.patch.dict(predictions._state, warnings=None), mock.patch.dict(remedy_rows._offers, clear=True):
+    with mock.patch.dict(predictions._state, is_check_mode=False), mock.patch.dict(remedy_rows._offers, clear=True):
         yield
 
 

@@ -27,31 +27,33 @@ MISSING: dict[str, Callable[[str], object]] = {
 
 @pytest.mark.parametrize("name", MISSING)
 def test_check_mode_only_warns_of_a_missing_prerequisite(
-    name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, reported: list
 ) -> None:
-    monkeypatch.setitem(predictions._state, "warnings", None)
+    monkeypatch.setitem(predictions._state, "is_check_mode", False)
     monkeypatch.setattr(os, "geteuid", lambda: 0)
     with pytest.raises(KeyopsError, match="create it first"):
         MISSING[name](str(tmp_path))
     predictions.enter_check_mode()
     for dummy in range(2):
         MISSING[name](str(tmp_path))
-    (warning,) = predictions.list_warnings()
-    assert "create it first" in warning
+    (message,) = set(reported)
+    assert message.id == predictions.MISSING_PREREQUISITE and "create it first" in message.format()
 
 
-def test_the_directories_of_a_new_key_need_no_earlier_task(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setitem(predictions._state, "warnings", {})
+def test_the_directories_of_a_new_key_need_no_earlier_task(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, reported: list
+) -> None:
+    monkeypatch.setitem(predictions._state, "is_check_mode", True)
     created = safe_directories.list_missing_parents(f"{tmp_path}/a/b/c.key")
     assert created == [f"{tmp_path}/a", f"{tmp_path}/a/b"]
     for name in ("a/b/c.key", "a/certs/c.pem"):
         safe_files.check_target(f"{tmp_path}/{name}", created=created)
-    assert predictions.list_warnings() == []
+    assert reported == []
     assert safe_directories.list_missing_parents("/no-such-mount/tls/c.key") == []
 
 
 def test_an_obstacle_is_an_error_in_check_mode_too(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setitem(predictions._state, "warnings", None)
+    monkeypatch.setitem(predictions._state, "is_check_mode", False)
     predictions.enter_check_mode()
     (tmp_path / "file").write_text("")
     with pytest.raises(KeyopsError):
@@ -61,7 +63,7 @@ def test_an_obstacle_is_an_error_in_check_mode_too(tmp_path: Path, monkeypatch: 
 
 
 def test_the_owner_of_a_file_that_is_there_changes(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setitem(predictions._state, "warnings", None)
+    monkeypatch.setitem(predictions._state, "is_check_mode", False)
     monkeypatch.setattr(os, "geteuid", lambda: 0)
     predictions.enter_check_mode()
     (tmp_path / "a.key").write_text("")

@@ -22,14 +22,17 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._base import supp
     ],
 )
 def test_only_what_is_outside_of_the_range_is_told(
-    monkeypatch: pytest.MonkeyPatch, version: str, has_remark: bool
+    monkeypatch: pytest.MonkeyPatch, version: str, has_remark: bool, reported: list
 ) -> None:
     monkeypatch.setitem(sys.modules, "cryptography", types.SimpleNamespace(__version__=version))
-    remarks = supported.list_version_warnings("a host", {"cryptography": ("3.4.8", "51")})
-    assert len(remarks) == has_remark
-    assert all(f"cryptography {version} on a host" in remark for remark in remarks)
+    supported.report_untested("a host", {"cryptography": ("3.4.8", "51")})
+    assert len(reported) == has_remark
+    assert all(f"cryptography {version} on a host" in message.cause for message in reported)
 
 
-def test_this_python_is_supported_and_a_library_that_is_not_loaded_is_nothing(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_this_python_is_supported_and_a_library_that_is_not_loaded_is_nothing(
+    monkeypatch: pytest.MonkeyPatch, reported: list
+) -> None:
     monkeypatch.delitem(sys.modules, "hvac", raising=False)
-    assert supported.list_version_warnings("a host", {"Python": supported.HOSTS["Python"], "hvac": ("99", "99")}) == []
+    supported.report_untested("a host", {"Python": supported.HOSTS["Python"], "hvac": ("99", "99")})
+    assert reported == []

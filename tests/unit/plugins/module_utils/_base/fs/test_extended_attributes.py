@@ -16,7 +16,7 @@ import pytest
 from key_files import file_acl
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import FileError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._base.fs import extended_attributes, safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery.decryption import streamed_output
 
 SERVICE, OTHER = 8, 9
@@ -149,7 +149,9 @@ def test_a_streamed_replacement_keeps_the_attributes_and_stays_private(path: Pat
     assert not file_acl.group_can_read(path, SERVICE)
 
 
-def test_a_refused_attribute_that_is_not_needed_causes_a_warning(path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_refused_attribute_that_is_not_needed_causes_a_warning(
+    path: Path, monkeypatch: pytest.MonkeyPatch, reported: list
+) -> None:
     def refuse_one(file: int, name: str, value: bytes) -> None:
         if name == "user.refused":
             raise PermissionError(errno.EPERM, os.strerror(errno.EPERM))
@@ -159,20 +161,18 @@ def test_a_refused_attribute_that_is_not_needed_causes_a_warning(path: Path, mon
         os.setxattr(path, name, b"1")
     set_attribute = os.setxattr
     monkeypatch.setattr(os, "setxattr", refuse_one)
-    with extended_attributes.collect_warnings() as warnings:
-        safe_files.replace(safe_files.NewFile(str(path), b"new"))
+    safe_files.replace(safe_files.NewFile(str(path), b"new"))
 
     assert path.read_bytes() == b"new" and {"user.first", "user.last"} <= set(os.listxattr(path))
-    assert ["did not keep the extended attribute user.refused" in warning for warning in warnings] == [True]
+    assert ["did not keep the extended attribute user.refused" in message.cause for message in reported] == [True]
 
 
-def test_a_replaced_link_passes_on_nothing(path: Path) -> None:
+def test_a_replaced_link_passes_on_nothing(path: Path, reported: list) -> None:
     os.setxattr(path, "user.purpose", b"report")
     link = path.with_name("link")
     link.symlink_to(path)
-    with extended_attributes.collect_warnings() as warnings:
-        safe_files.replace(safe_files.NewFile(str(link), b"new"))
-    assert not link.is_symlink() and "user.purpose" not in os.listxattr(link) and not warnings
+    safe_files.replace(safe_files.NewFile(str(link), b"new"))
+    assert not link.is_symlink() and "user.purpose" not in os.listxattr(link) and not reported
 
 
 @pytest.mark.needs("root")

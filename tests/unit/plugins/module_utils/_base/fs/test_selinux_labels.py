@@ -44,12 +44,12 @@ def find_type(path: str, file_type: int) -> str:
 
 
 @pytest.fixture
-def tls(tmp_path: Path) -> Iterator[Path]:
+def tls(tmp_path: Path, reported: list) -> Iterator[Path]:
     """A missing directory for which the policy in use has rules."""
     set_type(tmp_path, "var_t")
-    with selinux_labels.use_policy(find_type) as warnings:
+    with selinux_labels.use_policy(find_type):
         yield tmp_path / "tls"
-    assert not warnings
+    assert not reported
 
 
 def write(path: Path) -> None:
@@ -140,19 +140,20 @@ def test_acme_challenges_are_labelled(tls: Path) -> None:
     assert [read_type(path) for path in tls.rglob("*")] == ["cert_t"] * 3
 
 
-def test_a_file_with_another_hard_link_is_not_relabelled(tmp_path: Path) -> None:
+def test_a_file_with_another_hard_link_is_not_relabelled(tmp_path: Path, reported: list) -> None:
     set_type(tmp_path, "var_t")
-    with selinux_labels.use_policy(find_type) as warnings:
+    with selinux_labels.use_policy(find_type):
         create(tmp_path / "other")
         os.link(tmp_path / "other", tmp_path / "next")
         rotation_files.move(str(tmp_path / "next"), str(tmp_path / "tls/www.key"))
     assert read_type(tmp_path / "other") == "var_t"
-    assert "several hard links" in warnings[str(tmp_path / "tls")]
+    (message,) = reported
+    assert "several hard links" in message.cause and message.place == str(tmp_path / "tls/www.key")
 
 
 @pytest.mark.parametrize(("number", "count"), [(errno.EACCES, 1), (errno.ENOTSUP, 0)])
 def test_a_refused_label_does_not_prevent_writing(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, number: int, count: int
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, number: int, count: int, reported: list
 ) -> None:
     def refuse(*_arguments: object) -> None:
         raise OSError(number, os.strerror(number))
@@ -161,7 +162,7 @@ def test_a_refused_label_does_not_prevent_writing(
     directory.mkdir()
     set_type(directory, "cert_t")
     monkeypatch.setattr(os, "setxattr", refuse)
-    with selinux_labels.use_policy(find_type) as warnings:
+    with selinux_labels.use_policy(find_type):
         create(directory / "www.key")
         create(directory / "mail.key")
-    assert ["chcon -t tls_privkey_t" in warning for warning in warnings.values()] == [True] * count
+    assert ["chcon -t tls_privkey_t" in message.remedy.text for message in reported] == [True] * count

@@ -19,14 +19,14 @@ def test_a_check_run_asks_before_the_requester_has_a_key(scene: story.Scene, mon
     scene.archive(owner)
     to_be_made = {name: str(recovery.folder / name) for name in ("signing_key", "signing_certificate")}
     options: dict[str, object] = {"key_owner": owner.name, "reason": "a test", **to_be_made}
-    monkeypatch.setitem(predictions._state, "warnings", None)
+    monkeypatch.setitem(predictions._state, "is_check_mode", False)
     with pytest.raises(KeyNotFound):
         recovery.run("recovery_request", **options)
 
     predictions.enter_check_mode()
     predicted = recovery.run("recovery_request", check_mode=True, **options)
     assert (predicted["changed"], predicted["request_id"]) == (True, None)
-    (warning,) = predictions.list_warnings()
+    (warning,) = predicted["warnings"]
     assert to_be_made["signing_key"] in warning
     with pytest.raises(OptionError):
         recovery.run("recovery_request", check_mode=True, **{**options, "reason": " "})

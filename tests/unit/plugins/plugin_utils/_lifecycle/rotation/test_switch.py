@@ -301,11 +301,11 @@ def test_a_key_that_everyone_can_read_needs_a_mode(estate, form):
     assert stat.S_IMODE(os.stat(item["key"]).st_mode) == 0o640
 
 
-def test_obstacles_are_known_without_a_successor_and_in_check_mode(estate, monkeypatch):
+def test_obstacles_are_known_without_a_successor_and_in_check_mode(estate, monkeypatch, reported):
     item, folder = plant(estate), estate.host.folder
     (folder / "open").mkdir()
     (folder / "open").chmod(0o777)
-    monkeypatch.setitem(predictions._state, "warnings", {})
+    monkeypatch.setitem(predictions._state, "is_check_mode", True)
     for change, text in (
         ({"owner": "no such user"}, "owner: "),
         ({"group": "no such group"}, "group: "),
@@ -315,7 +315,7 @@ def test_obstacles_are_known_without_a_successor_and_in_check_mode(estate, monke
         ({"request": {**item["request"], "path": f"{folder}/a/b/www.csr"}}, "does not exist"),
     ):
         assert text in inspect(estate, {**item, **change}, check_mode=True)["obstacle"]
-    assert predictions.list_warnings() == []
+    assert reported == []
     Path(f"{item['certificate']}.{key_id(Path(item['key']))[:16]}").write_text("a note")
     assert "reserved" in inspect(estate, item)["obstacle"]
     Path(item["key"]).write_bytes(read_pem(item, "key") + read_pem(item, "certificate"))
