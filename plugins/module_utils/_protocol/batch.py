@@ -7,6 +7,8 @@ from __future__ import annotations
 
 from typing import Any, TypedDict
 
+from .._base.messages import MessageRow
+from .._base.remedies import RemedyRow
 from .common import Diff
 from .disk_keys import Volume
 from .passphrases import Change
@@ -32,9 +34,11 @@ class StepReply(TypedDict, total=False):
     relay: object
     diff: list[Diff]
     warnings: list[str]
+    messages: list[MessageRow]
     failed: bool
     msg: str
     error_class: str
+    remedies: list[RemedyRow]
 
 
 class Predictions(TypedDict, total=False):

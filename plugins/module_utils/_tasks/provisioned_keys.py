@@ -15,6 +15,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, cast
 
+from .._base import messages, remedies
 from .._base.errors import KeyopsError
 from .._base.host_task import AnyFlowResult, FlowResult, HostTask
 from .._base.option_specs import KEYS_OPTION_BY_MODULE
@@ -149,10 +150,19 @@ def run_step(task: HostTask[Any], step: BatchStep, flow: Flow) -> StepReply:
     # changed_keys is for key_services.
     params = {**task.params, "changed_keys": [], **step["options"]}
     module_task = HostTask(params, task.check_mode or step["predict"], step["step"], step["relay"])
+    with messages.hold() as held:  # the controller may discard an inspection
+        reply = _run_flow(flow, module_task)
+    if held:
+        reply["messages"] = [message.dump() for message in held]
+    return reply
+
+
+def _run_flow(flow: Flow, task: HostTask[Any]) -> StepReply:
     try:
-        result = flow(module_task)
+        result = flow(task)
     except KeyopsError as error:
-        return StepReply(failed=True, changed=False, msg=str(error), error_class=type(error).__name__)
+        steps = remedies.list_steps([error.remedy])
+        return StepReply(failed=True, changed=False, msg=str(error), error_class=type(error).__name__, remedies=steps)
 
     reply = cast(StepReply, dict(result.extra))
     if result.diff:

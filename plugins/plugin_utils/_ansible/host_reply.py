@@ -7,12 +7,13 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import dataclass, field
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from typing import Any, Generic, Protocol
 
-from ...module_utils._base import remedies
+from ...module_utils._base import messages, remedies
 from ...module_utils._base.errors import FormatError, KeyopsError
+from ...module_utils._base.messages import Message
 from ...module_utils._protocol.common import TaskResult
 from ...module_utils._protocol.step import ReplyT, RequestT, RowT, Step
 
@@ -36,12 +37,15 @@ class HostReply(Generic[ReplyT, RowT]):
 
     Attributes:
         raw: All return values of the module, to pass on as the task's result.
+        messages: Those of an inspection or a prediction, which are not reported yet. The operation that relies on
+            the reply reports them.
     """
 
     changed: bool
     results: list[RowT]
     relay: ReplyT
     raw: TaskResult = field(repr=False)
+    messages: Sequence[Message] = ()
 
     @property
     def warnings(self) -> list[str]:
@@ -86,6 +90,13 @@ class CallStep(Protocol):
             predicting: Run in check mode, even if the task does not.
             option_overrides: Options that replace the task's for this call.
         """
+
+
+def hold_messages(call: Callable[[], HostReply[ReplyT, RowT]]) -> HostReply[ReplyT, RowT]:
+    """Make a call whose reply a later step may supersede, and return that with its messages unreported."""
+    with messages.hold() as held:
+        reply = call()
+    return replace(reply, messages=held)
 
 
 @contextlib.contextmanager

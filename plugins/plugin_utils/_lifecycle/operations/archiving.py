@@ -41,7 +41,7 @@ from ....module_utils._base.errors import OptionError, RecoveryGroupError
 from ....module_utils._base.formats import canonical, key_file_formats, times
 from ....module_utils._base.formats.record import Record
 from ....module_utils._base.locations.location import KeyLocation
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import offer
 from ....module_utils._custody.sealing.groups import parse_groups, require_quorum
 from ....module_utils._custody.sealing.sealed_keys import RecoveryGroup
 from ....module_utils._pki.disks.locations import is_disk
@@ -201,6 +201,7 @@ def archive(job: Archiving, facts: _Reply | None = None) -> Archived:
 
     with host.log.refusals_recorded("archive", []):
         reply = _ask_host(job, agents, expected, facts)  # 1
+        messages.report(*reply.messages)
         missing = archive_plans.find_missing(reply.results, job.optional)
         if missing:
             return _archive_without(job, missing)

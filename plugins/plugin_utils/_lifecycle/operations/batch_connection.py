@@ -10,21 +10,24 @@ Nine tenths of a call is loading code, so a call ends only where the controller 
 2. The step that an operation calls.
 3. The attached inspections, from which later operations plan without calls of their own.
 
-The first call also inspects the host's disks.
+The first call also inspects the host's disks. The messages of parts 1 and 2 are reported at once. Those of an
+inspection stay in its reply, because it may be out of date before an operation uses it.
 """
 
 from __future__ import annotations
 
 import abc
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any, Generic
 
+from ....module_utils._base import messages
 from ....module_utils._base.errors import FormatError
 from ....module_utils._protocol.batch import BatchReply, BatchStep, StepReply
 from ....module_utils._protocol.disk_keys import DiskItem
 from ....module_utils._protocol.passphrases import Change
 from ....module_utils._protocol.step import AnyStep, ReplyT, RequestT, RowT, Step
+from ..._ansible import task_messages
 from ..._ansible.host_connection import HostConnection
 from ..._ansible.host_reply import AnyHostReply, HostFailed, HostReply, SendStep, explain_malformed_reply
 from ..._custody.disks import declared_disks
@@ -84,14 +87,14 @@ class Inspection(Generic[ReplyT, RowT]):
         """The current reply. Without one, the operation runs the step itself, and so meets any error."""
         if self.answer is None or self.answer.get("failed"):
             return None
-        return _convert(self.answer)
+        return replace(_convert(self.answer), messages=task_messages.read_from_host(self.answer.get("messages")))
 
     @property
     def failure(self) -> HostFailed | None:
         """The error with which it has failed, if it has."""
         if self.answer is None or not self.answer.get("failed"):
             return None
-        return HostFailed(dict(self.answer))
+        return HostFailed(_select_values(self.answer))
 
     def take(self) -> HostReply[ReplyT, RowT] | None:
         """Return the current reply and forget it, because the caller is about to change what it describes."""
@@ -216,6 +219,7 @@ class BatchConnection(HostConnection, abc.ABC):
         answers = self._fetch_answers(steps)
         for position, (call, answer) in enumerate(zip(steps, answers)):
             call.is_answered = True
+            messages.report(*task_messages.read_from_host(answer.pop("messages", None)))
             if not answer.get("failed"):
                 continue
             if position >= len(queued):
@@ -248,5 +252,8 @@ class BatchConnection(HostConnection, abc.ABC):
 
 def _convert(answer: StepReply) -> AnyHostReply:
     """Return a step's part of a batch as the reply of a single call."""
-    returned = {name: value for name, value in answer.items() if name != "relay"}
-    return HostReply(bool(answer["changed"]), answer["results"], answer["relay"], returned)
+    return HostReply(bool(answer["changed"]), answer["results"], answer["relay"], _select_values(answer))
+
+
+def _select_values(answer: StepReply) -> dict[str, Any]:
+    return {name: value for name, value in answer.items() if name not in ("relay", "messages")}

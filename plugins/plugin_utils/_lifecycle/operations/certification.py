@@ -29,6 +29,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+from ....module_utils._base import messages
 from ....module_utils._base.algorithms import NONSIGNING
 from ....module_utils._base.errors import (
     BannedRefused,
@@ -40,7 +41,7 @@ from ....module_utils._base.errors import (
     VaultError,
 )
 from ....module_utils._base.formats import canonical, times
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import offer
 from ....module_utils._lifecycle.certification import held_requests, refused_certificates, uninstalled_certificates
 from ....module_utils._lifecycle.key_access import key_bundles
 from ....module_utils._lifecycle.rotation import issued_files
@@ -152,6 +153,7 @@ def certify(job: Certification, inspection: HostReply[None, protocol.InspectionR
             issuers.validate_issuer(item["issuer"], str(item["key"]))
     if inspection is None:
         inspection = job.call(protocol.INSPECT, None)  # 1
+    messages.report(*inspection.messages)
     rows = _validate_inspection(inspection, len(items))
 
     plans = [_plan_item(job, item, row) for item, row in zip(items, rows)]  # 2, 3

@@ -15,9 +15,10 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
+from ....module_utils._base import messages
 from ....module_utils._base.errors import NotArchivedRefused
 from ....module_utils._protocol import csr as protocol
-from ..._ansible.host_reply import HostReply
+from ..._ansible.host_reply import HostReply, hold_messages
 from ..._ansible.managed_host import KeyJob
 from ..._ansible.outcomes import Outcome
 from ..._custody.archive import confirmed_archives
@@ -50,11 +51,12 @@ def request(job: Requesting, predicted: HostReply[Any, protocol.Row] | None = No
         items = job.items
         policy_enforcement.check_csrs(host.policy, items, items)  # 1
         if predicted is None:
-            predicted = job.call(protocol.WRITE, None, predicting=True)
+            predicted = hold_messages(lambda: job.call(protocol.WRITE, None, predicting=True))
         warnings = policy_enforcement.check_csrs(host.policy, items, predicted.results)
 
     only_predicts = host.check_mode and host.vault is None
     if predicted and (only_predicts or _is_prediction_final(predicted)):
+        messages.report(*predicted.messages)
         return _build_outcome(job, predicted, warnings)
     reply = _write_csrs(job)  # 2
     return _build_outcome(job, reply, warnings)
@@ -101,7 +103,7 @@ def _is_prediction_final(predicted: HostReply[Any, protocol.Row]) -> bool:
 
     Warnings count because check mode only warns where a real run fails.
     """
-    return not (predicted.changed or predicted.warnings)
+    return not (predicted.changed or predicted.warnings or predicted.messages)
 
 
 def _write_csrs(
