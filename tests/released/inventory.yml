@@ -9,7 +9,6 @@ all:
     keyops_state_dir: "/srv/{{ inventory_hostname }}/state"
     keyops_vault:
       path: /srv/vault.db
-      create: true  # the porting guide's step for a test
     keyops_minimum_threshold: 2
     keyops_recovery_groups:
       - name: security-office

@@ -77,6 +77,7 @@ class Recording:
             self.facts["hosts"],
             self.unreachable,
             token_environments=self.token_environments,
+            records_groups=False,
         )
         return playbooks.play(site, Run(playbook, variables))
 

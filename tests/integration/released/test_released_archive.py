@@ -56,7 +56,7 @@ def fleet(request: pytest.FixtureRequest, tmp_path: Path) -> Fleet:
 
 
 def test_an_upgrade_keeps_everything(fleet: Fleet) -> None:
-    assert set(re.findall("changed=([0-9]+)", fleet.play("provision archive"))) == {"0"}
+    assert set(re.findall("changed=([0-9]+)", fleet.play("apply status"))) == {"0"}
     key = fleet.folder / "mail1" / "encryption.key"
     lost = key.read_bytes()
     key.unlink()

@@ -80,6 +80,16 @@ def test_one_provision_completes_the_upgrade_and_replaces_nothing(load: Load, sc
     assert {finding["id"] for finding in audit["findings"]} == expected
 
 
+@pytest.mark.parametrize("scenario", ["age", "shared-key"])
+def test_apply_and_status_pass_without_a_step_and_replace_nothing(load: Load, scenario: str) -> None:
+    old = load(scenario)
+    released = read_stored_data(old)
+    old.play("apply")
+    upgraded = read_stored_data(old)
+    assert [name for name, content in released.items() if upgraded.get(name) != content] == []
+    assert ", 0 not recoverable" in old.play("status").screen
+
+
 @NEEDS_TOKEN
 def test_a_token_key_is_rotated_and_recovered_after_the_upgrade(load: Load) -> None:
     old = load_with_inventory(load, "token")
