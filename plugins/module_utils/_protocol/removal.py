@@ -7,6 +7,8 @@ from __future__ import annotations
 
 from typing import Any, TypedDict
 
+from .._base.messages import MessageRow
+
 
 class EvidenceMessage(TypedDict):
     """A value of _lifecycle/key_access/removal_evidence.py: the name of its class, and its fields."""
@@ -21,5 +23,5 @@ class CheckedKey(TypedDict):
     key_id: str
     evidence: list[EvidenceMessage]
     #: The warning if the key stays for lack of a reason; None for the general one.
-    warning: str | None
+    warning: MessageRow | None
     must_stay: bool

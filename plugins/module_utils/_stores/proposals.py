@@ -22,6 +22,7 @@ from typing import cast
 
 from .._base import algorithms
 from .._base.errors import AlgorithmError, ArchiveRefusal, KeyopsError, KeyUnreadable, OptionError, WrongPassphrase
+from .._base.messages import Message
 from .._lifecycle.generation import key_file_warnings
 from .._lifecycle.inspection import host_search, proposed_usage
 from .._lifecycle.key_access import key_bundles, key_files
@@ -200,7 +201,7 @@ def _propose_age_file(
     path = first.file_info.path
     proposal = _Proposal({"key": untrusted_files.format_path(path), "usage": "key_agreement", "format": "age"})
     _add_file_options(proposal, first, "x25519")
-    proposal.warnings += key_file_warnings.list_warnings(first.file_info.mode, has_mode_option="mode" in proposal.item)
+    proposal.warnings += _describe_mode(first, proposal)
     proposal.notes.append("provision archives its identities, which requires keyops_vault and keyops_recovery_groups")
 
     manager = _explain_managed_elsewhere(first, None, host)
@@ -238,12 +239,23 @@ def _explain_age_obstacle(found: LocatedKey, evidence: Mapping[str, Evidence], h
     return None
 
 
+def _describe_mode(found: LocatedKey, proposal: _Proposal) -> list[str]:
+    file = found.file_info
+    listed = key_file_warnings.list_messages(file.path, file.mode, has_mode_option="mode" in proposal.item)
+    return list(map(_format_without_path, listed))
+
+
+def _format_without_path(message: Message) -> str:
+    """Return a message about a key's file for its proposal, which has the path already."""
+    return message.format().removeprefix(f"{message.place}: ")
+
+
 def _warn_of_switch(
     proposal: _Proposal, found: LocatedKey, evidence: Evidence, chosen: CertificateFile | None, problems: list[str]
 ) -> None:
     """Add warnings about the access, format and links that a rotation cannot keep, by the rules of the switch."""
     item = proposal.item
-    proposal.warnings += key_file_warnings.list_warnings(found.file_info.mode, has_mode_option="mode" in item)
+    proposal.warnings += _describe_mode(found, proposal)
 
     if evidence.facts.container == "traditional" and "usage" in item:
         leaf = chosen.leaf if chosen else None
@@ -255,7 +267,7 @@ def _warn_of_switch(
             )
 
     if chosen and chosen.path != found.file_info.path and _has_other_links(chosen.path, problems):
-        proposal.warnings.append(f"{chosen.path}: {key_file_warnings.explain_hard_links()}")
+        proposal.warnings.append(key_file_warnings.explain_hard_links(chosen.path).format())
 
 
 def _has_other_links(path: str, problems: list[str]) -> bool:
@@ -374,7 +386,7 @@ def _add_file_options(proposal: _Proposal, found: LocatedKey, algorithm: str) ->
     item["group"] = host_search.get_group(key_file)
 
     if key_file.links > 1:
-        proposal.obstacles.append(key_file_warnings.explain_hard_links())
+        proposal.obstacles.append(_format_without_path(key_file_warnings.explain_hard_links(key_file.path)))
 
 
 def _add_certificate(

@@ -25,12 +25,13 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from .._base import receipt_files
+from .._base import messages, receipt_files
 from .._base.errors import FileError, FormatError, KeyopsError, NotArchivedRefused, OptionError
 from .._base.fs import safe_files
 from .._base.host_task import AnyFlowResult, FlowResult, HostTask
 from .._base.locations.batches import StoreContext, group_by_kind
 from .._base.locations.location import KeyLocation
+from .._base.messages import Message
 from .._lifecycle.certification import csr_keys as keys
 from .._lifecycle.certification import new_directories, own_files
 from .._lifecycle.certification.store import ProvingKey
@@ -73,7 +74,7 @@ class _CsrPlan:
     existing: safe_files.ExistingFile | None = field(default=None, repr=False)
     existing_content: csr_profiles.Content | None = None
     archive_warning: str | None = None
-    warnings: tuple[str, ...] = ()
+    warnings: tuple[Message, ...] = ()
     statement: Any = field(default=None, repr=False)
 
     @property
@@ -197,7 +198,7 @@ def _build_result(plans: Sequence[_CsrPlan], written: Mapping[str, bytes]) -> Fl
     for plan, changed in zip(plans, changes):
         if plan.archive_warning:
             warnings.append(plan.archive_warning)
-        warnings += plan.warnings
+        messages.report(*plan.warnings)
         rows.append(_build_row(plan, changed, written.get(plan.path)))
         if changed:
             diff.append(_build_diff(plan))
@@ -240,9 +241,8 @@ def _build_plan(item: protocol.KeyItem, state_dir: str, check_mode: bool, stores
         content = existing_content
     else:
         safe_files.check_target(path, item["owner"], item["group"], new_directories.list_missing(item["key"], path))
-        csr_warning = None if statement else key.check_new_csr(content)
-        if csr_warning:
-            warnings.append(f"{item['key']}: {csr_warning}")
+        if not statement and (message := key.check_new_csr(content, item["key"])):
+            warnings.append(message)
     if content.challenge_password:
         mode = _choose_secret_mode(mode, existing)
     return _CsrPlan(

@@ -68,17 +68,16 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
             for item in task.params["keys"]
         ]  # 1
 
-        warnings: list[str] = []
         if not task.check_mode:
             for token in tokens.all:
-                warnings += destruction.remove_leftovers(token)
+                destruction.remove_leftovers(token)
 
         rows = []
         for pair in pairs:
             with key_in_errors(pair.item["key"]):
                 changed = _store_certificate(pair, task.check_mode)  # 2
                 rows.append(_build_result_row(pair, changed, state_dir))
-    return FlowResult(any(row["changed"] for row in rows), rows, warnings=warnings)
+    return FlowResult(any(row["changed"] for row in rows), rows)
 
 
 def _read_item(item: protocol.KeyItem) -> RequestedKey:

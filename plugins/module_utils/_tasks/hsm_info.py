@@ -15,10 +15,11 @@ from __future__ import annotations
 from contextlib import AbstractContextManager, nullcontext
 from typing import Any
 
-from .._base import receipt_files
+from .._base import messages, receipt_files
 from .._base.errors import KeyopsError
 from .._base.host_task import FlowResult, HostTask
 from .._base.locations.uri import TokenUri
+from .._base.messages import Message
 from .._lifecycle.key_access.leftover_notes import LeftoverNotes
 from .._lifecycle.key_access.removal_reasons import Reason
 from .._lifecycle.key_access.token_items import TOKEN_PARTS, build_token_facts_row, lock_for_logins, read_token
@@ -40,24 +41,24 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
         try:
             token_uri, pin = read_token(item)
         except KeyopsError as error:
-            raise type(error)(f"tokens[{number}]: {error}") from error
+            raise type(error)(f"tokens[{number}]: {error.cause}", error.remedy) from error
         requested.append((item, token_uri, pin))
 
     logins = [(item["uri"], item["pin"]) for item in task.params["tokens"]]
     state_dir = receipt_files.choose_state_dir(task.params["state_dir"])
     notes_dir = None if task.check_mode else state_dir
-    warnings: list[str] = []
     with lock_for_logins(logins, state_dir, task.check_mode):
         rows = [_inspect_item(item, token_uri, pin, notes_dir) for item, token_uri, pin in requested]
         for (item, token_uri, pin), row in zip(requested, rows):
             if item.get("rehearse") and task.check_mode:
-                warnings.append(f"{item['uri']}: the rehearsal is skipped in check mode, because it generates keys")
+                cause = f"{item['uri']}: the rehearsal is skipped in check mode, because it generates keys"
+                messages.report(Message("skipped-token-rehearsal", cause))
             elif item.get("rehearse"):
-                row["tokens"][0]["rehearsal"] = _rehearse(token_uri, str(pin), state_dir, warnings)
-    return FlowResult(False, rows, warnings=warnings)
+                row["tokens"][0]["rehearsal"] = _rehearse(token_uri, str(pin), state_dir)
+    return FlowResult(False, rows)
 
 
-def _rehearse(token_uri: TokenUri, pin: str, state_dir: str, warnings: list[str]) -> list[protocol.RehearsalRow]:
+def _rehearse(token_uri: TokenUri, pin: str, state_dir: str) -> list[protocol.RehearsalRow]:
     """Take test keys through their lifecycle on the one token that a URI names."""
     # Not at the top: an audit needs none of the stores.
     from .._stores.rehearsal import report, workspace
@@ -65,7 +66,7 @@ def _rehearse(token_uri: TokenUri, pin: str, state_dir: str, warnings: list[str]
     path = str(token_uri.module_path)
     parts = {part: getattr(token_uri, part) for part in TOKEN_PARTS}
     facts, _token = libraries.find(libraries.load(path), parts)
-    return report.rehearse(workspace.Workspace(path, facts, pin, state_dir), warnings)
+    return report.rehearse(workspace.Workspace(path, facts, pin, state_dir))
 
 
 def _inspect_item(

@@ -93,7 +93,7 @@ class _Failures:
         except TokenError as error:
             if not self.is_isolating or spec.reinitialize:
                 raise
-            self.by_uri[spec.text] = {"class": type(error).__name__, "message": str(error)}
+            self.by_uri[spec.text] = error.build_row()
 
 
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
@@ -108,7 +108,7 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
         try:
             specs.append(_read_token_spec(item))
         except KeyopsError as error:
-            raise type(error)(f"tokens[{number}]: {error}") from error
+            raise type(error)(f"tokens[{number}]: {error.cause}", error.remedy) from error
     distinct_tokens = {(spec.library, spec.label) for spec in specs}
     if len(distinct_tokens) < len(specs):
         raise OptionError("tokens: two items have the same library and label; name each token once")

@@ -185,7 +185,7 @@ def _examine_predecessors(
         from .._lifecycle.archiving import rotated_keys
 
         predecessors, warnings = rotated_keys.examine_predecessors(task, declared.predecessors, open_store)
-    return predecessors, [*warnings, *(warning for keys in declared.further for warning in keys.warnings)]
+    return predecessors, warnings
 
 
 def _examine_matches(

@@ -25,7 +25,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from .._base import export_history, receipt_files
+from .._base import export_history, messages, receipt_files
 from .._base.errors import FormatError, KeyExists, OptionError, WrongKeyRecovered
 from .._base.export_history import ExportVersion
 from .._base.formats import canonical, times
@@ -154,9 +154,8 @@ def _complete_token(plan: Plan, tokens: Any, check_mode: bool) -> Plan:
     facts = plan.facts.copy()
     facts["chain"] = export_sources.list_digests(completion.held)
     action = "adjusted" if completion.changed and plan.action == "kept" else plan.action
-    return replace(
-        plan, action=action, facts=facts, warnings=(*plan.warnings, *completion.list_warnings(plan.spec.dest))
-    )
+    messages.report(*completion.list_messages(plan.spec.dest))
+    return replace(plan, action=action, facts=facts)
 
 
 def _mark_recorded(state_dir: str, destinations: Sequence[str]) -> FlowResult[None, None]:

@@ -330,7 +330,8 @@ def _write(
             with destinations.refuse_on_error([target.options], refused):
                 destinations.create_match_directories(target.options, patterns, [os.path.dirname(target.path)])
 
-    warnings = _install([target for target in plan.to_write if target.key_id not in refused], plan, relay, refused)
+    warnings: list[str] = []
+    _install([target for target in plan.to_write if target.key_id not in refused], plan, relay, refused)
     written = {key_id: key for key_id, key in plan.recovered.items() if key_id not in refused}
     for item in _list_items(task):
         if item["key_id"] not in refused:
@@ -382,8 +383,8 @@ def _list_keys_to_seal_again(task: HostTask[protocol.Options], state_dir: str) -
 
 def _install(
     targets: list[_KeyTarget], plan: RecoveryPlan, relay: protocol.RecoverRequest, refused: dict[str, KeyopsError]
-) -> list[str]:
-    """Hand each store its recovered keys, file by file, and return the warnings. Add failed keys to ``refused``."""
+) -> None:
+    """Hand each store its recovered keys, file by file. Add failed keys to ``refused``."""
     # The stores that refuse most often come last, so that the other keys are back by then.
     ordered = sorted(targets, key=lambda target: -KINDS.index(KeyLocation.of_item(target.options).kind))
     batches: dict[tuple[InstallingStore, str], list[KeyToInstall]] = {}
@@ -399,11 +400,9 @@ def _install(
         )
         batches.setdefault((target.store, target.path), []).append(key)
 
-    warnings = []
     for (store, _path), keys in batches.items():
         with destinations.refuse_on_error([key.item for key in keys], refused):
-            warnings += store.install(keys)
-    return warnings
+            store.install(keys)
 
 
 def _store_certificate(
@@ -420,7 +419,7 @@ def _store_certificate(
         if is_required:
             warnings.append(f"{item['key']}: certificate_on_token: there is no certificate of this key to store")
         return False
-    return store.install_certificate(item["key_id"], WantedCertificate(ders[0], is_required), warnings)
+    return store.install_certificate(item["key_id"], WantedCertificate(ders[0], is_required))
 
 
 def _write_receipts(

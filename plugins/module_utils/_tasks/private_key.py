@@ -21,7 +21,7 @@ import contextlib
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from .._base import receipt_files
+from .._base import messages, receipt_files
 from .._base.errors import KeyExists
 from .._base.formats import canonical
 from .._base.host_task import AnyFlowResult, FlowResult, HostTask
@@ -114,9 +114,9 @@ def _provision(
         proofs = _list_new_proofs(applied)
         outcomes = [key_report.report_applied(decision, key) for decision, key in applied]  # 6
         _release_receipts(decisions, found.receipts, found.declared, state_dir)
-    warnings = [*found.warnings, *_list_warnings(decisions, stores)]
+    messages.report(*(message for decision in decisions for message in decision.advice))
     reply = _build_reply(decisions, proofs, found.receipted, request)
-    return replace(key_report.build_result(outcomes, warnings), relay=reply)
+    return replace(key_report.build_result(outcomes), relay=reply, warnings=list(found.warnings))
 
 
 def _complete_specs(specs: Sequence[KeySpec], stores: _Stores, request: protocol.ProvisionRequest) -> list[KeySpec]:
@@ -189,14 +189,6 @@ def _obtain_permits(decisions: Sequence[PlannedAction], request: protocol.Provis
     if "unshared" in request:
         decisions = [_spare_if_shared(decision, request["unshared"]) for decision in decisions]
     return [permits.add_permit(decision, request) for decision in decisions]
-
-
-def _list_warnings(decisions: Sequence[PlannedAction], stores: _Stores) -> list[str]:
-    """Return the warnings of the planned actions, and then those of the stores."""
-    warnings = [decision.warning for decision in decisions if decision.warning]
-    for store in stores.values():
-        warnings += store.list_generation_warnings()
-    return warnings
 
 
 def _build_reply(

@@ -100,7 +100,7 @@ class ToyStore(GeneratingStore, ProvingStore, RotatingStore):
         stored = {location: StoredKey(location, key.facts) for location, key in self._read().items()}
         return stored.get(item["key"]), stored.get(KeyLocation.of_item(item).locate_successor())
 
-    def list_predecessors(self, rotation: Rotation, warnings: list[str]) -> list[StoredKey]:
+    def list_predecessors(self, rotation: Rotation) -> list[StoredKey]:
         stored = [StoredKey(location, key.facts) for location, key in self._read().items()]
         return [key for key in stored if key.location == rotation.locate_predecessor(key.facts.key_id)]
 

@@ -133,5 +133,5 @@ def _read_keys(item: KeyItem, stores: OpenStores, matches: Matches) -> list[tupl
     except KeyopsError as error:
         matches.errors[item["key"]] = error
         return []
-    matches.warnings += further.warnings
+
     return keys

@@ -47,7 +47,7 @@ def find_predecessors(items: Sequence[KeyItem], stores: OpenStores, listed_key_i
     known_key_ids = set(listed_key_ids)
     for index, item in enumerate(items):
         try:
-            old_keys = list(stores.get(item).examine_predecessors(item, found.warnings))
+            old_keys = list(stores.get(item).examine_predecessors(item))
         except (KeyopsError, OSError) as error:
             found.warnings.append(f"{item['key']}: its old keys are not archived to the current groups: {error}")
             continue

@@ -51,7 +51,6 @@ class FurtherKeys:
     replaced: set[str] = field(default_factory=set)
     is_incomplete: bool = False
     uses_unsupported_key: bool = False
-    warnings: list[str] = field(default_factory=list)
 
 
 @runtime_checkable
@@ -92,8 +91,8 @@ class SealingStore(Protocol):
         """Return the other keys that an item covers. ``expected`` has the locations of archived keys."""
         return FurtherKeys()
 
-    def examine_predecessors(self, item: KeyItem, warnings: list[str]) -> Iterable[tuple[str, str]]:
-        """Return the location and ID of each key that a rotation has left; add a warning for an unreadable one."""
+    def examine_predecessors(self, item: KeyItem) -> Iterable[tuple[str, str]]:
+        """Return the location and ID of each key that a rotation has left; report an unreadable one."""
         return ()
 
 

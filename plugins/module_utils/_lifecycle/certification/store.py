@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Protocol, runtime_checkable
 
 from ..._base.errors import KeyNotFound, KeyopsError, PossessionNotProven
+from ..._base.messages import Message
 from ..._base.model import KeyFacts
 from ..._base.playbook_names import PROVISION
 from ..._base.remedy_rows import offer
@@ -54,8 +55,8 @@ class ProvingKey(ABC):
         """Return whether a verified CSR is kept, given its content and the desired one."""
         return existing == desired
 
-    def check_new_csr(self, content: csr_profiles.Content) -> str | None:
-        """Raise OptionError if the key cannot get a CSR with this content; return a warning about that CSR, or None."""
+    def check_new_csr(self, content: csr_profiles.Content, location: str) -> Message | None:
+        """Raise OptionError if the key cannot get a CSR with this content; return a message about that CSR, or None."""
         return None
 
     def preserve_csr(self, pem: bytes) -> None:
@@ -88,7 +89,7 @@ class ProvingStore(Protocol):
     def find_proving_key(self, access: KeyAccess) -> ProvingKey | None:
         """Return the key that an item names, or None if it is missing."""
 
-    def store_certificate(self, access: KeyAccess, wanted: WantedCertificate, warnings: list[str]) -> None:
+    def store_certificate(self, access: KeyAccess, wanted: WantedCertificate) -> None:
         """Update the certificate that is stored with a key. A store that does so has ``holds_certificates``."""
         return
 

@@ -35,7 +35,7 @@ def update(
 
     errors = {}
     for group in by_store.values():
-        failures = _update_store(group, open_store, state_dir, warnings)
+        failures = _update_store(group, open_store, state_dir)
         for item, _der in group:
             error = failures.get(item["certificate"])
             if error and item["certificate_on_token"]:
@@ -45,9 +45,7 @@ def update(
     return errors
 
 
-def _update_store(
-    group: Sequence[_New], open_store: _Opener, state_dir: str, warnings: list[str]
-) -> dict[str, KeyopsError]:
+def _update_store(group: Sequence[_New], open_store: _Opener, state_dir: str) -> dict[str, KeyopsError]:
     """Update the certificates in one store, and return the errors by certificate path."""
     keys = [KeyAccess(key=item["key"] or "", passphrase=None, pin=item["pin"]) for item, _der in group]
     errors = {}
@@ -59,7 +57,7 @@ def _update_store(
 
         for access, (item, der) in zip(keys, group):
             try:
-                store.store_certificate(access, WantedCertificate(der, item["certificate_on_token"]), warnings)
+                store.store_certificate(access, WantedCertificate(der, item["certificate_on_token"]))
             except KeyopsError as error:
                 errors[item["certificate"]] = error
     return errors

@@ -10,41 +10,45 @@ from __future__ import annotations
 
 import stat
 
+from ..._base.messages import Message
 from ..._base.playbook_names import choose
+from ..._base.remedies import Remedy, offer
 
 
-def list_warnings(mode: int, links: int = 1, has_mode_option: bool = False) -> list[str]:
-    """Return the warnings about a key file or keystore, each without the file's path.
+def list_messages(path: str, mode: int, links: int = 1, has_mode_option: bool = False) -> list[Message]:
+    """Return the messages about a key file or keystore.
 
     Args:
         mode: The file's permission bits.
         links: The number of its hard links.
         has_mode_option: Whether its item sets ``mode``.
     """
-    warnings = []
+    found = []
     if not has_mode_option and mode & stat.S_IROTH:
-        warnings.append(explain_public_mode(mode))
+        found.append(explain_public_mode(path, mode))
     elif not has_mode_option and mode & (stat.S_IRWXO | stat.S_IXGRP):
-        warnings.append(
-            f"its mode {mode:04o} is wider than 0660, and was not changed; give mode: '0600' to restrict it"
-        )
+        cause = f"{path}: its mode {mode:04o} is wider than 0660, and was not changed"
+        found.append(Message("wide-key-file-mode", cause, Remedy("give mode: '0600' to restrict it"), place=path))
     if links > 1:
-        warnings.append(explain_hard_links())
-    return warnings
+        found.append(explain_hard_links(path))
+    return found
 
 
-def explain_public_mode(mode: int) -> str:
-    """Return why a key that every user can read is not rotated, and the remedy."""
-    return (
-        f"its mode {mode:04o} gives every user access to the private key. A new key does not inherit that, and a "
-        f"service may rely on it, so {choose('rotate', 'a rotation')} refuses this key until its item has a mode: "
-        "give mode: '0600', or mode: '0640' with the service's group as group"
+def explain_public_mode(path: str, mode: int) -> Message:
+    """Return why a key that every user can read is not rotated."""
+    cause = (
+        f"{path}: its mode {mode:04o} gives every user access to the private key. A new key does not inherit that, and "
+        f"a service may rely on it, so {choose('rotate', 'a rotation')} refuses this key until its item has a mode"
     )
+    remedy = Remedy("give mode: '0600', or mode: '0640' with the service's group as group")
+    return Message("world-readable-key", cause, remedy, place=path)
 
 
-def explain_hard_links() -> str:
-    """Return why a file with other hard links is not rotated, and the remedy."""
-    return (
-        f"it has other hard links, which would keep the old content, so {choose('rotate', 'a rotation')} refuses this "
-        "key. List them with find -samefile, and remove them or replace them with symbolic links"
+def explain_hard_links(path: str) -> Message:
+    """Return why a file with other hard links is not rotated."""
+    cause = (
+        f"{path}: it has other hard links, which would keep the old content, so {choose('rotate', 'a rotation')} "
+        "refuses this key"
     )
+    text = "List them with find -samefile, and remove them or replace them with symbolic links"
+    return Message("hard-linked-key-file", cause, offer(text, "remove_links", path=path), place=path)

@@ -22,8 +22,9 @@ from ..._base.algorithms import DEFAULT_BY_USAGE, check_can_generate
 from ..._base.errors import KeyExists, KeyopsError, OptionError
 from ..._base.locations.capabilities import Capabilities
 from ..._base.locations.location import KeyLocation, StoreKind
+from ..._base.messages import Message
 from ..._base.playbook_names import ROTATE, choose
-from ..._base.remedy_rows import offer
+from ..._base.remedies import offer
 from ..._pki.keys import usage_attribute
 from ..._protocol.private_key import KeyItem
 from ..key_access import key_bundles, key_removal
@@ -62,11 +63,11 @@ def read_key_specs(items: Sequence[KeyItem], stores: Mapping[StoreKind, Generati
             location = stores[kind].identify_location(item["key"])
             spec = stores[kind].complete_spec(read_key_spec(item, kind), item)
         except KeyopsError as error:
-            raise type(error)(f"keys[{index}].{error}") from error
+            raise type(error)(f"keys[{index}].{error.cause}", error.remedy) from error
 
         if location in indexes:
             remedy = offer("name it once", "correct")
-            raise OptionError(f"keys[{index}].key: {spec.key} is also the key of keys[{indexes[location]}]; {remedy}")
+            raise OptionError(f"keys[{index}].key: {spec.key} is also the key of keys[{indexes[location]}]", remedy)
         indexes[location] = index
         specs.append(spec)
     return specs
@@ -160,13 +161,13 @@ def decide(spec: KeySpec, existing: ExistingKey | None, store: GeneratingStore, 
     if differences and spec.regenerate == "fail":
         raise _explain_mismatch(spec, existing, differences)
 
-    warnings = []
+    advice = []
     if differences:
-        warnings.append(f"the key was kept although it does not match: {differences}")
-    warnings += store.list_access_warnings(spec, existing)
-    warning = f"{spec.key}: {'; '.join(warnings)}" if warnings else None
+        cause = f"{spec.key}: the key was kept although it does not match: {differences}"
+        advice.append(Message("kept-differing-key", cause, place=spec.key, key_id=existing.facts.key_id))
+    advice += store.list_access_messages(spec, existing)
     action = "adjust" if store.needs_adjustment(spec, existing) else "keep"
-    return PlannedAction(spec, existing, action, warning)
+    return PlannedAction(spec, existing, action, tuple(advice))
 
 
 def _explain_mismatch(spec: KeySpec, existing: ExistingKey, differences: str) -> KeyExists:
@@ -180,19 +181,18 @@ def _explain_mismatch(spec: KeySpec, existing: ExistingKey, differences: str) ->
     replacement = "full_idempotence replaces it"
     if list_differences(spec, existing):
         replacement = "partial_idempotence and full_idempotence replace it"
-    message = f"{spec.key}: the existing key does not match: {differences}. It is not overwritten. "
+    remedy = offer(correction, "correct") + "; regenerate: never keeps it as it is"
     if existing.file and spec.passphrase is not None and not existing.encrypted:
-        message += f"{offer(_HOW_TO_ENCRYPT, 'correct')}. Other remedies: "
-    message += f"{offer(correction, 'correct')}; regenerate: never keeps it as it is"
-    message += choose(f", {replacement}", under_apply="")  # apply ignores the values that replace a key
+        remedy = offer(_HOW_TO_ENCRYPT, "correct") + ". Other remedies: " + remedy
+    remedy += choose(f", {replacement}", under_apply="")  # apply ignores the values that replace a key
     if spec.algorithm and existing.facts.algorithm != spec.algorithm:
-        remedy = offer(f"To change the algorithm of a key in use, run {ROTATE.playbook}", "run", playbook="rotate")
-        message += f". {remedy}"
+        text = f"To change the algorithm of a key in use, run {ROTATE.playbook}"
+        remedy += ". " + offer(text, "run", playbook="rotate")
         by_name = KeyLocation.parse(spec.key).kind.locate_by_name(spec.key)
         if by_name and by_name != spec.key:  # rotate does not replace a key that is selected by its ID
             change = offer("First remove id= from its URI", "set_option", key=spec.key, option="key", value=by_name)
-            message += f". {change}"
-    return KeyExists(message)
+            remedy += ". " + change
+    return KeyExists(f"{spec.key}: the existing key does not match: {differences}. It is not overwritten", remedy)
 
 
 def _requires_replacement(

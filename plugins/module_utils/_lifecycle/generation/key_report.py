@@ -116,7 +116,7 @@ def report_unchanged(decision: PlannedAction) -> Row:
     return _build_result_row(decision, _describe_key(decision.existing), action)
 
 
-def build_result(outcomes: Sequence[Outcome], warnings: list[str]) -> FlowResult[ProvisionReply | None, Row]:
+def build_result(outcomes: Sequence[Outcome]) -> FlowResult[ProvisionReply | None, Row]:
     """Combine the result entries and diffs of all keys into the module's result."""
     rows = []
     diff = []
@@ -125,7 +125,7 @@ def build_result(outcomes: Sequence[Outcome], warnings: list[str]) -> FlowResult
         if outcome.row["changed"]:
             key = outcome.row["key"]
             diff.append(Diff(before_header=key, after_header=key, before=outcome.before, after=outcome.after))
-    return FlowResult(bool(diff), rows, diff=diff, warnings=warnings)
+    return FlowResult(bool(diff), rows, diff=diff)
 
 
 def _build_outcome(decision: PlannedAction, facts: KeyDescription) -> Outcome:

@@ -12,8 +12,10 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from ..._base.remedy_rows import offer
+from ..._base.messages import Message
+from ..._base.remedies import offer
 from ..._protocol.private_key import ProvisionRequest
+from ..._protocol.removal import CheckedKey
 from ..key_access import key_removal, removal_evidence, removal_reasons
 from ..key_access.removal_evidence import OperatorRequest, UnusedSuccessor
 from .store import PlannedAction
@@ -27,17 +29,22 @@ def spare_if_unchecked(decision: PlannedAction, request: ProvisionRequest) -> Pl
     checked = request["checked"].get(removal.key)
     if checked and checked["key_id"] == removal.key_id:
         if checked["must_stay"]:
-            return PlannedAction(decision.spec, decision.existing, "leave", checked["warning"])
+            return PlannedAction(decision.spec, decision.existing, "leave", _read_advice(checked))
         return decision
-    warning = (
-        f"{removal.key}: the key {removal.key_id[:16]}... is kept, because it is not the one that this run has "
-        f"checked. Find out what has put it there, and then {offer('run again', 'repeat')}"
+    cause = (
+        f"{removal.key}: the key {removal.key_id[:16]}... is kept, because it is not the one that this run has checked"
     )
-    return PlannedAction(decision.spec, decision.existing, "leave", warning)
+    remedy = "Find out what has put it there, and then " + offer("run again", "repeat")
+    message = Message("kept-unchecked-key", cause, remedy, removal.key, removal.key_id)
+    return PlannedAction(decision.spec, decision.existing, "leave", (message,))
+
+
+def _read_advice(checked: CheckedKey) -> tuple[Message, ...]:
+    return (Message.load(checked["warning"]),) if checked["warning"] else ()
 
 
 def add_permit(decision: PlannedAction, request: ProvisionRequest) -> PlannedAction:
-    """Return a planned action with the permit that it needs, or an action that leaves the key and warns.
+    """Return a planned action with the permit that it needs, or an action that leaves the key and explains why.
 
     Raises:
         NotArchivedRefused: The key must be archived first.
@@ -47,11 +54,11 @@ def add_permit(decision: PlannedAction, request: ProvisionRequest) -> PlannedAct
         return decision
 
     evidence = removal_evidence.decode(request.get("confirmed", ()))
-    warning = None
+    advice: tuple[Message, ...] = ()
     if "checked" in request:
         checked = request["checked"][removal.key]
         evidence += removal_evidence.decode(checked["evidence"])
-        warning = checked["warning"]
+        advice = _read_advice(checked)
     else:
         evidence.append(OperatorRequest(removal.key_id, decision.spec.key))
     if not _is_own_successor(decision, removal):
@@ -59,8 +66,8 @@ def add_permit(decision: PlannedAction, request: ProvisionRequest) -> PlannedAct
 
     permit = key_removal.authorize(removal, evidence)
     if permit is None:
-        warning = warning or removal_reasons.explain_kept(removal.key, removal.key_id, removal.is_ca)
-        return PlannedAction(decision.spec, decision.existing, "leave", warning)
+        advice = advice or (removal_reasons.explain_kept(removal.key, removal.key_id, removal.is_ca),)
+        return PlannedAction(decision.spec, decision.existing, "leave", advice)
     return replace(decision, permit=permit)
 
 

@@ -13,6 +13,7 @@ from typing import Optional, Protocol, runtime_checkable
 from ..._base.algorithms import DEFAULT_BY_USAGE
 from ..._base.fs import safe_files
 from ..._base.locations.location import StoreKind
+from ..._base.messages import Message
 from ..._base.model import KeyFacts, Receipt
 from ..._protocol.common import Presealing
 from ..._protocol.private_key import KeyItem, StoreDetails
@@ -112,7 +113,7 @@ class PlannedAction:
     spec: KeySpec
     existing: ExistingKey | None
     action: str
-    warning: str | None = None
+    advice: tuple[Message, ...] = ()
     removal: key_removal.Removal | None = None
     permit: key_removal.Permit | None = None
 
@@ -174,8 +175,8 @@ class GeneratingStore(Protocol):
         """Describe how the key's format, encryption or attributes differ from the desired ones."""
         return []
 
-    def list_access_warnings(self, spec: KeySpec, existing: ExistingKey) -> list[str]:
-        """Return warnings about who can access a key that is kept."""
+    def list_access_messages(self, spec: KeySpec, existing: ExistingKey) -> list[Message]:
+        """Return messages about who can access a key that is kept."""
         return []
 
     def needs_adjustment(self, spec: KeySpec, existing: ExistingKey) -> bool:
@@ -189,10 +190,6 @@ class GeneratingStore(Protocol):
     @abstractmethod
     def apply_decisions(self, decisions: Sequence[PlannedAction]) -> list[AppliedDecision]:
         """Apply the planned actions, and return their results. A key is destroyed only with ``required_permit``."""
-
-    def list_generation_warnings(self) -> list[str]:
-        """Return the warnings that the other methods have collected."""
-        return []
 
     @abstractmethod
     def build_signing_proof(self, spec: KeySpec, existing: ExistingKey) -> bytes | None:

@@ -138,7 +138,7 @@ def _build_error_row(error: KeyopsError | None) -> ErrorRow | None:
     """Return an error's class name and message for the module's result, or None if there is no error."""
     if not error:
         return None
-    return {"class": type(error).__name__, "message": str(error)}
+    return error.build_row()
 
 
 def _find_reason_to_keep(item: protocol.KeyItem, evidence: Evidence) -> str | None:

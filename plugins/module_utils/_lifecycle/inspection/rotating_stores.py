@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import cast
 
-from ..._base import option_specs
+from ..._base import messages, option_specs
 from ..._base.errors import KeyopsError
 from ..._base.locations.location import normalize
 from ..._protocol import key_rotation
@@ -53,7 +53,10 @@ class RotatingStoreInspection(InspectingStore):
     def _add_kept_keys(self, item: KeyItem, rotation: Rotation, inspection: Inspection) -> None:
         if rotation.successor:
             _add_other_key(item, rotation.successor, kept_keys.classify_successor(rotation.successor.facts), inspection)
-        for old in self._store.list_predecessors(rotation, inspection.problems):
+        with messages.hold() as unusable:  # an inspection lists them among its problems
+            old_keys = self._store.list_predecessors(rotation)
+        inspection.problems += [message.format() for message in unusable]
+        for old in old_keys:
             kind = kept_keys.classify_predecessor(old.facts, rotation.location, self._state_dir, inspection.problems)
             _add_other_key(item, old, kind, inspection)
 

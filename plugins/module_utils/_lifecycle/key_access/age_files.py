@@ -18,11 +18,13 @@ import re
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
+from ..._base import messages
 from ..._base.errors import FileError, FileMissing, KeyUnreadable
 from ..._base.formats import age_locations
 from ..._base.fs import safe_files
+from ..._base.messages import Message
 from ..._base.model import PrivateKey
-from ..._base.remedy_rows import offer
+from ..._base.remedies import Remedy, offer
 from ..._pki.keys import pem_causes, reference
 from ..._pki.keys.containers import age
 
@@ -61,26 +63,31 @@ class IdentityFile:
         """Name each line with a secret that is not archived."""
         return [f"{self.path}: line {line.number} is {line.problem}" for line in self.lines if line.problem]
 
-    def list_warnings(self) -> list[str]:
-        """Return warnings about unsupported lines, and about what this collection reads although age does not."""
-        warnings = [f"{text}; it is kept, and is NOT archived" for text in self.describe_unsupported()]
+    def report_unusable_lines(self) -> None:
+        """Report unsupported lines, and what this collection reads although age does not."""
+        path = self.path
+        for text in self.describe_unsupported():
+            messages.report(Message("unarchived-age-identity", f"{text}; it is kept, and is NOT archived", place=path))
         if self.unsupported_in_use and self.keys:
             number = self.unsupported_in_use.number
-            warnings.append(f"{self.path}: no recipient is announced, because the identity in use is in line {number}")
+            cause = f"{path}: no recipient is announced, because the identity in use is in line {number}"
+            messages.report(Message("unannounced-age-recipient", cause, place=path))
         if any(line.problem == age.COMMENTED_OUT for line in self.lines):
-            warnings.append(f"{self.path}: an archived identity counts as lost while it is commented out; remove the #")
+            cause = f"{path}: an archived identity counts as lost while it is commented out"
+            messages.report(Message("commented-age-identity", cause, Remedy("remove the #"), place=path))
         if self.file and self.file.content.startswith(codecs.BOM_UTF8):
-            warnings.append(f"{self.path}: age refuses its byte order mark; save the file without one")
+            cause = f"{path}: age refuses its byte order mark"
+            messages.report(Message("malformed-age-file", cause, Remedy("save the file without one"), place=path))
         for line in self.lines:
             if not line.text.startswith(b"#") and line.text.strip() != line.text.rstrip(b"\r\n"):
-                warnings.append(f"{self.path}: age refuses the spaces in line {line.number}; remove them")
-        return warnings
+                cause = f"{path}: age refuses the spaces in line {line.number}"
+                messages.report(Message("malformed-age-file", cause, Remedy("remove them"), place=path))
 
     def check_writable(self, owner: str | None = None, group: str | None = None, created: Sequence[str] = ()) -> None:
         """Raise FileError unless the file can be written once the directories ``created`` exist."""
         if os.path.islink(self.path):
             remedy = offer("give the path of the file itself", "correct")
-            raise FileError(f"{self.path}: it is a symbolic link, which is never written through; {remedy}")
+            raise FileError(f"{self.path}: it is a symbolic link, which is never written through", remedy)
         safe_files.check_target(self.path, owner, group, created)
 
     def add(self, first: Sequence[PrivateKey], last: Sequence[PrivateKey], protection: safe_files.Protection) -> None:
@@ -97,7 +104,7 @@ class IdentityFile:
         if self.file:
             safe_files.replace_all([new_file], [self.file])
         elif safe_files.write_new([new_file]) != [True]:
-            raise FileError(f"{self.path}: another process created it meanwhile; {offer('run again', 'repeat')}")
+            raise FileError(f"{self.path}: another process created it meanwhile", offer("run again", "repeat"))
 
 
 def read(key: str) -> IdentityFile:
@@ -107,17 +114,17 @@ def read(key: str) -> IdentityFile:
     try:
         lines = age.read_lines(file.content if file else b"")
     except KeyUnreadable as error:
-        raise type(error)(f"{path}: {offer(str(error), 'correct')}", algorithm=error.algorithm) from error
+        raise type(error)(f"{path}: {error.cause}", error.remedy, algorithm=error.algorithm) from error
 
     keys = {}
     for line in lines:
         if line.problem == age.INVALID:
             if file and re.search(pem_causes.WIREGUARD_KEY, file.content):
-                raise KeyUnreadable(f"{path}: {offer(pem_causes.WIREGUARD_CAUSE, 'correct')}")
+                raise KeyUnreadable(f"{path}: {pem_causes.WIREGUARD_CAUSE}", offer("remove its item", "correct"))
             remedy = offer("Correct it, or move it to another file", "correct")
             if line.text.startswith(b"-----"):
                 remedy += ". A PEM key takes no format: age"
-            raise KeyUnreadable(f"{path}: line {line.number} is {line.problem}. {remedy}")
+            raise KeyUnreadable(f"{path}: line {line.number} is {line.problem}", remedy)
         if line.key:
             keys[age_locations.locate(path, line.key.facts.key_id)] = line.key
     return IdentityFile(path, file, lines, keys)

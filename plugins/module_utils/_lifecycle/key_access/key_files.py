@@ -14,6 +14,7 @@ from ..._base.errors import FileMissing, KeyNotFound, KeyopsError, KeyUnreadable
 from ..._base.formats import age_locations
 from ..._base.fs import safe_files
 from ..._base.model import KeyFacts, PrivateKey
+from ..._base.remedies import Remedy
 from ..._pki.keys import file as key_file
 from ..._pki.keys import reference
 from . import key_bundles
@@ -90,7 +91,7 @@ def path_in_errors(path: str) -> Iterator[None]:
     try:
         yield
     except KeyUnreadable as error:
-        raise type(error)(f"{path}: {error}", algorithm=error.algorithm) from error
+        raise type(error)(f"{path}: {error.cause}", error.remedy, algorithm=error.algorithm) from error
 
 
 @contextmanager
@@ -101,7 +102,9 @@ def explain_passphrase_change(passphrase: str | None) -> Iterator[None]:
     except WrongPassphrase as error:
         if withheld_secrets.find_reason(passphrase):  # it was never tried, and the error has its own remedy
             raise
-        raise WrongPassphrase(f"{error}. {HOW_TO_REENCRYPT}") from error
+        raise WrongPassphrase(
+            error.cause, error.remedy + ". " + HOW_TO_REENCRYPT if error.remedy else Remedy(HOW_TO_REENCRYPT)
+        ) from error
 
 
 def read_mode(text: str) -> int:
@@ -168,7 +171,7 @@ def read_private_key(text: str, passphrase: str | None, option: str) -> object:
         key = key_file.load(existing.content, passphrase)
         return key_file.validate_and_load(key)
     except KeyopsError as error:
-        raise type(error)(f"{option}: {error}") from error
+        raise type(error)(f"{option}: {error.cause}", error.remedy) from error
 
 
 def choose_lock_directory(state_dir: str, check_mode: bool) -> str | None:

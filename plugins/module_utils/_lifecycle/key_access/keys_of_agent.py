@@ -87,4 +87,4 @@ def _load_post_quantum_key(path: str, passphrase: str | None) -> Any:
     try:
         return post_quantum_keys.read_file(key_files.read_content(path), passphrase)
     except KeyopsError as error:
-        raise type(error)(f"post_quantum_key: {error}") from error
+        raise type(error)(f"post_quantum_key: {error.cause}", error.remedy) from error

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Any
 from ..._base.errors import KeyExists, KeyopsError, OptionError, TokenAmbiguous, TokenError, TokenMissing
 from ..._base.locations.uri import TokenUri
 from ..._base.playbook_names import ROTATE
-from ..._base.remedy_rows import offer
+from ..._base.remedies import offer
 from ..._pki.tokens import capabilities, new_objects, objects, session
 from ..._pki.tokens import library as libraries
 from ..._pki.tokens.capabilities import Capabilities
@@ -111,7 +111,7 @@ class OpenToken:
             yield
 
     @cached_property
-    def ownership_problem(self) -> str | None:
+    def ownership_problem(self) -> TokenError | None:
         """Why this user must not add keys or certificates to the token, with the remedy; or None."""
         is_rehearsal = all(str(key.uri.label).startswith(objects.REHEARSAL) for key in self.requested_keys)
         if is_rehearsal:  # it removes all that it adds
@@ -122,21 +122,22 @@ class OpenToken:
         directory = self._excluded_owner.unwritable_directory
         if directory is not None:
             remedy = offer(f"Make {owner} the owner of that directory, with the permission to write to it", "correct")
-            return (
+            return TokenError(
                 f"the SoftHSM2 token {self.facts.label!r} belongs to the user {owner}, so new keys and certificates "
-                f"are stored as {owner}, but that user cannot create files in its directory {directory}. {remedy}"
+                f"are stored as {owner}, but that user cannot create files in its directory {directory}",
+                remedy,
             )
         remedy = offer(f"Run as that user, with ansible_become: true and ansible_become_user: {owner!r}", "correct")
-        return (
+        return TokenError(
             f"the SoftHSM2 token {self.facts.label!r} belongs to the user {owner}, who could not read a key or "
-            f"certificate that another user writes to it, and this task cannot create files there as {owner}. "
-            f"{remedy}"
+            f"certificate that another user writes to it, and this task cannot create files there as {owner}",
+            remedy,
         )
 
     def require_owner_access(self) -> None:
         """Raise TokenError if a new key or certificate would be hidden from the user who owns the token."""
         if self.ownership_problem:
-            raise TokenError(self.ownership_problem)
+            raise self.ownership_problem
 
     def read_objects(self, in_full: bool = False) -> None:
         """Read the token's objects in one pass; raise TokenError if the token fails.
@@ -175,7 +176,7 @@ class OpenToken:
         """Return the result of ``select_key`` for use; raise TokenError if a killed run has left the key untested."""
         pair = self.select_key(uri)
         if pair and self.state_dir and pair.private.label in untested_keys.UntestedKeys(self.state_dir, self.facts):
-            raise TokenError(untested_keys.explain(pair.private.label))
+            raise untested_keys.explain(pair.private.label)
         return pair
 
     def select_key(self, uri: TokenUri) -> Pair | None:
@@ -193,9 +194,10 @@ class OpenToken:
             if uri.label and others and not matches:
                 remove = offer("remove id= from the URI", "correct")
                 raise KeyExists(
-                    f"the label {uri.label!r} belongs to the key with the ID {others[0].object_id} on the token; "
-                    f"if that key has replaced this one, or the item has shared_hsm, {remove}. Otherwise give that "
-                    "id=, or another object="
+                    f"the label {uri.label!r} belongs to the key with the ID {others[0].object_id} on the token",
+                    "if that key has replaced this one, or the item has shared_hsm, "
+                    + remove
+                    + ". Otherwise give that id=, or another object=",
                 )
 
         if not matches:
@@ -203,8 +205,8 @@ class OpenToken:
         if len(matches) > 1:
             finish = offer(f"If a rotation was interrupted, finish it with {ROTATE.playbook}", "run", playbook="rotate")
             raise TokenAmbiguous(
-                f"the URI matches several keys. {finish}; otherwise name one by its id=: "
-                f"{objects.describe_private_keys(matches)}"
+                "the URI matches several keys",
+                finish + f"; otherwise name one by its id=: {objects.describe_private_keys(matches)}",
             )
         return self.get_pair(matches[0])
 
@@ -300,4 +302,4 @@ def key_in_errors(key: str) -> Iterator[None]:
     try:
         yield
     except KeyopsError as error:
-        raise type(error)(f"{key}: {error}") from error
+        raise type(error)(f"{key}: {error.cause}", error.remedy) from error

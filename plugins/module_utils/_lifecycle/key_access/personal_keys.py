@@ -99,4 +99,4 @@ def _parse_uri(text: str, name: str) -> Any:
     try:
         return uri.parse_key(text)
     except KeyReferenceError as error:
-        raise KeyReferenceError(f"{name}: {error}") from error
+        raise KeyReferenceError(f"{name}: {error.cause}", error.remedy) from error

@@ -16,8 +16,10 @@ from __future__ import annotations
 import enum
 from collections.abc import Iterable
 
+from ..._base.errors import RotationRefused
+from ..._base.messages import Message
 from ..._base.playbook_names import PROVISION, ROTATE
-from ..._base.remedy_rows import offer
+from ..._base.remedies import Remedy, offer
 from . import removal_evidence
 from .removal_evidence import RemovalEvidence
 
@@ -75,42 +77,48 @@ def _suffices(kind: type[RemovalEvidence], is_ca: bool, only_signs: bool) -> boo
     return True
 
 
-def explain_kept(location: str, key_id: str, is_ca: bool) -> str:
-    """Return the warning for a key that stays for lack of a reason, with the way to remove it."""
+def explain_kept(location: str, key_id: str, is_ca: bool) -> Message:
+    """Return the message for a key that stays for lack of a reason, with the way to remove it."""
+    kept = f"{location}: the key {key_id[:16]}... is kept, because"
+    remove = f"give it an item of its own with state: absent, and run {PROVISION.name}"
     if is_ca:
-        cause = "it is a CA's. Once no certificate depends on it"
-    else:
-        cause = "nothing proves that it is dispensable. If it is"
-    return (
-        f"{location}: the key {key_id[:16]}... is kept, because {cause}, give it an item of its own with state: "
-        f"absent, and run {PROVISION.name}"
-    )
+        remedy = Remedy(f"Once no certificate depends on it, {remove}")
+        return Message("kept-ca-key", f"{kept} it is a CA's", remedy, location, key_id)
+    cause = f"{kept} nothing proves that it is dispensable"
+    return Message("key-not-proven-dispensable", cause, Remedy(f"If it is dispensable, {remove}"), location, key_id)
 
 
-def explain_banned_ca(location: str, key_id: str) -> str:
+def explain_banned_ca(location: str, key_id: str) -> Message:
     """Return the message for a CA's key that stays although it is banned, with the command that destroys it."""
     options = f"-e keyops_compromised_keys={key_id} -e keyops_reason=stolen"
     command = f"ansible-playbook keyops.lifecycle.compromise {options}"
-    remedy = offer(command, "run", playbook="compromise", keyops_compromised_keys=key_id, keyops_reason="stolen")
-    return (
+    destroy = offer(command, "run", playbook="compromise", keyops_compromised_keys=key_id, keyops_reason="stolen")
+    cause = (
         f"{location}: the key {key_id[:16]}... is banned, but it is kept, because only a run that names a CA's key "
-        f"destroys it. Find out who has banned it. To destroy it, run this with your inventory: {remedy}"
+        "destroys it"
     )
+    remedy = "Find out who has banned it. To destroy it, run this with your inventory: " + destroy
+    return Message("kept-banned-ca-key", cause, remedy, location, key_id)
 
 
-def explain_banned_switch(location: str, key_id: str) -> str:
+def explain_banned_switch(location: str, key_id: str) -> RotationRefused:
     """Return the refusal of a switch that would destroy a CA's key for its ban alone."""
-    return f"{explain_banned_ca(location, key_id)} (that also replaces it, because its token cannot relabel it)"
+    kept = explain_banned_ca(location, key_id)
+    return RotationRefused(f"{kept.cause} (that also replaces it, because its token cannot relabel it)", kept.remedy)
 
 
-def explain_second_label(location: str) -> str:
+def explain_second_label(location: str) -> RotationRefused:
     """Return the refusal of a switch that would destroy a CA's key, with the steps that keep both keys."""
     declare = offer("add an item for a second CA, with another label, name and certificate path", "investigate")
     text = "set destroy_unarchived: true in its item"
     waive = offer(text, "set_option", key=location, option="destroy_unarchived", value="true")
-    return (
+    later_steps = (
+        f", and run {PROVISION.name}. If that is a root, have clients trust it. Then name it in the issuers, and run "
+        f"{ROTATE.name}. Once no certificate depends on the old key, set state: absent in its item, and run "
+        f"{PROVISION.name}. To lose the old key at the switch instead, "
+    )
+    return RotationRefused(
         f"{location}: this CA's key is not replaced, because its token cannot relabel it, so the switch would destroy "
-        f"it. To change to a new key, {declare}, and run {PROVISION.name}. If that is a root, have clients trust it. "
-        f"Then name it in the issuers, and run {ROTATE.name}. Once no certificate depends on the old key, set state: "
-        f"absent in its item, and run {PROVISION.name}. To lose the old key at the switch instead, {waive}"
+        "it",
+        "To change to a new key, " + declare + later_steps + waive,
     )

@@ -12,9 +12,10 @@ from __future__ import annotations
 import hashlib
 import os
 
+from ..._base.errors import TokenError
 from ..._base.fs import safe_files
 from ..._base.playbook_names import PROVISION
-from ..._base.remedy_rows import offer
+from ..._base.remedies import offer
 from ..._pki.tokens.library import TokenFacts
 
 
@@ -45,7 +46,9 @@ class UntestedKeys:
         return os.path.join(self._directory, hashlib.sha256(name.encode()).hexdigest())
 
 
-def explain(label: str) -> str:
+def explain(label: str) -> TokenError:
     """Return why a noted key is not used, with the remedy."""
     remedy = offer(f"run {PROVISION.playbook}", "run", playbook="provision")
-    return f"an interrupted run has left the new key {label!r} untested; {remedy}, or private_key with this key"
+    return TokenError(
+        f"an interrupted run has left the new key {label!r} untested", remedy + ", or private_key with this key"
+    )

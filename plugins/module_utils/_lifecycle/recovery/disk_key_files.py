@@ -43,7 +43,7 @@ class DiskKeyFiles(InstallingStore):
         _read_text(recovered.key)
         return recovered
 
-    def install(self, keys: Sequence[KeyToInstall]) -> list[str]:
+    def install(self, keys: Sequence[KeyToInstall]) -> None:
         """Write each disk key to a new file that only its owner can read."""
         files = []
         for key in keys:
@@ -52,7 +52,6 @@ class DiskKeyFiles(InstallingStore):
                 safe_files.NewFile(path, _read_text(key.plaintext), 0o600, key.item["owner"], key.item["group"])
             )
         recovered_files.write_new(files)
-        return []
 
 
 def _read_text(key: PrivateKey | None) -> bytes:

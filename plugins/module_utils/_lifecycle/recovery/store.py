@@ -63,14 +63,14 @@ class InstallingStore(Protocol):
             KeyExists: Another key is there.
         """
 
-    def install(self, keys: Sequence[KeyToInstall]) -> list[str]:
-        """Store the keys with their usage, and return warnings. No key is ever overwritten."""
+    def install(self, keys: Sequence[KeyToInstall]) -> None:
+        """Store the keys with their usage. No key is ever overwritten."""
 
     def prepare_installation(self, key_id: str, pending: PendingRecovery, relay: KeysRequest) -> RecoveredKey:
         """Decrypt a key and verify it, also in check mode. A store may override this to unwrap or test it itself."""
         return in_memory_recovery.recover_key(key_id, pending, relay)
 
-    def install_certificate(self, key_id: str, wanted: WantedCertificate, warnings: list[str]) -> bool:
+    def install_certificate(self, key_id: str, wanted: WantedCertificate) -> bool:
         """Update an installed key's certificate, if the store ``holds_certificates``; return whether that is a change.
 
         In check mode, the key may be missing, and the change is only predicted.

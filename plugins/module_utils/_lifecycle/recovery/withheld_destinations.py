@@ -30,7 +30,7 @@ class _WithheldDestination(InstallingStore):
         """Raise WrongPassphrase without decrypting the key."""
         raise WrongPassphrase(self._message)
 
-    def install(self, keys: Sequence[KeyToInstall]) -> list[str]:
+    def install(self, keys: Sequence[KeyToInstall]) -> None:
         """Raise WrongPassphrase."""
         raise WrongPassphrase(self._message)
 

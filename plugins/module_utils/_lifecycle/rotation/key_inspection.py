@@ -38,7 +38,9 @@ def inspect(store: RotatingStore, item: KeyItem, state_dir: str) -> Rotation:
     switch = rotation.active_switch
     if switch and successor.facts.key_id == switch.key_id:  # an interrupted switch or restore has left this copy
         return replace(rotation, successor=None)
-    problem = rotation_certificates.find_problem(item) or store.find_successor_problem(rotation, successor)
+    problem = rotation_certificates.find_problem(item)
+    if not problem and (obstacle := store.find_successor_problem(rotation, successor)):
+        problem = str(obstacle)
     return replace(rotation, problem=problem)
 
 

@@ -32,7 +32,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from ..._base import receipt_files
+from ..._base import messages, receipt_files
 from ..._base.errors import KeyExists, NotArchivedRefused
 from ..._base.fs import safe_files
 from ..._base.locations.location import KeyLocation, build_predecessor_name
@@ -121,7 +121,7 @@ def switch(store: RotatingStore, rotation: Rotation, state_dir: str, warnings: l
         return _end_in_store(store, rotation, pending, warnings)
     elif pending == rotation.agreed_switch:
         _record_switch(store, rotation, pending, state_dir)
-    _complete_switch(store, rotation, pending, warnings)  # 5
+    _complete_switch(store, rotation, pending)  # 5
 
     # An archived key that has vanished remains expected, so that it is reported as lost; unless another host of a
     # shared HSM may have removed it since the switch.
@@ -134,7 +134,7 @@ def switch(store: RotatingStore, rotation: Rotation, state_dir: str, warnings: l
 def _prepare_successor(store: RotatingStore, rotation: Rotation, current: StoredKey, successor: StoredKey) -> list[str]:
     """Give the successor and its files the form and the permissions of the old ones, and return warnings."""
     warnings = rotation_certificates.convert_successor(rotation.item, successor.facts.key_id)
-    warnings += store.prepare_successor(rotation, current, successor)
+    store.prepare_successor(rotation, current, successor)
     rotation_certificates.copy_attributes_to_successor(rotation.item)
     return warnings
 
@@ -168,7 +168,7 @@ def _end_in_store(store: RotatingStore, rotation: Rotation, pending: PendingSwit
     return _build_changed_row(rotation, "current", pending, has_old_key)
 
 
-def _complete_switch(store: RotatingStore, rotation: Rotation, pending: PendingSwitch, warnings: list[str]) -> None:
+def _complete_switch(store: RotatingStore, rotation: Rotation, pending: PendingSwitch) -> None:
     """Do what remains once the successor is active."""
     store.complete_activation(rotation, pending)
     # If the activated key already has a successor of its own, the successor's certificate and CSR are that key's,
@@ -176,7 +176,7 @@ def _complete_switch(store: RotatingStore, rotation: Rotation, pending: PendingS
     has_further_successor = rotation.active_switch is not None and rotation.successor is not None
     if not has_further_successor or rotation_certificates.read_successor_leaf(rotation.item, pending.key_id):
         switch_files.activate_public_files(rotation.item, pending.old_key_id)
-    store.activate_certificate(rotation, pending, warnings)
+    store.activate_certificate(rotation, pending)
 
 
 def check_may_finish(store: RotatingStore, rotation: Rotation) -> None:
@@ -197,7 +197,7 @@ def finish(
 
     if pending == rotation.agreed_switch:
         _record_switch(store, rotation, pending, state_dir)
-    _complete_switch(store, rotation, pending, warnings)  # the switch or a restore may have been interrupted
+    _complete_switch(store, rotation, pending)  # the switch or a restore may have been interrupted
     old = store.read_predecessor(rotation, pending.old_key_id)
     is_left_to_sharers = bool(rotation.item["shared_hsm"]) and pending.old_key_id in request.get("shared", ())
     if old is not None and rotation.item["old_keys"] != "keep" and not is_left_to_sharers:
@@ -249,9 +249,9 @@ def _remove_signing_key(
     permit = rotation.authorize_removal(removal, [successor])
     if permit is None:
         if rotation.is_banned(removal.key_id):
-            warnings.append(removal_reasons.explain_banned_ca(old.location, removal.key_id))
+            messages.report(removal_reasons.explain_banned_ca(old.location, removal.key_id))
         else:
-            warnings.append(removal_reasons.explain_kept(old.location, removal.key_id, is_ca=True))
+            messages.report(removal_reasons.explain_kept(old.location, removal.key_id, is_ca=True))
         return False
     # The certificate is kept: it is public, and verifies the key's signatures.
     if rotation.item["request"]:

@@ -42,7 +42,7 @@ def build_rows(
     """Describe each predecessor. ``replacements`` has, by key ID, those that this host has recorded."""
     needs_record = not KeyLocation.of_item(rotation.item).capabilities.holds_key_history
     rows = []
-    for old in store.list_predecessors(rotation, warnings):
+    for old in store.list_predecessors(rotation):
         replaced = replacements.get(old.facts.key_id)
         sealed_key = read_sealed_key_digest(old.facts, state_dir)
         # An archived key may have encrypted data, so the evidence need not be searched for each of many.

@@ -16,7 +16,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from typing import Protocol, runtime_checkable
 
+from ..._base import messages
 from ..._base.algorithms import NONSIGNING, can_only_sign
+from ..._base.errors import OptionError
 from ..._base.locations.location import KeyLocation
 from ..._base.model import KeyFacts
 from ..._pki.keys import usage_attribute
@@ -143,8 +145,8 @@ class RotatingStore(Protocol):
         """
 
     @abstractmethod
-    def list_predecessors(self, rotation: Rotation, warnings: list[str]) -> list[StoredKey]:
-        """Return the keys that are at the location of a predecessor with their own key ID."""
+    def list_predecessors(self, rotation: Rotation) -> list[StoredKey]:
+        """Return the keys that are at the location of a predecessor with their own key ID. Report others."""
 
     @abstractmethod
     def validate_rotated_key(self, rotation: Rotation, key: StoredKey) -> None:
@@ -164,11 +166,13 @@ class RotatingStore(Protocol):
 
     def list_predecessor_ids(self, rotation: Rotation) -> set[str]:
         """Return the first 16 digits of the ID of each predecessor that may exist, even if it cannot be read."""
-        return {key.facts.key_id[:16] for key in self.list_predecessors(rotation, [])}
+        with messages.hold():  # the inspection has reported them
+            return {key.facts.key_id[:16] for key in self.list_predecessors(rotation)}
 
     def read_predecessor(self, rotation: Rotation, key_id: str) -> StoredKey | None:
         """Return the key that is at the location of this predecessor, or None."""
-        return next((key for key in self.list_predecessors(rotation, []) if key.facts.key_id == key_id), None)
+        with messages.hold():  # the inspection has reported them
+            return next((key for key in self.list_predecessors(rotation) if key.facts.key_id == key_id), None)
 
     def has_fixed_name(self, rotation: Rotation) -> bool:
         """Return whether no other key can ever take the location of the key in use. ``check_replaceable`` says why."""
@@ -181,7 +185,7 @@ class RotatingStore(Protocol):
     def check_replaceable(self, rotation: Rotation, current: StoredKey) -> None:
         """Raise FileError or OptionError if no successor could replace the key in use."""
 
-    def find_successor_problem(self, rotation: Rotation, successor: StoredKey) -> str | None:
+    def find_successor_problem(self, rotation: Rotation, successor: StoredKey) -> OptionError | None:
         """Return why the successor must wait, or None. Unlike a failed check, that does not stop other keys."""
         return None
 
@@ -189,14 +193,14 @@ class RotatingStore(Protocol):
         """Check that this successor can be activated."""
         self.validate_rotated_key(rotation, successor)
 
-    def prepare_successor(self, rotation: Rotation, current: StoredKey, successor: StoredKey) -> list[str]:
-        """Give the successor the form and the permissions that services expect of the key, and return warnings."""
-        return []
+    def prepare_successor(self, rotation: Rotation, current: StoredKey, successor: StoredKey) -> None:
+        """Give the successor the form and the permissions that services expect of the key."""
+        return
 
     def complete_activation(self, rotation: Rotation, switch: PendingSwitch) -> None:
         """Do what remains once the successor is in use, such as removing it from the successor's location."""
 
-    def activate_certificate(self, rotation: Rotation, switch: PendingSwitch, warnings: list[str]) -> None:
+    def activate_certificate(self, rotation: Rotation, switch: PendingSwitch) -> None:
         """Update the certificate that is stored with the new key from its file, if the store ``holds_certificates``."""
         return
 

@@ -14,7 +14,6 @@ import stat
 from ..._base.errors import FileError, OptionError
 from ..._base.fs import safe_directories, safe_files
 from ..._base.locations.location import build_predecessor_name
-from ..._base.remedy_rows import offer
 from ..._pki.keys import pem
 from ..._protocol.key_rotation import KeyItem
 from ..certification import certificate_files
@@ -88,8 +87,8 @@ def check_names(item: KeyItem, option: FileOption, path: str, key_id: str) -> No
     # An interrupted switch has already linked the file to the name under which it is kept.
     own_links = 2 if rotation_files.is_same_file(path, old_path) else 1
     if status.st_nlink > own_links:
-        remedy = offer(key_file_warnings.explain_hard_links(), "remove_links", path=path)
-        raise FileError(f"{path}: {remedy}")
+        linked = key_file_warnings.explain_hard_links(path)
+        raise FileError(linked.cause, linked.remedy)
 
 
 def check_writable(path: str) -> None:

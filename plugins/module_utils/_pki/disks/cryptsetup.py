@@ -11,7 +11,7 @@ import shutil
 import subprocess
 
 from ..._base.errors import DiskError
-from ..._base.remedy_rows import offer
+from ..._base.remedies import offer
 
 #: In bytes. Every pipe holds this much, so writing a secret cannot block.
 MAX_SECRET_SIZE = 4096
@@ -74,5 +74,5 @@ def _find_program() -> str:
     program = shutil.which("cryptsetup") or shutil.which("cryptsetup", path="/usr/sbin:/sbin")
     if program is None:
         remedy = offer("install it with the playbook prepare", "run", playbook="prepare")
-        raise DiskError(f"cryptsetup is missing; {remedy}")
+        raise DiskError("cryptsetup is missing", remedy)
     return program

@@ -14,11 +14,12 @@ import shlex
 import stat
 from typing import Any
 
+from ..._base import remedies
 from ..._base.errors import DiskError
 from ..._base.formats import canonical, times
 from ..._base.fs import bounded_reads
 from ..._base.fs.safe_directories import explain_error
-from ..._base.remedy_rows import offer
+from ..._base.remedies import Remedy, offer
 from ..._protocol.disk_keys import Slot, Volume, VolumeState
 from . import cryptsetup
 
@@ -34,6 +35,14 @@ Metadata = dict[str, Any]
 
 _LUKS1_MAGIC = b"LUKS\xba\xbe\x00\x01"
 _LUKS2_MAGIC = b"LUKS\xba\xbe\x00\x02"
+_NAME_DEVICE = offer(
+    "Name the encrypted device, not the mapping or the file system in it; if its header is detached, name the "
+    "header's file or device",
+    "correct",
+) + (
+    ". If the header was overwritten, no key opens the volume: copy the data while it is still open, or run "
+    "cryptsetup luksHeaderRestore"
+)
 _SECOND_MAGIC = b"SKUL\xba\xbe\x00\x02"
 #: The binary part of each copy of the header, and its fields (section 2.1).
 _BINARY_SIZE = 4096
@@ -110,6 +119,11 @@ def read_metadata(path: str) -> Metadata:
     return metadata
 
 
+def explain_problem(volume: Volume) -> DiskError:
+    """Return the error for a volume that has a problem. The problem's text includes that of the remedy."""
+    return DiskError(volume["problem"], Remedy(steps=_NAME_DEVICE.steps if volume["state"] == "not_luks" else ()))
+
+
 def _describe_problem(device: str, state: VolumeState, problem: str) -> Volume:
     return Volume(
         device=device, state=state, problem=problem, uuid="", digest="", slots=[], has_room=False, needs_repair=False
@@ -128,16 +142,7 @@ def _read_volume(device: str, descriptor: int) -> Volume:
         return _describe_problem(device, "luks1", problem)
 
     if reply.returncode:
-        remedy = offer(
-            "Name the encrypted device, not the mapping or the file system in it; if its header is detached, name the "
-            "header's file or device",
-            "correct",
-        )
-        problem = (
-            f"it has no LUKS header. {remedy}. If the header was overwritten, no key opens the volume: copy the data "
-            "while it is still open, or run cryptsetup luksHeaderRestore"
-        )
-        return _describe_problem(device, "not_luks", problem)
+        return _describe_problem(device, "not_luks", remedies.format_line("it has no LUKS header", _NAME_DEVICE))
 
     metadata = read_metadata(resolve(device))
     digests = [entry["digest"] for entry in metadata["digests"].values() if entry["segments"]]

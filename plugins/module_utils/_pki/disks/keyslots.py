@@ -18,7 +18,7 @@ import re
 from collections.abc import Sequence
 
 from ..._base.errors import DiskError
-from ..._base.remedy_rows import offer
+from ..._base.remedies import offer
 from ..._protocol.disk_keys import DiskItem, Slot, Volume
 from . import cryptsetup, headers
 
@@ -33,7 +33,7 @@ def require_volume(device: str, uuid: str) -> Volume:
     """Return the facts of a device; raise DiskError unless it is this volume, and its slots can be changed."""
     volume = headers.inspect(device)
     if volume["problem"]:
-        raise DiskError(volume["problem"])
+        raise headers.explain_problem(volume)
     if volume["uuid"] != uuid:
         raise explain_concurrent_change()
     if not os.access(headers.resolve(device), os.W_OK):
@@ -43,7 +43,7 @@ def require_volume(device: str, uuid: str) -> Volume:
 
 def explain_concurrent_change() -> DiskError:
     """Return the error for a volume that another process has changed between two calls."""
-    return DiskError(f"another process is changing its keyslots; {offer('run again when it has ended', 'repeat')}")
+    return DiskError("another process is changing its keyslots", offer("run again when it has ended", "repeat"))
 
 
 def require_room(volume: Volume) -> None:
@@ -51,7 +51,7 @@ def require_room(volume: Volume) -> None:
     if not volume["has_room"]:
         remedy = offer("Remove a slot that you do not need, and run again", "repeat")
         command = headers.build_command("luksKillSlot", volume["device"], volume["uuid"], "NUMBER")
-        raise DiskError(f"its table of keyslots is full, so nothing was changed. {remedy}: {command}")
+        raise DiskError("its table of keyslots is full, so nothing was changed", remedy + f": {command}")
 
 
 def require_removable(item: DiskItem, volume: Volume, obsolete: Sequence[Slot]) -> None:
@@ -66,14 +66,14 @@ def require_removable(item: DiskItem, volume: Volume, obsolete: Sequence[Slot]) 
         return
     if any(_opens(item["device"], number, credential) for number in leaving):
         remedy = offer("Add a passphrase, and set it in keyops_disks", "set_credential", device=item["device"])
+        command = headers.build_command("luksAddKey", item["device"], volume["uuid"])
         raise DiskError(
-            f"the configured credential is the old disk key itself, so nothing was changed. {remedy}: "
-            f"{headers.build_command('luksAddKey', item['device'], volume['uuid'])}"
+            "the configured credential is the old disk key itself, so nothing was changed", remedy + f": {command}"
         )
     option = "key_file" if item["key_file"] else "passphrase"
     remedy = offer("Correct it in keyops_disks", "set_credential", device=item["device"])
     raise DiskError(
-        f"its {option} opens no keyslot, so nothing was changed. {remedy}; a final line feed counts as part of it"
+        f"its {option} opens no keyslot, so nothing was changed", remedy + "; a final line feed counts as part of it"
     )
 
 
@@ -132,7 +132,7 @@ def _read_credential(item: DiskItem) -> str | bytes:
         return (item["passphrase"] or "").encode()
     if not (os.path.isfile(path) and os.access(path, os.R_OK)):
         remedy = offer("Correct it in keyops_disks", "set_credential", device=item["device"])
-        raise DiskError(f"its key_file is not a readable file on the host. {remedy}")
+        raise DiskError("its key_file is not a readable file on the host", remedy)
     return path
 
 

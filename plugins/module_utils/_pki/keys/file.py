@@ -23,7 +23,7 @@ from typing import Any
 from ..._base import fips, withheld_secrets
 from ..._base.errors import FormatError, KeyUnreadable, WrongPassphrase, record_missing_library
 from ..._base.model import KeyFacts, PrivateKey
-from ..._base.remedy_rows import offer
+from ..._base.remedies import offer
 from . import der, identity, key_validation, pem, pkcs8
 
 try:
@@ -190,7 +190,7 @@ def _detect_der_format(data: bytes) -> _KeyFile:
         tags = [element.tag for element in der.read_sequence(data)]
     except FormatError as error:
         if b"AGE-SECRET-KEY-" in data:
-            raise FormatError(f"it is an age identity file; {offer('set format: age', 'correct')}") from error
+            raise FormatError("it is an age identity file", offer("set format: age", "correct")) from error
         cause = error if der.looks_like_sequence(data) else pem.explain_missing_block(data, "PRIVATE KEY")
         raise FormatError(f"not a private key in PEM or DER: {cause}") from error
 
@@ -211,7 +211,7 @@ def _decode_key(source: _KeyFile, passphrase: str | None) -> pkcs8.PrivateKeyInf
     """Return the PKCS#8 fields of a key file, decrypting it if necessary."""
     withheld_secrets.refuse(passphrase, WrongPassphrase)
     if source.encrypted and passphrase is None:
-        raise WrongPassphrase(f"the key is encrypted; {offer('give its passphrase', 'correct')}")
+        raise WrongPassphrase("the key is encrypted", offer("give its passphrase", "correct"))
     if source.container == "pkcs8":
         return pkcs8.parse(source.content)
     if source.container == "traditional" and not source.encrypted:
@@ -264,7 +264,7 @@ def _as_key_unreadable() -> Iterator[None]:
     except UnsupportedAlgorithm as error:
         raise KeyUnreadable("the key's type or its encryption is not supported by this host's cryptography") from error
     except FormatError as error:
-        raise KeyUnreadable(f"not a readable private key: {error}") from error
+        raise KeyUnreadable(f"not a readable private key: {error.cause}", error.remedy) from error
     except (ValueError, TypeError, ArithmeticError, LookupError, NotImplementedError, InternalError) as error:
         # Damaged keys cause all of these. The library's message is not repeated, because it may quote content.
         raise KeyUnreadable("not a readable private key: damaged, or of a kind that is not supported") from error

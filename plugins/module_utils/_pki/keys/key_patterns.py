@@ -23,7 +23,7 @@ from ..._base.formats import age_locations
 from ..._base.formats.names import escape_bytes, escape_controls
 from ..._base.fs import safe_files
 from ..._base.locations.location import KeyLocation
-from ..._base.remedy_rows import offer
+from ..._base.remedies import offer
 from . import pem
 
 #: The maximum number of names that one pattern may match.
@@ -117,8 +117,8 @@ class KeyPattern:
         for path in sorted(set(listing.files) - public_files):
             if _INVALID_IN_LOCATION.search(path):
                 printable = _escape_invalid(path)
-                message = f"{printable}: this path is not UTF-8, or has a line break; {offer('rename it', 'correct')}"
-                listing.errors[printable] = FileError(message)
+                cause = f"{printable}: this path is not UTF-8, or has a line break"
+                listing.errors[printable] = FileError(cause, offer("rename it", "correct"))
             else:
                 files.append(path)
         return Listing(files, others, listing.errors)
@@ -170,7 +170,7 @@ class KeyPattern:
     def _require_within_limit(self, listing: Listing) -> None:
         if len(listing.files) + len(listing.others) > MAX_MATCHES:
             remedy = offer("Split it into narrower patterns, or move the old keys away", "correct")
-            raise FileError(f"{self.text} matches more than {MAX_MATCHES} files, so none was read. {remedy}")
+            raise FileError(f"{self.text} matches more than {MAX_MATCHES} files, so none was read", remedy)
 
 
 def check(item: Mapping[str, Any]) -> None:
@@ -223,8 +223,8 @@ def _scan(directory: str, names: str) -> Iterator[os.DirEntry[str]]:
     except FileNotFoundError:
         return
     except OSError as error:
-        remedy = offer("with match, it must be a directory that the task's user can read", "correct")
-        raise FileError(f"{_escape_invalid(directory)}: {error.strerror}; {remedy}") from None
+        remedy = offer("with match, give a directory that the task's user can read", "correct")
+        raise FileError(f"{_escape_invalid(directory)}: {error.strerror}", remedy) from None
 
 
 def _escape_invalid(path: str) -> str:

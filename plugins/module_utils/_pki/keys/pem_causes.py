@@ -14,9 +14,7 @@ import re
 _DASH = rb"(?:\xe2\x80[\x90-\x95]|\xe2\x88\x92|\x13\x20|\x20\x13|\x14\x20|\x20\x14|[\x96\x97])"
 
 WIREGUARD_KEY = rb"(?i)private-?key[ \t]*=[ \t]*[A-Z0-9+/]{43}=|\A[A-Z0-9+/]{43}=\s*\Z"
-WIREGUARD_CAUSE = (
-    "it has the form of a WireGuard key, which authenticates and is never archived or managed; remove its item"
-)
+WIREGUARD_CAUSE = "it has the form of a WireGuard key, which authenticates and is never archived or managed"
 
 _TEXT_CAUSES = (
     (rb"\A\s*\Z", "it is empty"),
@@ -49,7 +47,7 @@ _TEXT_CAUSES = (
         "it is a GnuPG file; list its keys with gpgsm --list-secret-keys, and export each with gpgsm -o FILE.p12 "
         "--export-secret-key-p12 ADDRESS",
     ),
-    (WIREGUARD_KEY, WIREGUARD_CAUSE),
+    (WIREGUARD_KEY, f"{WIREGUARD_CAUSE}; remove its item"),
     (rb"\A\s*MII[A-Za-z0-9+/]{3}IBAz", "it is a PKCS#12 file in base64; decode it first, with base64 -d"),
     (
         rb"\A\s*(?:~|\.{0,2}/)[^\n]{0,4000}\s*\Z",

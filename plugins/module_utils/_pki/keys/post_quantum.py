@@ -23,7 +23,7 @@ from ..._base.errors import (
     KeyUnreadable,
     record_missing_library,
 )
-from ..._base.remedy_rows import offer
+from ..._base.remedies import Remedy, offer
 from . import der, identity
 
 try:
@@ -49,14 +49,14 @@ def require_library(name: str, subject: str = "") -> None:
     version = int(cryptography.__version__.split(".")[0])
     if version < MINIMUM_VERSION or not _is_implemented(BY_NAME[name]):
         prefix = f"{subject}: " if subject else ""
-        raise AlgorithmUnavailable(prefix + _explain_old_library(name))
+        raise AlgorithmUnavailable(prefix + _explain_old_library(name), _offer_upgrade())
 
 
 def refuse_on_token(name: str, subject: str) -> None:
     """Raise AlgorithmError if a key that is meant for a token is post-quantum. ``subject`` begins the message."""
     if is_post_quantum(name):
         remedy = offer("Keep this key in a file, or use an RSA or EC key for the token", "correct")
-        raise AlgorithmError(f"{subject}: {name} keys are not supported on PKCS#11 tokens and smart cards. {remedy}")
+        raise AlgorithmError(f"{subject}: {name} keys are not supported on PKCS#11 tokens and smart cards", remedy)
 
 
 def convert_to_seed_form(algorithm: Algorithm, private_key: bytes) -> bytes:
@@ -76,7 +76,7 @@ def derive_public_key(algorithm: Algorithm, private_key: bytes) -> bytes:
     """
     seed, expanded = _split(algorithm, private_key)
     if not _is_implemented(algorithm):
-        raise AlgorithmUnavailable(_explain_old_library(algorithm.name), algorithm=algorithm.name)
+        raise AlgorithmUnavailable(_explain_old_library(algorithm.name), _offer_upgrade(), algorithm=algorithm.name)
     try:
         key = algorithm.get_key_class("Private").from_seed_bytes(seed)
     except ValueError as error:
@@ -133,10 +133,15 @@ def _is_implemented(algorithm: Algorithm) -> bool:
 
 
 def _explain_old_library(name: str) -> str:
-    prepare = offer("run the playbook prepare with keyops_post_quantum: true", "run", playbook="prepare")
     return (
         f"{name} keys need cryptography {MINIMUM_VERSION} or later, built with OpenSSL 3.5 or later as on PyPI, but "
-        f"{sys.executable} on {platform.node()} has {cryptography.__version__}. If that is a managed host, "
-        f"{prepare}, and set the ansible_python_interpreter that it names. If it is the controller, run pip install "
-        "--upgrade cryptography in Ansible's virtual environment"
+        f"{sys.executable} on {platform.node()} has {cryptography.__version__}"
+    )
+
+
+def _offer_upgrade() -> Remedy:
+    prepare = offer("run the playbook prepare with keyops_post_quantum: true", "run", playbook="prepare")
+    return (
+        "If that is a managed host, " + prepare + ", and set the ansible_python_interpreter that it names. If it is "
+        "the controller, run pip install --upgrade cryptography in Ansible's virtual environment"
     )

@@ -16,7 +16,7 @@ from dataclasses import dataclass, field
 
 from ..._base.errors import FormatError, RequestExpired, RequestMismatch
 from ..._base.formats import canonical, dsse, times
-from ..._base.remedy_rows import offer
+from ..._base.remedies import offer
 from ..keys.identity import key_id_of_certificate
 from .codec import Digest, Document, Label, Nonce, Reason, Statement, Time, check_reason
 from .quorum import Poll
@@ -187,4 +187,4 @@ def require_unexpired(decision: Decision) -> None:
     """Raise RequestExpired if a decision that the recovery agents vote on has expired."""
     if times.now() >= times.parse(decision.expires):
         remedy = offer("create a new one", "request_decision", purpose=decision.purpose)
-        raise RequestExpired(f"the decision expired at {decision.expires}: {remedy}")
+        raise RequestExpired(f"the decision expired at {decision.expires}", remedy)

@@ -80,7 +80,7 @@ def _load_key(key: RequestedKey, logins: _Logins, stack: contextlib.ExitStack) -
             raise OptionError("two different PINs are given for the same token; one of them is wrong")
         return card.as_private_key(_find_private_key(token_objects, key.uri), pin)
     except (OptionError, TokenError, KeyNotFound, KeyUnreadable) as error:
-        raise type(error)(f"{key.option}: {error}") from error
+        raise type(error)(f"{key.option}: {error.cause}", error.remedy) from error
 
 
 def _read_pin(key: RequestedKey) -> str:

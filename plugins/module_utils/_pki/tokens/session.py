@@ -18,7 +18,7 @@ from ..._base import portability, rejected_pins, withheld_secrets
 from ..._base.errors import OptionError, TokenError, WrongPin
 from ..._base.fs import safe_files
 from ..._base.locations.uri import TokenUri
-from ..._base.remedy_rows import offer
+from ..._base.remedies import offer
 from . import library as libraries
 from .library import TokenFacts, get_token_facts, token_errors
 
@@ -110,8 +110,8 @@ def choose_pin(pin: str | None, uri: TokenUri) -> str:
     if uri.pin_file is not None:
         return read_pin_file(uri.pin_file)
     if not pin:
-        remedy = offer("a key on a token requires the user PIN, or pin-source=file:/path in its URI", "correct")
-        raise OptionError(f"pin: is missing; {remedy}")
+        remedy = offer("give pin, or pin-source=file:/path in its URI", "correct")
+        raise OptionError("pin: is missing; a key on a token requires the user PIN", remedy)
     return pin
 
 

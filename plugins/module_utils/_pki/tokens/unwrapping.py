@@ -34,7 +34,7 @@ from ..._base.errors import (
     record_missing_library,
 )
 from ..._base.formats import times
-from ..._base.remedy_rows import offer
+from ..._base.remedies import offer
 from . import key_pairs, leftovers, new_objects, objects, templates, wrapping
 from .library import PERHAPS_FULL, describe_write_error, get_error_name
 from .objects import TokenObject
@@ -199,7 +199,8 @@ def _explain_refused_hash(operation: str, error: Exception) -> TokenError:
     remedy = offer("request the key for a file, another token, or a host that is not in FIPS mode", "request_again")
     return TokenError(
         "the token has no RSA-OAEP with SHA-256, this host refuses RSA-OAEP with SHA-1, as in FIPS mode, and the "
-        f"token cannot {operation} ({get_error_name(error)}); {remedy}"
+        f"token cannot {operation} ({get_error_name(error)})",
+        remedy,
     )
 
 
@@ -239,8 +240,8 @@ def find_ephemeral_key(token_objects: Iterable[TokenObject], public_key: bytes) 
             return item
     remedy = offer("create a new request", "request_again")
     raise StateError(
-        "the token does not have the ephemeral key of this recovery request: recover into the token for which the "
-        f"request was created, or {remedy}"
+        "the token does not have the ephemeral key of this recovery request",
+        "recover into the token for which the request was created, or " + remedy,
     )
 
 

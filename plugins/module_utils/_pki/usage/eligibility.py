@@ -72,7 +72,7 @@ from ..._base.errors import (
     UsageConflictRefused,
 )
 from ..._base.playbook_names import ROTATE
-from ..._base.remedy_rows import offer
+from ..._base.remedies import offer
 from ..keys.usage_attribute import CONFLICT, classify_bits
 from . import usages
 from .key_evidence import CertificateFacts, Evidence
@@ -189,17 +189,19 @@ def check_against_vault(key_id: str, registered: bool, frozen: str | None, origi
     """
     if original_id:
         source = f"{_shorten_key_id(original_id)} in the vault's signing register"
-        raise SigningRegisterRefused(_explain_conversion(key_id, source))
+        raise _explain_conversion(SigningRegisterRefused, key_id, source)
     if registered:
         remedy = offer("generate a new key with the usage key_transport or key_agreement", "replace_key", key_id=key_id)
         raise SigningRegisterRefused(
-            f"{_shorten_key_id(key_id)}: this key is in the vault's signing register. A signing key is never "
-            f"archived; for encryption, {remedy}."
+            f"{_shorten_key_id(key_id)}: this key is in the vault's signing register. A signing key is never archived",
+            "for encryption, " + remedy + ".",
         )
     if frozen is not None:
         raise FrozenRefused(
-            f"{_shorten_key_id(key_id)}: this key is frozen ({frozen}). Review the evidence in the event log, revoke "
-            f"the key's certificates, and {offer('generate a new key', 'replace_key', key_id=key_id)}."
+            f"{_shorten_key_id(key_id)}: this key is frozen ({frozen})",
+            "Review the evidence in the event log, revoke the key's certificates, and "
+            + offer("generate a new key", "replace_key", key_id=key_id)
+            + ".",
         )
 
 
@@ -207,24 +209,25 @@ def _check_key_type(evidence: Evidence) -> None:
     """Refuse to archive a key whose algorithm can only sign, or that was converted from such a key."""
     if evidence.converted_from:
         sources = _format_first_items(evidence.converted_from)
-        raise ConvertedKeyRefused(_explain_conversion(evidence.facts.key_id, sources))
+        raise _explain_conversion(ConvertedKeyRefused, evidence.facts.key_id, sources)
     algorithm = evidence.facts.algorithm
     if algorithms.can_only_sign(algorithm):
         remedy = offer("generate a key", "replace_key", key_id=evidence.facts.key_id)
         raise SigningOnlyTypeRefused(
             f"{_describe_key(evidence)}: keys of the type {algorithm} can only sign, and a signing key is never "
-            f"archived. For encryption, {remedy} with the algorithm rsa-3072 or ml-kem-768 (key_transport), "
-            "ec-p256 or x25519 (key_agreement)."
+            "archived",
+            "For encryption, " + remedy + " with the algorithm rsa-3072 or ml-kem-768 (key_transport), "
+            "ec-p256 or x25519 (key_agreement).",
         )
 
 
-def _explain_conversion(key_id: str, source: str) -> str:
+def _explain_conversion(error_class: type[ArchiveRefusal], key_id: str, source: str) -> ArchiveRefusal:
     """Return the refusal of an X25519 key; ``source`` states where its Ed25519 original was found."""
     remedy = offer("Generate a new key for encryption", "replace_key", key_id=key_id)
-    return (
+    return error_class(
         f"key {_shorten_key_id(key_id)}: it was converted from an Ed25519 key ({source}), as by ssh-to-age, and "
-        f"contains its signing secret, which is never archived. {remedy}, and keep this one in an undeclared file "
-        "until its data is encrypted to the new key."
+        "contains its signing secret, which is never archived",
+        remedy + ", and keep this one in an undeclared file until its data is encrypted to the new key.",
     )
 
 
@@ -294,7 +297,7 @@ def _refuse_signing_usage(name: str, source: str, usage: str) -> None:
     if usage in usages.SIGNING:
         remedy = offer("If it is lost, generate a new key and have it certified", "run", playbook="provision")
         raise SigningUsageRefused(
-            f"{name}: {source} is {usage}, and a key that signs or authenticates is never archived. {remedy}."
+            f"{name}: {source} is {usage}, and a key that signs or authenticates is never archived", remedy + "."
         )
 
 
@@ -307,7 +310,8 @@ def _check_algorithm_supports_usage(evidence: Evidence, source: str, usage: str)
         raise UsageAlgorithmRefused(
             f"{_describe_key(evidence)}: {source} is {usage}, which a key of the type {evidence.facts.algorithm} "
             "cannot have. RSA and ML-KEM keys can have key_transport; "
-            f"{algorithms.format_algorithms_for_usage('key_agreement')} can have key_agreement. {remedy}."
+            f"{algorithms.format_algorithms_for_usage('key_agreement')} can have key_agreement",
+            remedy + ".",
         ) from error
 
 
@@ -319,9 +323,10 @@ def _check_key_usages(certificates: tuple[CertificateFacts, ...]) -> None:
             remedy = offer("Generate a second key", "replace_key", key_id=certificate.key_id)
             raise SigningCertificateRefused(
                 f"{_describe_certificate(certificate)} allows {_format_first_items(signing)}, so the key may have "
-                f"signed, and a signing key is never archived. {remedy} with the usage key_transport, "
+                "signed, and a signing key is never archived",
+                remedy + " with the usage key_transport, "
                 "and ask the CA for an encryption-only certificate for it. Keep this key until all data encrypted to "
-                "it has been decrypted (docs/reference/usage.md, Keys that sign and encrypt)."
+                "it has been decrypted (docs/reference/usage.md, Keys that sign and encrypt).",
             )
     for certificate in certificates:
         if not certificate.key_usage and not certificate.is_for_efs:

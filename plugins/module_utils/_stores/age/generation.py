@@ -19,7 +19,7 @@ from ..._base.formats import age_locations
 from ..._base.fs import safe_directories, safe_files
 from ..._base.locations.batches import StoreContext
 from ..._base.playbook_names import ROTATE
-from ..._base.remedy_rows import offer
+from ..._base.remedies import offer
 from ..._lifecycle.generation.store import AppliedDecision, ExistingKey, KeySpec, PlannedAction
 from ..._lifecycle.key_access import age_files, key_removal
 from ..._lifecycle.key_access.key_files import choose_next_protection, path_in_errors
@@ -61,7 +61,7 @@ class AgeStorage(FileStorage):
         if age_locations.is_identity(spec.path):
             if spec.state != "absent" or spec.path.endswith(age_locations.FIRST):
                 remedy = offer(f"declare {file.path} with format: age", "correct")
-                raise OptionError(f"{spec.key}: a single identity can only be removed, by its key ID; {remedy}")
+                raise OptionError(f"{spec.key}: a single identity can only be removed, by its key ID", remedy)
             return [spec]
 
         missing = [key for key in file.list_missing(expected) if key not in listed]
@@ -77,13 +77,13 @@ class AgeStorage(FileStorage):
                 self._first_remaining[spec.path] = remaining[0]
             elif file.keys:
                 remedy = offer("remove the item of the file itself", "remove_item", key=spec.key)
-                raise OptionError(f"{spec.key}: no identity that can be archived would remain; {remedy}")
+                raise OptionError(f"{spec.key}: no identity that can be archived would remain", remedy)
         elif first and first in listed:
             remedy = offer(
                 f"replace it with {ROTATE.playbook} first", "replace_key", key_id=file.keys[first].facts.key_id
             )
-            raise OptionError(f"{first}: it is the identity in use; {remedy}")
-        self.warnings += file.list_warnings()
+            raise OptionError(f"{first}: it is the identity in use", remedy)
+        file.report_unusable_lines()
         state = "absent" if spec.lost == "replace" else "present"
         further = [replace(spec, key=key, path=key, state=state) for key in missing]
         return [replace(spec, has_lost_key=bool(missing)), *further]
@@ -94,7 +94,7 @@ class AgeStorage(FileStorage):
         unsupported = file.describe_unsupported()
         if unsupported:
             remedy = offer("Move such lines to another file, or delete them", "correct")
-            raise NotArchivedRefused(f"{'; '.join(unsupported)}. That is not archived, so nothing is removed. {remedy}")
+            raise NotArchivedRefused(f"{'; '.join(unsupported)}. That is not archived, so nothing is removed", remedy)
 
     def _read_existing_key(self, spec: KeySpec) -> ExistingKey | None:
         file = self._get_file(spec)
@@ -120,7 +120,7 @@ class AgeStorage(FileStorage):
         unsupported = file.describe_unsupported()
         if decision.action == "create" and unsupported and not spec.has_lost_key:
             remedy = offer("remove its item", "remove_item", key=spec.key)
-            raise KeyExists(f"{'; '.join(unsupported)}. The file has no identity that can be archived; {remedy}")
+            raise KeyExists(f"{'; '.join(unsupported)}. The file has no identity that can be archived", remedy)
         if decision.action == "create":
             with path_in_errors(file.path):
                 age.build_key(os.urandom(32))  # FIPS mode refuses it

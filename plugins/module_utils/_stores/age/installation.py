@@ -7,10 +7,13 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from ..._base import messages
 from ..._base.errors import OptionError
 from ..._base.formats import age_locations
 from ..._base.fs import safe_files
+from ..._base.messages import Message
 from ..._base.model import PrivateKey
+from ..._base.remedies import Remedy
 from ..._lifecycle.key_access import age_files
 from ..._lifecycle.key_access.key_files import choose_next_protection, read_mode
 from ..._lifecycle.recovery import recovered_certificates, recovered_files
@@ -35,9 +38,8 @@ class IdentityTargets(InstallingStore):
         recovered_certificates.check_target(path, item, new_directory)
         return False
 
-    def install(self, keys: Sequence[KeyToInstall]) -> list[str]:
+    def install(self, keys: Sequence[KeyToInstall]) -> None:
         """Add the identities that come into use at the top of their files, and the others at the end."""
-        warnings = []
         keys_by_path: dict[str, list[KeyToInstall]] = {}
         for key in sorted(keys, key=_rank, reverse=True):
             keys_by_path.setdefault(age_locations.get_file(key.item["key"]), []).append(key)
@@ -51,11 +53,10 @@ class IdentityTargets(InstallingStore):
             last = [key.plaintext for key in missing if key.item["key_id"] not in first_ids]
             file.add(first, last, _choose_protection(file, file_keys[0].item))
             if first and file.unsupported_in_use:
-                warnings.append(
-                    f"{path}: line {file.unsupported_in_use.number} stays the identity in use. To use "
-                    f"{age_locations.locate(path, first[0].facts.key_id)} instead, move its line to the top"
-                )
-        return warnings
+                cause = f"{path}: line {file.unsupported_in_use.number} stays the identity in use"
+                recovered = age_locations.locate(path, first[0].facts.key_id)
+                remedy = Remedy(f"To use {recovered} instead, move its line to the top")
+                messages.report(Message("recovered-identity-not-in-use", cause, remedy, place=path))
 
 
 def _choose_first(file: age_files.IdentityFile, keys: Sequence[KeyToInstall]) -> list[PrivateKey]:

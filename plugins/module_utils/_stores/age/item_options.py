@@ -11,7 +11,7 @@ from ..._base.errors import OptionError
 from ..._base.formats import age_locations
 from ..._base.locations.location import TOKEN
 from ..._base.playbook_names import ROTATE
-from ..._base.remedy_rows import offer
+from ..._base.remedies import offer
 
 #: By option, why it cannot apply.
 _INAPPLICABLE = {
@@ -31,13 +31,13 @@ def check(item: Mapping[str, object]) -> None:
     if item.get("format") != "age" and not age_locations.is_identity(key):
         return
     if TOKEN.matches(key):
-        raise OptionError(f"format: an age identity is not on a token; {offer('give the path of a file', 'correct')}")
+        raise OptionError("format: an age identity is not on a token", offer("give the path of a file", "correct"))
     for option, reason in _INAPPLICABLE.items():
         if item.get(option) not in (None, False, []):
-            raise OptionError(f"{option}: {reason}; {offer('leave the option out', 'correct')}")
+            raise OptionError(f"{option}: {reason}", offer("leave the option out", "correct"))
     for option, value in _ONLY_VALUES.items():
         if item.get(option) not in (None, value):
-            raise OptionError(f"{option}: with format: age, {offer(f'set it to {value}', 'correct')}")
+            raise OptionError(f"{option}: format: age allows only one value", offer(f"set it to {value}", "correct"))
     if item.get("regenerate") == "always":
         remedy = offer(f"leave it out, and add a new identity with {ROTATE.playbook}", "correct")
-        raise OptionError(f"regenerate: an age identity file is never overwritten; {remedy}")
+        raise OptionError("regenerate: an age identity file is never overwritten", remedy)

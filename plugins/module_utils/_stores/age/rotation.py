@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from ..._base.errors import FileError, KeyExists
 from ..._base.fs import safe_files
-from ..._base.remedy_rows import offer
+from ..._base.remedies import offer
 from ..._lifecycle.key_access import age_files
 from ..._lifecycle.key_access.key_files import choose_next_protection, load_validated, read_facts, read_mode
 from ..._lifecycle.key_access.key_removal import Permit
@@ -23,7 +23,7 @@ from ..files.rotation import FileRotation
 class AgeRotation(FileRotation):
     """The age identity files of one call."""
 
-    def list_predecessors(self, rotation: Rotation, warnings: list[str]) -> list[StoredKey]:
+    def list_predecessors(self, rotation: Rotation) -> list[StoredKey]:
         """Return the identities that are not in use; none if the item names one identity instead of the file."""
         file = age_files.read(rotation.location)
         if file.file is None or file.path != rotation.location:
@@ -34,7 +34,7 @@ class AgeRotation(FileRotation):
 
     def list_predecessor_ids(self, rotation: Rotation) -> set[str]:
         """Take the IDs from the identities."""
-        return {key.facts.key_id[:16] for key in self.list_predecessors(rotation, [])}
+        return {key.facts.key_id[:16] for key in self.list_predecessors(rotation)}
 
     def check_replaceable(self, rotation: Rotation, current: StoredKey) -> None:
         """Check also that the identity in use is of the type that would replace it."""
@@ -47,9 +47,8 @@ class AgeRotation(FileRotation):
         if successor.facts.algorithm != "x25519":
             raise _explain_wrong_successor(successor.location)
 
-    def prepare_successor(self, rotation: Rotation, current: StoredKey, successor: StoredKey) -> list[str]:
+    def prepare_successor(self, rotation: Rotation, current: StoredKey, successor: StoredKey) -> None:
         """Do nothing, since no service reads the successor's own file."""
-        return []
 
     def activate_successor(self, rotation: Rotation, switch: PendingSwitch) -> None:
         """Make the successor the file's first identity."""
@@ -82,9 +81,9 @@ def _require_supported_in_use(file: age_files.IdentityFile) -> None:
             "correct",
         )
         cause = f"line {line.number} is in use, and is {line.problem}"
-        raise FileError(f"{file.path}: it is not rotated, because {cause}. {remedy}")
+        raise FileError(f"{file.path}: it is not rotated, because {cause}", remedy)
 
 
 def _explain_wrong_successor(path: str) -> KeyExists:
     remedy = offer("move it away", "move_file", path=path)
-    return KeyExists(f"{path}: it is not the expected x25519 key; {remedy}")
+    return KeyExists(f"{path}: it is not the expected x25519 key", remedy)

@@ -30,6 +30,7 @@ class IdentityFiles(KeyFiles):
         if not (self._has_whole_files and age_locations.get_reference(item).endswith(age_locations.FIRST)):
             return FurtherKeys()
         file = age_files.read(item["key"])
+        file.report_unusable_lines()
         missing = file.list_missing(expected)
         replaced_ids = replaced_keys.read(self._state_dir, file.path)
         return FurtherKeys(
@@ -37,9 +38,8 @@ class IdentityFiles(KeyFiles):
             replaced={age_locations.locate(file.path, key_id) for key_id in replaced_ids},
             is_incomplete=bool(missing),
             uses_unsupported_key=file.unsupported_in_use is not None,
-            warnings=file.list_warnings(),
         )
 
-    def examine_predecessors(self, item: KeyItem, warnings: list[str]) -> Iterator[tuple[str, str]]:
+    def examine_predecessors(self, item: KeyItem) -> Iterator[tuple[str, str]]:
         """Yield nothing: replaced identities stay in the file, and are among its further keys."""
         yield from ()

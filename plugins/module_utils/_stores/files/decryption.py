@@ -26,5 +26,5 @@ def load_keys(items: Mapping[str, KeyItem], lock_in: str | None, stack: ExitStac
         except FileMissing as error:
             raise KeyNotFound(f"{option}: there is no key at {item['key']}") from error
         except KeyopsError as error:
-            raise type(error)(f"{option}: {error}") from error
+            raise type(error)(f"{option}: {error.cause}", error.remedy) from error
     return keys

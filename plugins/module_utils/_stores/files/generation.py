@@ -14,14 +14,15 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, replace
 from typing import TypeVar
 
-from ..._base import mistaken_secrets, portability, receipt_files
+from ..._base import messages, mistaken_secrets, portability, receipt_files
 from ..._base.algorithms import NONSIGNING
 from ..._base.errors import FileError, HalvesDiffer, KeyExists, KeyopsError, KeyUnreadable, OptionError
 from ..._base.formats import key_file_formats
 from ..._base.fs import safe_directories, safe_files
 from ..._base.locations.batches import StoreContext
+from ..._base.messages import Message
 from ..._base.model import PrivateKey
-from ..._base.remedy_rows import offer
+from ..._base.remedies import Remedy, offer
 from ..._lifecycle.generation import key_file_warnings
 from ..._lifecycle.generation.key_plan import list_differences
 from ..._lifecycle.generation.store import AppliedDecision, ExistingKey, GeneratingStore, KeySpec, PlannedAction
@@ -48,7 +49,6 @@ class FileStorage(GeneratingStore):
         """Prepare to manage key files; in a read-only call, no temporary files are removed."""
         self._state_dir = context.state_dir
         self._read_only = context.read_only
-        self.warnings: list[str] = []
 
     def identify_location(self, key: str) -> Hashable:
         """Validate a key's path, and return it without symbolic links in its directory."""
@@ -58,10 +58,6 @@ class FileStorage(GeneratingStore):
     def complete_spec(self, spec: KeySpec, item: KeyItem) -> KeySpec:
         """Return the spec with the key's path."""
         return replace(spec, path=reference.parse_path(spec.key).path)
-
-    def list_generation_warnings(self) -> list[str]:
-        """Return the warnings about key files."""
-        return self.warnings
 
     def find_existing_keys(self, specs: Sequence[KeySpec]) -> list[ExistingKey | None]:
         """Remove the temporary files of killed runs, and return the existing key, or None, at each desired path.
@@ -92,7 +88,7 @@ class FileStorage(GeneratingStore):
                 key_file.load(file.content, spec.passphrase)
             encrypted = facts.container == "pkcs12" or key_file.is_encrypted(file.content)
         except KeyopsError as error:
-            raise type(error)(f"{spec.key}: {error}") from error
+            raise type(error)(f"{spec.key}: {error.cause}", error.remedy) from error
 
         receipt = receipt_files.read_receipt(self._state_dir, facts.key_id)
         receipt_usage = receipt.usage if receipt else None
@@ -124,10 +120,10 @@ class FileStorage(GeneratingStore):
         """Return whether the key file needs another mode, owner or group."""
         return safe_files.needs_attribute_change(existing.required_file, spec.mode, spec.owner, spec.group)
 
-    def list_access_warnings(self, spec: KeySpec, existing: ExistingKey) -> list[str]:
-        """Return warnings if other users can access the key file and the task sets no mode, or it has hard links."""
+    def list_access_messages(self, spec: KeySpec, existing: ExistingKey) -> list[Message]:
+        """Return messages if other users can access the key file and the task sets no mode, or it has hard links."""
         file = existing.required_file
-        return key_file_warnings.list_warnings(file.mode, file.links, has_mode_option=spec.mode is not None)
+        return key_file_warnings.list_messages(spec.key, file.mode, file.links, has_mode_option=spec.mode is not None)
 
     def check_decision(self, decision: PlannedAction) -> None:
         """Refuse a planned action on a key file that cannot be applied, or that would lose a key.
@@ -143,10 +139,8 @@ class FileStorage(GeneratingStore):
         if _is_created_as(decision, key_bundles.KEYSTORE_SUFFIXES + _UNSUPPORTED_SUFFIXES) and not _is_keystore(
             decision
         ):
-            self.warnings.append(
-                f"{spec.key}: the new file is PEM, which Java cannot open. For a PKCS#12 keystore, end the name in "
-                ".p12 or .jks, give the same path as certificate, and remove this file"
-            )
+            cause = f"{spec.key}: the new file is PEM, which Java cannot open"
+            messages.report(Message("pem-named-like-keystore", cause, place=spec.key))
         if decision.action == "keep":
             return
         if decision.action in ("create", "replace"):
@@ -160,12 +154,12 @@ class FileStorage(GeneratingStore):
             # This only avoids repeating the path in the message; a FileError has no field for its path.
             if str(error).startswith(spec.path):
                 raise
-            raise type(error)(f"{spec.key}: {error}") from error
+            raise type(error)(f"{spec.key}: {error.cause}", error.remedy) from error
         except KeyopsError as error:
-            remedy = "To remove the whole file, give its path as certificate too"
+            remedy = Remedy("To remove the whole file, give its path as certificate too")
             if decision.action != "remove":
                 remedy = _offer_rotation(decision)
-            raise KeyExists(f"{spec.key}: {error}; it is neither replaced nor removed. {remedy}") from error
+            raise KeyExists(f"{spec.key}: {error.cause}; it is neither replaced nor removed", remedy) from error
 
     def build_signing_proof(self, spec: KeySpec, existing: ExistingKey) -> bytes | None:
         """Sign a proof of possession with the key; return None if its type is not used to sign."""
@@ -212,7 +206,7 @@ class FileStorage(GeneratingStore):
         existing = self._read_existing_key(spec)
         if existing is None or list_differences(spec, existing) or self.list_protection_differences(spec, existing):
             raise KeyExists(
-                f"{spec.key}: another process has put another key there meanwhile; {offer('run again', 'repeat')}"
+                f"{spec.key}: another process has put another key there meanwhile", offer("run again", "repeat")
             )
         return PlannedAction(spec, existing, "keep"), existing
 
@@ -318,8 +312,8 @@ def _check_keystore(decision: PlannedAction) -> None:
     if spec.usage in NONSIGNING and decision.action == "remove":
         remedy = offer("move the file away", "move_file", path=spec.path)
         raise OptionError(
-            f"{spec.key}: a PKCS#12 keystore with a key of the usage {spec.usage} is never removed. Make sure that "
-            f"the playbook archive has archived the key; then {remedy}, and run this again"
+            f"{spec.key}: a PKCS#12 keystore with a key of the usage {spec.usage} is never removed",
+            "Make sure that the playbook archive has archived the key; then " + remedy + ", and run this again",
         )
     if spec.usage in NONSIGNING:
         raise OptionError(
@@ -328,13 +322,13 @@ def _check_keystore(decision: PlannedAction) -> None:
         )
     if _must_hold_only_key(decision):
         remedy = _offer_rotation(decision)
-        raise KeyExists(f"{spec.key}: it is a keystore, and is neither replaced nor removed. {remedy}")
+        raise KeyExists(f"{spec.key}: it is a keystore, and is neither replaced nor removed", remedy)
     if decision.action == "create":
         key_bundles.import_keystores().check_password(spec.passphrase)
 
 
-def _offer_rotation(decision: PlannedAction) -> str:
-    return offer("A rotation replaces its key", "replace_key", key_id=decision.required_key.facts.key_id)
+def _offer_rotation(decision: PlannedAction) -> Remedy:
+    return offer("Replace its key with a rotation", "replace_key", key_id=decision.required_key.facts.key_id)
 
 
 def _serialize_key_file(key: PrivateKey, decision: PlannedAction) -> bytes:
@@ -355,8 +349,8 @@ def _require_matching_private_key(decision: PlannedAction) -> None:
         key_file.validate_and_load(key_bundles.load(decision.required_key.required_file.content, spec.passphrase))
     except KeyUnreadable as error:
         raise HalvesDiffer(
-            f"{spec.key}: {error}. This private key is therefore not known to be recoverable, and is neither removed "
-            "nor replaced; give destroy_unarchived: true to destroy it permanently"
+            f"{spec.key}: {error.cause}. This private key is therefore not known to be recoverable, and is neither "
+            "removed nor replaced; give destroy_unarchived: true to destroy it permanently"
         ) from error
 
 
@@ -378,7 +372,7 @@ def _read_back(new: _GeneratedKey) -> AppliedDecision:
     spec = new.decision.spec
     file = safe_files.read_existing(spec.path)
     if file is None or file.content != new.file.content:
-        raise KeyExists(f"{spec.key}: another process has changed the new key already; {offer('run again', 'repeat')}")
+        raise KeyExists(f"{spec.key}: another process has changed the new key already", offer("run again", "repeat"))
     encrypted = spec.passphrase is not None
     key = ExistingKey(new.key.facts, spec.usage, file=file, encrypted=encrypted, signing_proof=new.key.signing_proof)
     return new.decision, key

@@ -7,12 +7,13 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ..._base import mistaken_secrets
+from ..._base import messages, mistaken_secrets
 from ..._base.errors import AlgorithmUnavailable, KeyExists, KeyUnreadable, WrongPassphrase
 from ..._base.formats import key_file_formats
 from ..._base.fs import safe_files
+from ..._base.messages import Message
 from ..._base.model import KeyFacts
-from ..._base.remedy_rows import offer
+from ..._base.remedies import offer
 from ..._lifecycle.key_access import key_bundles
 from ..._lifecycle.key_access.key_files import load_validated, read_facts, read_mode
 from ..._lifecycle.recovery import recovered_certificates, recovered_files
@@ -36,20 +37,20 @@ class FileTargets(InstallingStore):
         if existing.key_id != item["key_id"]:
             remedy = offer("give another path", "correct")
             raise KeyExists(
-                f"{path} holds another key ({existing.key_id[:16]}...), which is not overwritten; {remedy}. "
-                "With the playbook recover, set keyops_recover_into: {folder: DIRECTORY}. If the recovery request "
-                "names this path, move the file away instead, or request the key to another path"
+                f"{path} holds another key ({existing.key_id[:16]}...), which is not overwritten",
+                remedy
+                + ". With the playbook recover, set keyops_recover_into: {folder: DIRECTORY}. If the recovery request "
+                "names this path, move the file away instead, or request the key to another path",
             )
         return True
 
-    def install(self, keys: Sequence[KeyToInstall]) -> list[str]:
+    def install(self, keys: Sequence[KeyToInstall]) -> None:
         """Write each key to a new file, together with its newest certificate if its item asks for that."""
         recovered_files.write_new([_build_file(key) for key in keys])
-        return [
-            f"{key.item['key']} was written without a certificate, because the archive has none of this key"
-            for key in keys
-            if key.item["format"] in key_file_formats.WITH_CERTIFICATE and not key.certificates
-        ]
+        for key in keys:
+            if key.item["format"] in key_file_formats.WITH_CERTIFICATE and not key.certificates:
+                cause = f"{key.item['key']} was written without a certificate, because the archive has none of this key"
+                messages.report(Message("recovered-without-certificate", cause, place=key.item["key"]))
 
 
 def _build_file(key: KeyToInstall) -> safe_files.NewFile:
@@ -90,4 +91,4 @@ def _validate_existing_key(path: str, passphrase: str | None) -> KeyFacts | None
     except (WrongPassphrase, AlgorithmUnavailable):
         raise
     except KeyUnreadable as error:
-        raise KeyUnreadable(f"{error}. The file is not overwritten; move the file away and run again") from error
+        raise KeyUnreadable(f"{error.cause}. The file is not overwritten; move the file away and run again") from error

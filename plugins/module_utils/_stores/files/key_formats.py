@@ -9,10 +9,12 @@ that it only signs (_pki/usage/encryption_evidence.py). So only a TLS key keeps 
 
 from __future__ import annotations
 
+from ..._base import messages
 from ..._base.errors import FileError, record_missing_library
 from ..._base.fs import safe_files
+from ..._base.messages import Message
 from ..._base.model import KeyFacts
-from ..._base.remedy_rows import offer
+from ..._base.remedies import offer
 from ..._lifecycle.key_access import key_bundles
 from ..._lifecycle.key_access.key_files import MAX_KEY_FILE_SIZE
 from ..._pki.keys import file as key_file
@@ -32,23 +34,22 @@ _KEPT_LABELS = ("DH PARAMETERS", "X9.42 DH PARAMETERS", *pem.CERTIFICATE)
 
 def convert_successor(
     item: KeyItem, current: KeyFacts, successor: KeyFacts, next_path: str, leaf: CertificateFacts | None
-) -> list[str]:
-    """Rewrite a successor in the format and encoding of the key in use, and return a warning if that is impossible.
+) -> None:
+    """Rewrite a successor in the format and encoding of the key in use, or report why that is impossible.
 
     ``leaf`` is the successor's certificate. A keystore is built later, together with that certificate.
     """
     if current.container == "pkcs12":
-        return []
+        return
     old = _read(item["key"])
     new = _read(next_path)
     content = new.content
-    warnings = []
-
     if current.container == "openssh" and successor.container != "openssh":
-        warnings.append(
+        cause = (
             f"{item['key']}: the old key was in OpenSSH's format, and the new key is in PKCS#8, which OpenSSH may not "
             "load if it is Ed25519. A .pub file is not updated"
         )
+        messages.report(Message("lost-openssh-format", cause, place=item["key"]))
     if current.container == "traditional" and successor.container != "traditional":
         reason = find_reason_for_pkcs8(item, successor, leaf)
         if reason is None and key_file.is_encrypted(old.content) != key_file.is_encrypted(content):
@@ -56,14 +57,14 @@ def convert_successor(
         if reason is None:
             content = _encode_traditional(content, item["passphrase"])
         else:
-            warnings.append(
+            cause = (
                 f"{item['key']}: the old key was in a traditional format; the new key is in PKCS#8, because {reason}"
             )
+            messages.report(Message("lost-traditional-format", cause, place=item["key"]))
 
     if pem.looks_like_pem(content) and not key_bundles.is_requested(item):
         content = _match_encoding(old.content, content)
     _rewrite(new, content)
-    return warnings
 
 
 def find_reason_for_pkcs8(item: KeyItem, successor: KeyFacts, leaf: CertificateFacts | None) -> str | None:
@@ -125,7 +126,7 @@ def _read(path: str) -> safe_files.ExistingFile:
     """Read a key file of the rotation, or raise FileError if it is gone."""
     file = safe_files.read_existing(path, MAX_KEY_FILE_SIZE)
     if file is None:
-        raise FileError(f"{path}: another process has removed this key; {offer('run again', 'repeat')}")
+        raise FileError(f"{path}: another process has removed this key", offer("run again", "repeat"))
     return file
 
 

@@ -23,12 +23,13 @@ import shlex
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 
-from ..._base import mistaken_secrets, receipt_files
+from ..._base import messages, mistaken_secrets, receipt_files
 from ..._base.errors import FileError, KeyopsError, KeyUnreadable, OptionError, WrongPassphrase
 from ..._base.fs import safe_directories, safe_files
 from ..._base.host_task import FlowResult, HostTask
 from ..._base.locations.location import build_predecessor_name, build_successor_name
-from ..._base.remedy_rows import offer
+from ..._base.messages import Message
+from ..._base.remedies import offer
 from ..._lifecycle.key_access import key_bundles
 from ..._lifecycle.key_access.key_files import MAX_KEY_FILE_SIZE, check_new_passphrase, path_in_errors
 from ..._lifecycle.rotation import rotation_files, rotation_lock
@@ -52,11 +53,10 @@ class _Rewrite:
 def run(task: HostTask[StateDirOptions]) -> FlowResult[None, Row]:
     """Change the passphrase of each requested key. One key's problem blocks no other key."""
     rows = []
-    warnings: list[str] = []
     with rotation_lock.hold(receipt_files.choose_state_dir(task.params["state_dir"]), task.check_mode):
         for change in task.read_relay(CHANGE_PASSPHRASES):
-            rows.append(_apply(change, task.check_mode, warnings))
-    return FlowResult(any(row["files"] for row in rows), rows, warnings=warnings)
+            rows.append(_apply(change, task.check_mode))
+    return FlowResult(any(row["files"] for row in rows), rows)
 
 
 @contextlib.contextmanager
@@ -64,25 +64,27 @@ def predict(changes: Sequence[Change]) -> Iterator[None]:
     """Let the steps of check mode read the key files as a real run would have left them."""
     contents = {}
     for change in changes:
-        for rewrite in _plan(change, []):
+        with messages.hold():  # the step that changes passphrases has reported them
+            rewrites = _plan(change)
+        for rewrite in rewrites:
             contents[rewrite.old.content] = rewrite.content
     with safe_files.substitute_contents(contents):
         yield
 
 
-def _apply(change: Change, check_mode: bool, warnings: list[str]) -> Row:
+def _apply(change: Change, check_mode: bool) -> Row:
     row = Row(key=change["key"], files=[], error=None)
     try:
-        for rewrite in _plan(change, warnings):
+        for rewrite in _plan(change):
             if not check_mode:
                 _write(rewrite)
             row["files"].append(rewrite.old.path)
     except KeyopsError as error:
-        row["error"] = {"class": type(error).__name__, "message": str(error)}
+        row["error"] = error.build_row()
     return row
 
 
-def _plan(change: Change, warnings: list[str]) -> list[_Rewrite]:
+def _plan(change: Change) -> list[_Rewrite]:
     """Return the files to rewrite, with the key in use last. Raise a KeyopsError if one of them cannot be."""
     check_new_passphrase(change["passphrase"])
     key_path = reference.parse_path(change["key"]).path
@@ -93,7 +95,8 @@ def _plan(change: Change, warnings: list[str]) -> list[_Rewrite]:
         try:
             rewrites.append(_plan_file(path, change, base_path))
         except KeyUnreadable as error:
-            warnings.append(f"{error}. It is named like a key of {key_path}, and is left as it is")
+            cause = f"{error.cause}. It is named like a key of {key_path}, and is left as it is"
+            messages.report(Message("unchanged-old-passphrase", cause, error.remedy, place=path))
     rewrites.append(key_in_use)
 
     by_path: dict[str, _Rewrite] = {}
@@ -101,7 +104,8 @@ def _plan(change: Change, warnings: list[str]) -> list[_Rewrite]:
         by_path.pop(rewrite.path, None)  # symbolic links may lead to one file
         by_path[rewrite.path] = rewrite
         if key_file.is_traditional(rewrite.old.content):
-            warnings.append(f"{rewrite.old.path}: the key's format changes from the traditional one to PKCS#8")
+            cause = f"{rewrite.old.path}: the key's format changes from the traditional one to PKCS#8"
+            messages.report(Message("lost-traditional-format", cause, place=rewrite.old.path))
     return list(by_path.values())
 
 
@@ -164,7 +168,7 @@ def _refuse_other_formats(file: safe_files.ExistingFile) -> None:
     else:
         return
     remedy = offer(f"Run `{command}` on the host, and run again", "correct")
-    raise OptionError(f"{file.path}: old_passphrase cannot change the passphrase of {kind}. {remedy}")
+    raise OptionError(f"{file.path}: old_passphrase cannot change the passphrase of {kind}", remedy)
 
 
 def _decrypt(content: bytes, old_passphrase: str) -> bytes:
@@ -173,7 +177,7 @@ def _decrypt(content: bytes, old_passphrase: str) -> bytes:
         return pkcs8.encode(key_file.read_pkcs8_fields(content, old_passphrase or None))
     except WrongPassphrase as error:
         remedy = offer("set old_passphrase to the passphrase that this file has", "correct")
-        raise WrongPassphrase(f"neither passphrase nor old_passphrase decrypts the key; {remedy}") from error
+        raise WrongPassphrase("neither passphrase nor old_passphrase decrypts the key", remedy) from error
 
 
 def _encode(old_content: bytes, plaintext: bytes, passphrase: str | None) -> bytes:
@@ -197,7 +201,7 @@ def _require_replaceable(file: safe_files.ExistingFile, real_path: str) -> None:
             "If a rotation was interrupted, first finish it with the old passphrase. Otherwise remove the other links",
             "correct",
         )
-        raise FileError(f"{file.path}: it has several hard links, which would keep the old passphrase. {remedy}")
+        raise FileError(f"{file.path}: it has several hard links, which would keep the old passphrase", remedy)
     safe_files.check_target(real_path, str(file.uid), str(file.gid))
 
 

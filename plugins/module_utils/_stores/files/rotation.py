@@ -12,11 +12,13 @@ from __future__ import annotations
 import os
 from dataclasses import replace
 
+from ..._base import messages
 from ..._base.errors import FileError, KeyUnreadable, OptionError, WrongPassphrase
 from ..._base.fs import safe_files
 from ..._base.locations.batches import StoreContext
 from ..._base.locations.location import KeyLocation, build_predecessor_name, build_successor_name
-from ..._base.remedy_rows import offer
+from ..._base.messages import Message
+from ..._base.remedies import offer
 from ..._lifecycle.certification import certificate_files
 from ..._lifecycle.key_access import key_bundles, key_removal
 from ..._lifecycle.key_access.key_files import (
@@ -78,15 +80,16 @@ class FileRotation(RotatingStore):
             return False
         return current.facts.container != "traditional" or not replaced_keys.read(self._state_dir, current.location)
 
-    def list_predecessors(self, rotation: Rotation, warnings: list[str]) -> list[StoredKey]:
-        """Return the files whose names end in the first digits of their own key ID, and warn of similar files."""
+    def list_predecessors(self, rotation: Rotation) -> list[StoredKey]:
+        """Return the files whose names end in the first digits of their own key ID, and report similar files."""
         keys = []
         for path, base_path in rotation_files.list_predecessor_candidates(rotation.item):
             try:
                 with explain_passphrase_change(rotation.item["passphrase"]):
                     key = read_key(path, rotation.item["passphrase"])
             except WrongPassphrase as error:
-                warnings.append(f"{error}. It is named like an old key of {rotation.location}, and is left alone")
+                cause = f"{error.cause}. It is named like an old key of {rotation.location}, and is left alone"
+                messages.report(Message("unreadable-old-key", cause, error.remedy, place=path))
                 continue
             except (KeyUnreadable, FileError):
                 key = None
@@ -94,9 +97,8 @@ class FileRotation(RotatingStore):
                 keys.append(key)
                 continue
             mismatch = f"holds another key ({key.facts.key_id[:16]}...)" if key else "no key can be read from it"
-            warnings.append(
-                f"{path}: it is named like an old key of {rotation.location}, but {mismatch}; it is left alone"
-            )
+            cause = f"{path}: it is named like an old key of {rotation.location}, but {mismatch}; it is left alone"
+            messages.report(Message("file-named-like-old-key", cause, place=path))
         return _mark_ssh_keys(keys, rotation.item)
 
     def list_predecessor_ids(self, rotation: Rotation) -> set[str]:
@@ -121,7 +123,7 @@ class FileRotation(RotatingStore):
         self.validate_rotated_key(rotation, successor)
         safe_files.needs_attribute_change(*_choose_attributes(rotation))  # raises if this process may not
 
-    def prepare_successor(self, rotation: Rotation, current: StoredKey, successor: StoredKey) -> list[str]:
+    def prepare_successor(self, rotation: Rotation, current: StoredKey, successor: StoredKey) -> None:
         """Give the successor the old file's format and attributes, so that a service can read its key at all times."""
         # Not at the top: most runs switch no key.
         from . import key_formats
@@ -130,14 +132,13 @@ class FileRotation(RotatingStore):
         leaf = None
         if current.facts.container == "traditional":
             leaf = rotation_certificates.read_successor_leaf(item, successor.facts.key_id)
-        warnings = key_formats.convert_successor(item, current.facts, successor.facts, successor.location, leaf)
+        key_formats.convert_successor(item, current.facts, successor.facts, successor.location, leaf)
         if key_bundles.is_requested(item):
             _bundle_successor(item, current.facts.key_id)
 
         file, mode, owner, group = _choose_attributes(rotation)
         if safe_files.needs_attribute_change(file, mode, owner, group) or switch_files.may_change_attributes(file):
             safe_files.set_attributes(file, mode, owner, group, extended_attributes_from=rotation.location)
-        return warnings
 
     def activate_successor(self, rotation: Rotation, switch: PendingSwitch) -> None:
         """Link the old key to its predecessor's name, and rename the successor over it."""
@@ -157,7 +158,7 @@ class FileRotation(RotatingStore):
         with path_in_errors(key.location):
             facts = key_bundles.read_facts(file.content, rotation.item["passphrase"])
         if facts.key_id != permit.key_id:
-            raise FileError(f"{key.location}: another process changed it meanwhile; {offer('run again', 'repeat')}")
+            raise FileError(f"{key.location}: another process changed it meanwhile", offer("run again", "repeat"))
         key_removal.remove_file(permit, facts, key.location, file)
 
 
@@ -229,7 +230,7 @@ def _choose_attributes(rotation: Rotation) -> tuple[safe_files.ExistingFile, int
     new = safe_files.read_existing(rotation.successor_location, MAX_KEY_FILE_SIZE)
     if old is None or new is None:
         raise FileError(
-            f"{rotation.location}: another process has removed the key or its successor; {offer('run again', 'repeat')}"
+            f"{rotation.location}: another process has removed the key or its successor", offer("run again", "repeat")
         )
     mode = read_mode(rotation.item["mode"]) if rotation.item["mode"] else None
     protection = choose_next_protection(old, mode, rotation.item["owner"], rotation.item["group"])
@@ -248,7 +249,7 @@ def _bundle_successor(item: KeyItem, old_key_id: str) -> None:
     new_key = safe_files.read_existing(next_key_path)
     if old_bundle is None or new_chain is None or new_key is None:
         raise FileError(
-            f"{item['key']}: another process has removed a file of its rotation; {offer('run again', 'repeat')}"
+            f"{item['key']}: another process has removed a file of its rotation", offer("run again", "repeat")
         )
 
     with path_in_errors(item["key"]):

@@ -13,7 +13,7 @@ from collections.abc import Callable
 
 from ..._base.errors import FileError, OptionError
 from ..._base.fs import file_owners, safe_files
-from ..._base.remedy_rows import offer
+from ..._base.remedies import offer
 from ..._lifecycle.certification import certificate_files
 from ..._lifecycle.generation import key_file_warnings
 from ..._lifecycle.key_access import key_bundles
@@ -28,27 +28,28 @@ def check_key_file(item: KeyItem, key_id: str) -> None:
     path = reference.parse_path(item["key"]).path
     file = safe_files.read_existing(path, MAX_KEY_FILE_SIZE)
     if file is None:
-        raise FileError(f"{path}: another process has removed the key; {offer('run again', 'repeat')}")
+        raise FileError(f"{path}: another process has removed the key", offer("run again", "repeat"))
 
     may_hold_certificate = not key_bundles.is_requested(item) and b"CERTIFICATE-" in pem.normalize_text(file.content)
     if may_hold_certificate and certificate_files.read_key_certificates(path, key_id, None):
         raise OptionError(f"{path}: it also holds the certificate, which would be lost; give it as certificate")
 
     switch_obstacles.check_writable(path)
+    if not item["mode"] and file.mode & stat.S_IROTH:
+        public = key_file_warnings.explain_public_mode(path, file.mode)
+        raise OptionError(public.cause, public.remedy)
     try:
         _check_access(item, file)
         if key_bundles.is_keystore(file.content):
             key_bundles.import_keystores().check_password(item["passphrase"])
     except (FileError, OptionError) as error:
-        raise type(error)(f"{path}: {error}") from error
+        raise type(error)(f"{path}: {error.cause}", error.remedy) from error
     switch_obstacles.check_names(item, "key", path, key_id)
 
 
 def _check_access(item: KeyItem, file: safe_files.ExistingFile) -> None:
     """Raise an error unless the successor can get the access that the item sets, or else that of the key file."""
     mode = read_mode(item["mode"]) if item["mode"] else None
-    if mode is None and file.mode & stat.S_IROTH:
-        raise OptionError(key_file_warnings.explain_public_mode(file.mode))
 
     check_accounts(item)
     file_owners.check_may_chown(*file_owners.find_owner_ids(item["owner"], item["group"]))

@@ -9,11 +9,13 @@ import os
 import re
 from collections.abc import Iterator
 
+from ..._base import messages
 from ..._base.errors import KeyNotFound, KeyopsError, OptionError, StateError
 from ..._base.locations.location import KeyLocation, build_predecessor_name, build_rotation_base
+from ..._base.messages import Message
 from ..._base.model import KeyFacts
 from ..._base.playbook_names import PROVISION
-from ..._base.remedy_rows import offer
+from ..._base.remedies import offer
 from ..._lifecycle.archiving.store import SealingJob, SealingStore
 from ..._lifecycle.key_access.key_files import explain_passphrase_change
 from ..._lifecycle.key_access.key_reader import KeyReader
@@ -44,8 +46,8 @@ class KeyFiles(SealingStore):
         remedy = offer(f"generate it with private_key or {PROVISION.playbook}", "run", playbook="provision")
         if "*" in item["key"]:
             pattern = offer("If that is meant as a pattern, give its directory as key and the rest as match", "correct")
-            raise KeyNotFound(f"{item['key']}: there is no key. {pattern}. Otherwise {remedy}")
-        raise KeyNotFound(f"{item['key']}: there is no key; {remedy}")
+            raise KeyNotFound(f"{item['key']}: there is no key", pattern + ". Otherwise " + remedy)
+        raise KeyNotFound(f"{item['key']}: there is no key", remedy)
 
     def examine_certificates(self) -> Findings:
         """Return the certificates in the PKCS#12 files that were decrypted, and the digests of these files."""
@@ -66,7 +68,7 @@ class KeyFiles(SealingStore):
         _key, private_key = self._reader.load_validated(item["key"], item["passphrase"])
         return private_key
 
-    def examine_predecessors(self, item: KeyItem, warnings: list[str]) -> Iterator[tuple[str, str]]:
+    def examine_predecessors(self, item: KeyItem) -> Iterator[tuple[str, str]]:
         """Yield the path and ID of each key that rotation left next to this key or in its ``rotation_dir``."""
         if reference.is_pkcs12(item["key"]):
             return
@@ -77,7 +79,8 @@ class KeyFiles(SealingStore):
                     with explain_passphrase_change(item["passphrase"]):
                         facts = self._old_key_reader.read_facts(path, item["passphrase"])
                 except KeyopsError as error:
-                    warnings.append(f"an old key cannot be read, so its archive is not checked or updated: {error}")
+                    cause = f"an old key cannot be read, so its archive is not checked or updated: {error.cause}"
+                    messages.report(Message("unreadable-old-key", cause, error.remedy, place=path))
                     continue
                 if facts is not None and path == build_predecessor_name(stem, facts.key_id):
                     yield path, facts.key_id

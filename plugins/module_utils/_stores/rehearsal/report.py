@@ -15,8 +15,10 @@ import re
 from collections.abc import Callable
 from dataclasses import replace
 
+from ..._base import messages
 from ..._base.algorithms import NONSIGNING
 from ..._base.errors import FileError, KeyopsError, MissingLibrary, UnsafeTokenRefused, WrongPin
+from ..._base.messages import Message
 from ..._pki.tokens import probe
 from ..._protocol.hsm_info import NeededOptions, RehearsalRow
 from . import fixed_slots
@@ -45,7 +47,7 @@ _SUBJECT_PREFIX = re.compile(r"^(\S+: )+")
 _HOST_ERRORS = (FileError, MissingLibrary, WrongPin)
 
 
-def rehearse(workspace: Workspace, warnings: list[str]) -> list[RehearsalRow]:
+def rehearse(workspace: Workspace) -> list[RehearsalRow]:
     """Return one row for each test key and operation.
 
     Raises:
@@ -59,17 +61,19 @@ def rehearse(workspace: Workspace, warnings: list[str]) -> list[RehearsalRow]:
         risk = fixed_slots.find_risk(token)  # 2
         unnoted = [key.label for key in token.list_private_keys(None) if key.label.startswith(LABEL_PREFIX)]
     if unnoted:
-        warnings.append(
+        cause = (
             f"the token {workspace.facts.label!r} has keys that may come from another host's rehearsal, and are kept: "
-            f"{', '.join(unnoted)}. Rehearse on that host again, or delete them with the token's own tool"
+            f"{', '.join(unnoted)}"
         )
+        messages.report(Message("foreign-rehearsal-keys", cause))
 
     trials = _plan_trials(workspace)
     if risk:
         return [_build_row(trial, name, "not_tested", f"not tested, because {risk}") for trial, name in trials]
     workspace.create()
     try:
-        return [_rehearse_operation(trial, name) for trial, name in trials]  # 3
+        with messages.hold():  # they are about test keys
+            return [_rehearse_operation(trial, name) for trial, name in trials]  # 3
     finally:
         workspace.remove()
 

@@ -19,6 +19,7 @@ import shutil
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 
+from ..._base import messages
 from ..._base.errors import KeyopsError, TokenError
 from ..._base.fs import safe_directories, safe_files
 from ..._base.locations import uri
@@ -119,7 +120,8 @@ class Workspace:
 
     def _destroy_objects(self, token: OpenToken) -> None:
         leftovers.remove_empty_keys(token.session)
-        destruction.remove_leftovers(token)  # What this keeps is another run's, or is reported below.
+        with messages.hold():  # What this keeps is another run's, or is reported below.
+            destruction.remove_leftovers(token)
         token.read_objects(in_full=True)
 
         private_keys = [item for item in self._list_objects(token) if item.kind == "private_key"]

@@ -21,9 +21,12 @@ import hashlib
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 
+from ..._base import messages
 from ..._base.errors import FormatError, TokenError
 from ..._base.formats import times, x509_loading
 from ..._base.locations.location import build_predecessor_name, build_successor_name
+from ..._base.messages import Message
+from ..._base.remedies import Remedy
 from ..._custody.sealing.agent_certificate import get_validity_time
 from ..._lifecycle.certification import installed_certificates
 from ..._lifecycle.certification.store import WantedCertificate
@@ -84,9 +87,7 @@ class Update:
         return bool(self.new or self.obsolete or self.relabelled)
 
 
-def keep_current(
-    token: OpenToken, key: TokenObject, wanted: WantedCertificate, state_dir: str, warnings: list[str]
-) -> bool:
+def keep_current(token: OpenToken, key: TokenObject, wanted: WantedCertificate, state_dir: str) -> bool:
     """Bring a key's certificate on its token up to date, and return whether that has changed the token.
 
     Raises:
@@ -99,11 +100,13 @@ def keep_current(
         apply(token, update)
     except TokenError as error:
         if wanted.is_required:
-            raise TokenError(f"certificate_on_token: {error}; fix that and run again, or remove the option") from error
-        warnings.append(
-            f"the certificate of the key {key.label!r} on the token {token.facts.label!r} is outdated ({error}); "
-            "replace it with the token's own tools"
+            remedy = (error.remedy or Remedy("fix that")) + " and run again, or remove the option"
+            raise TokenError(f"certificate_on_token: {error.cause}", remedy) from error
+        cause = (
+            f"the certificate of the key {key.label!r} on the token {token.facts.label!r} is outdated ({error.cause})"
         )
+        remedy = error.remedy or Remedy("replace it with the token's own tools")
+        messages.report(Message("outdated-certificate-on-token", cause, remedy, key_id=key.key_id or ""))
         return False
     return True
 

@@ -22,7 +22,7 @@ def load_keys(items: Mapping[str, KeyItem], lock_in: str | None, stack: ExitStac
         try:
             uri = uris.parse_key(item["key"])
         except KeyReferenceError as error:
-            raise KeyReferenceError(f"{option}: {error}") from error
+            raise KeyReferenceError(f"{option}: {error.cause}", error.remedy) from error
         requested.append(card_logins.RequestedKey(option, uri, item["pin"]))
     keys = stack.enter_context(card_logins.opened(requested, lock_in))
     return [(key, []) for key in keys]

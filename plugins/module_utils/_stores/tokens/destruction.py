@@ -9,8 +9,13 @@ if a verified copy remains. Otherwise it stays with its public key. Other object
 
 from __future__ import annotations
 
+from dataclasses import replace
+
+from ..._base import messages
 from ..._base.errors import HalvesDiffer, KeyUnreadable, TokenError
 from ..._base.locations import uri
+from ..._base.messages import Message
+from ..._base.remedies import Remedy
 from ..._lifecycle.key_access import key_removal, removal_reasons
 from ..._lifecycle.key_access.key_removal import Permit
 from ..._lifecycle.key_access.open_tokens import OpenToken
@@ -65,36 +70,35 @@ def _verify(key: TokenObject) -> None:
         token_key_match.require_match(key)
 
 
-def remove_leftovers(token: OpenToken) -> list[str]:
-    """Destroy the objects whose creation or removal was interrupted, and return a warning for each that remains."""
+def remove_leftovers(token: OpenToken) -> None:
+    """Destroy the objects whose creation or removal was interrupted, and report each that remains."""
     token.unproven_keys = []
-    warnings = []
     labels_to_retry = []
     for leftover in sorted(token.leftovers, key=lambda item: item.kind != "private_key"):
         others = [other for other in (*token.objects, *token.leftovers) if other is not leftover]
         try:
             if leftover.kind == "private_key" and not leftover.unfinished:
-                warnings += _remove_private_key(token, leftover, others)
+                _remove_private_key(token, leftover, others)
             elif not _is_needed_public_key(token, leftover):
                 _remove_fragment(token, leftover, others)
         except (TokenError, HalvesDiffer, KeyUnreadable) as error:
             labels_to_retry.append(leftover.label)
-            warnings.append(
+            cause = (
                 f"the token {token.facts.label!r} has a leftover entry {leftover.label!r} (ID "
                 f"{leftover.object_id}), which happens when a card is pulled out while an object is being "
-                f"removed. It is harmless, and could not be removed: {error}"
+                f"removed. It is harmless, and could not be removed: {error.cause}"
             )
+            messages.report(Message("leftover-token-entry", cause, error.remedy))
     token.notes.remove_all_but(labels_to_retry)
-    return warnings
 
 
-def _remove_private_key(token: OpenToken, key: TokenObject, others: list[TokenObject]) -> list[str]:
-    """Destroy a leftover private key. Without a reason, add it to ``token.unproven_keys``, and return a warning."""
+def _remove_private_key(token: OpenToken, key: TokenObject, others: list[TokenObject]) -> None:
+    """Destroy a leftover private key. Without a reason, add it to ``token.unproven_keys``, and report it."""
     copies = [other for other in token.list_private_keys(None) if key.key_id and other.key_id == key.key_id]
     if copies and token.capabilities.can_copy:
         _verify(key)
         destroy_duplicate(Pair(key, None), copies[0])
-        return []
+        return
 
     noted = token.notes.read_reason(key.label)
     key_id = key.key_id or ""
@@ -107,9 +111,9 @@ def _remove_private_key(token: OpenToken, key: TokenObject, others: list[TokenOb
     ):  # A card's entry that fails this check must not be removed by the operator either.
         token_key_match.require_safe_to_destroy(key, others)
     if permit is None:
-        return [_explain_unproven(token, key)]
-    key_removal.destroy_on_token(permit, Pair(key, None))
-    return []
+        messages.report(_explain_unproven(token, key))
+    else:
+        key_removal.destroy_on_token(permit, Pair(key, None))
 
 
 def _remove_fragment(token: OpenToken, item: TokenObject, others: list[TokenObject]) -> None:
@@ -133,14 +137,16 @@ def _is_needed_public_key(token: OpenToken, item: TokenObject) -> bool:
     return any(token.get_pair(key).public is None for key in owners)
 
 
-def _explain_unproven(token: OpenToken, key: TokenObject) -> str:
-    """Return the warning for a key that has a temporary label, with the way to remove it."""
+def _explain_unproven(token: OpenToken, key: TokenObject) -> Message:
+    """Return the message for a key that has a temporary label, with the way to remove it."""
     location = uri.build_key_uri(token.library, token.facts.serial, token.facts.label, key.label, key.object_id)
-    cause = "An interrupted run may have left it, or it was in use and has lost its label"
+    origin = "An interrupted run may have left it, or it was in use and has lost its label"
     if key.key_id is None or key.problem or not key.object_id:
-        return (
-            f"{location}: this key is kept, because nothing proves that it is dispensable. If it is, delete it with "
-            f"the token's own tool, since it lacks an ID or a matching public key. {cause}"
+        cause = f"{location}: this key is kept, because nothing proves that it is dispensable. {origin}"
+        remedy = Remedy(
+            "If it is dispensable, delete it with the token's own tool, since it lacks an ID or a matching public key"
         )
+        return Message("key-not-proven-dispensable", cause, remedy, place=location)
     kept = removal_reasons.explain_kept(location, key.key_id, is_ca=False)
-    return f"{kept}; an unarchived key that can decrypt also needs destroy_unarchived: true. {cause}"
+    remedy = kept.remedy + "; an unarchived key that can decrypt also needs destroy_unarchived: true"
+    return replace(kept, cause=f"{kept.cause}. {origin}", remedy=remedy)

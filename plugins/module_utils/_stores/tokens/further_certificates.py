@@ -13,6 +13,8 @@ import hashlib
 from dataclasses import dataclass, field
 
 from ..._base.errors import FormatError, TokenError
+from ..._base.messages import Message
+from ..._base.remedies import Remedy
 from ..._lifecycle.export.export_sources import SourceKey
 from ..._lifecycle.key_access.open_tokens import OpenToken
 from ..._lifecycle.pkcs12 import key_certificates
@@ -39,16 +41,15 @@ class Completion:
     held: list[bytes] = field(default_factory=list, repr=False)
     omitted: dict[str, list[bytes]] = field(default_factory=dict, repr=False)
 
-    def list_warnings(self, dest: str) -> list[str]:
-        """Return a warning for each reason why certificates are missing."""
-        warnings = []
+    def list_messages(self, dest: str) -> list[Message]:
+        """Return a message for each reason why certificates are missing."""
+        found = []
         for reason, omitted in self.omitted.items():
             listed = "; ".join(map(key_certificates.describe_certificate, omitted))
-            warnings.append(
-                f"{dest}: the token cannot hold the certificate {listed} ({reason}). Programs may need it for old "
-                "mail, so give it to the owner separately"
-            )
-        return warnings
+            cause = f"{dest}: the token cannot hold the certificate {listed} ({reason})"
+            remedy = Remedy("Programs may need it for old mail, so give it to the owner separately")
+            found.append(Message("certificate-omitted-from-token", cause, remedy, place=dest))
+        return found
 
 
 def complete(token: OpenToken, source: SourceKey, label: str, object_id: str, check_mode: bool) -> Completion:
@@ -82,7 +83,7 @@ def complete(token: OpenToken, source: SourceKey, label: str, object_id: str, ch
             if not check_mode:
                 certificates.write(token, new.der, new.label, new.object_id)
         except (FormatError, TokenError) as error:
-            completion.omitted.setdefault(str(error), []).append(new.der)
+            completion.omitted.setdefault(error.cause, []).append(new.der)
             continue
         completion.held.append(new.der)
         completion.changed = True

@@ -27,13 +27,14 @@ from collections.abc import Hashable, Sequence
 from dataclasses import replace
 from typing import cast
 
-from ..._base import receipt_files
+from ..._base import messages, receipt_files
 from ..._base.algorithms import NONSIGNING
 from ..._base.errors import KeyExists, OptionError, TokenAmbiguous, TokenError, UnsafeTokenRefused
 from ..._base.fs import safe_files
 from ..._base.locations import uri as uris
 from ..._base.locations.batches import StoreContext
-from ..._base.remedy_rows import offer
+from ..._base.messages import Message
+from ..._base.remedies import Remedy, offer
 from ..._lifecycle.archiving import presealed_keys
 from ..._lifecycle.certification import certificate_files
 from ..._lifecycle.certification.store import WantedCertificate
@@ -87,7 +88,6 @@ class TokenStorage(GeneratingStore):
         self._wrappers: dict[TokenFacts, Wrapper] = {}
         self._draft_labels: dict[TokenFacts, str] = {}
         self._probe_findings: dict[TokenFacts, list[probe.Finding]] = {}
-        self.warnings: list[str] = []
 
     def identify_location(self, key: str) -> Hashable:
         """Validate a key's URI, and return the parts that select the key. Two names for one token still differ."""
@@ -99,10 +99,6 @@ class TokenStorage(GeneratingStore):
         options = generation_options.read(item, uris.parse_key(spec.key))
         object_id = options.uri.object_id
         return replace(spec, store_options=options, details={"object_id": object_id.hex() if object_id else None})
-
-    def list_generation_warnings(self) -> list[str]:
-        """Return the warnings about tokens and their keys."""
-        return self.warnings
 
     def _open_tokens(self, specs: Sequence[KeySpec]) -> None:
         """Lock the tokens and log in.
@@ -118,7 +114,7 @@ class TokenStorage(GeneratingStore):
             for label in labels:
                 if labels.count(label) > 1:
                     remedy = offer("name it once", "correct")
-                    raise OptionError(f"keys: two items name the key {label!r} on the same token; {remedy}")
+                    raise OptionError(f"keys: two items name the key {label!r} on the same token", remedy)
 
     def find_existing_keys(self, specs: Sequence[KeySpec]) -> list[ExistingKey | None]:
         """Remove the token objects that killed runs have left, and return the existing key, or None, at each URI.
@@ -144,17 +140,20 @@ class TokenStorage(GeneratingStore):
         partial_keys = [item for item in token.objects if leftovers.is_partial_key(item) and item.label in labels]
         token.objects = [item for item in token.objects if item not in partial_keys]
         for key in partial_keys:
-            self.warnings.append(
+            cause = (
                 f"the token {token.facts.label!r} has only a part of the private key {key.label!r} (ID "
-                f"{key.object_id}): a run was interrupted while writing it. It is unusable, and is removed; if it was "
-                "being recovered, remove the key that now has its label with private_key, which refuses if that is the "
-                "only copy of a decryption key, and run key_recovery again"
+                f"{key.object_id}): a run was interrupted while writing it. It is unusable, and is removed"
             )
+            remedy = Remedy(
+                "if it was being recovered, remove the key that now has its label with private_key, which refuses if "
+                "that is the only copy of a decryption key, and run key_recovery again"
+            )
+            messages.report(Message("partly-written-key", cause, remedy))
         return partial_keys
 
     def _clean_up_killed_runs(self, token: OpenToken) -> None:
         """Destroy the unfinished objects, orphaned public keys and replaced keys that killed runs have left."""
-        self.warnings += destruction.remove_leftovers(token)
+        destruction.remove_leftovers(token)
         shared_csrs.remove_orphans(token)
         private_ids = {item.object_id for item in (*token.list_private_keys(None), *token.unproven_keys)}
         ids_by_label = {}
@@ -221,7 +220,9 @@ class TokenStorage(GeneratingStore):
                     raise
                 text = "set state: present until the rotation is finished"
                 remedy = offer(text, "set_option", key=spec.key, option="state", value="present")
-                raise TokenAmbiguous(f"{error}. A rotation skips absent keys, so {remedy}") from error
+                raise TokenAmbiguous(
+                    error.cause, error.remedy + ". A rotation skips absent keys, so " + remedy
+                ) from error
             if pair is None:
                 return None
             token_key_match.require_match(pair.private)
@@ -257,12 +258,13 @@ class TokenStorage(GeneratingStore):
         """Describe how the key's PKCS#11 attributes differ from the required ones."""
         return generation_checks.list_attribute_faults(spec, existing, self._get_open_token(spec))
 
-    def list_access_warnings(self, spec: KeySpec, existing: ExistingKey) -> list[str]:
-        """Warn if an archived key, which is kept in any case, cannot unwrap as its item asks."""
+    def list_access_messages(self, spec: KeySpec, existing: ExistingKey) -> list[Message]:
+        """Return a message if an archived key, which is kept in any case, cannot unwrap as its item asks."""
         can_unwrap = get_pair(existing).private.attributes.get("unwrap")
         if not get_options(spec).unwrap or can_unwrap is not False or existing.receipt is None:
             return []
-        return ["unwrap: the key cannot unwrap. Rotate it; or remove it and recover it again with this option"]
+        remedy = Remedy("Rotate it; or remove it and recover it again with this option")
+        return [Message("key-cannot-unwrap", f"{spec.key}: unwrap: the key cannot unwrap", remedy, place=spec.key)]
 
     def needs_adjustment(self, spec: KeySpec, existing: ExistingKey) -> bool:
         """Return whether the key's certificate on the token is missing or outdated."""
@@ -288,19 +290,19 @@ class TokenStorage(GeneratingStore):
             return
 
         if decision.action in ("keep", "adjust"):
-            self.warnings += vendor_backup.warn_if_unextractable(spec, decision.existing)
+            vendor_backup.report_unextractable(spec, decision.existing)
         if decision.action == "adjust" and get_options(spec).certificate_on_token:
             with key_in_errors(spec.key):
                 token.require_owner_access()
         if decision.action not in ("create", "replace"):
             return
-        self.warnings += vendor_backup.warn_of_new_key(token, spec)
+        vendor_backup.report_new_key(token, spec)
         with key_in_errors(spec.key):
             token.require_owner_access()
             if memory_draft.is_needed(token, spec):
                 generation_checks.check_label_and_id(token, spec)
                 memory_draft.check(token, spec)
-                self.warnings += memory_draft.warn_of_ignored_option(spec)
+                memory_draft.report_ignored_option(spec)
                 return
             key_pairs.check_token_can_generate(token.token, spec.new_algorithm)
             generation_checks.check_label_and_id(token, spec)
@@ -372,7 +374,7 @@ class TokenStorage(GeneratingStore):
         for decision in decisions:
             if decision.action in ("keep", "adjust") and get_options(decision.spec).is_shared:
                 self._share_stored_csr(decision)
-            self.warnings += vendor_backup.warn_if_unextractable(decision.spec, generated.get(decision))
+            vendor_backup.report_unextractable(decision.spec, generated.get(decision))
             outcome = self._apply_to_existing_key(decision)  # 8
             applied.append((outcome, self._find_resulting_key(decision, generated.get(decision))))
         return applied
@@ -391,7 +393,7 @@ class TokenStorage(GeneratingStore):
 
         wanted = _read_certificate(decision.spec, decision.required_key)
         with key_in_errors(decision.spec.key):
-            if wanted and certificates.keep_current(token, private, wanted, self._state_dir, self.warnings):
+            if wanted and certificates.keep_current(token, private, wanted, self._state_dir):
                 return decision
         return replace(decision, action="keep")
 
@@ -402,7 +404,7 @@ class TokenStorage(GeneratingStore):
         if decision.spec.usage in NONSIGNING:
             return generated
         token = self._get_open_token(decision.spec)
-        self.warnings += generation_checks.warn_without_pss(token, decision.spec, generated)
+        generation_checks.report_missing_pss(token, decision.spec, generated)
         return replace(generated, signing_proof=self.build_signing_proof(decision.spec, generated))
 
     def _get_open_token(self, spec: KeySpec) -> OpenToken:

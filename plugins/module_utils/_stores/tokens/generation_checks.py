@@ -8,11 +8,13 @@ from __future__ import annotations
 import time
 from collections.abc import Mapping
 
+from ..._base import messages
 from ..._base.algorithms import NONSIGNING
 from ..._base.errors import KeyExists, NotArchivedRefused, NotWrappable, OptionError, TokenError
 from ..._base.locations.location import KeyLocation
+from ..._base.messages import Message
 from ..._base.playbook_names import ROTATE
-from ..._base.remedy_rows import offer
+from ..._base.remedies import Remedy, offer
 from ..._lifecycle.generation.store import ExistingKey, KeySpec, PlannedAction
 from ..._lifecycle.key_access.open_tokens import OpenToken, key_in_errors
 from ..._pki.keys import token_key_match
@@ -103,17 +105,15 @@ def check_can_archive(token: OpenToken, spec: KeySpec) -> None:
         )
 
 
-def warn_without_pss(token: OpenToken, spec: KeySpec, key: ExistingKey) -> list[str]:
-    """Return a warning if a new RSA key may be meant for TLS, and its token refuses RSA-PSS."""
+def report_missing_pss(token: OpenToken, spec: KeySpec, key: ExistingKey) -> None:
+    """Report a new RSA key that may be meant for TLS, if its token refuses RSA-PSS."""
     private = get_pair(key).private
     if private.key_type != "RSA" or spec.usage not in ("authentication", "signature"):
-        return []
-    if not deviations.find(token.token).may_refuse_pss or probe.can_sign_with_pss(private.handle):
-        return []
-    return [
-        f"{spec.key}: the token cannot make RSA-PSS signatures with this new key, so TLS 1.3 will fail with it. For "
-        f"TLS, set algorithm: ec-p256 and run {ROTATE.playbook}"
-    ]
+        return
+    if deviations.find(token.token).may_refuse_pss and not probe.can_sign_with_pss(private.handle):
+        cause = f"{spec.key}: the token cannot make RSA-PSS signatures with this new key, so TLS 1.3 will fail with it"
+        remedy = Remedy(f"For TLS, set algorithm: ec-p256 and run {ROTATE.playbook}")
+        messages.report(Message("token-key-without-pss", cause, remedy, spec.key, key.facts.key_id))
 
 
 def check_label_and_id(token: OpenToken, spec: KeySpec) -> None:
@@ -141,7 +141,7 @@ def check_label_and_id(token: OpenToken, spec: KeySpec) -> None:
     if token.list_private_keys(uri.label):
         by_name = str(KeyLocation.parse(spec.key).kind.locate_by_name(spec.key))
         remedy = offer("remove id= from its URI", "set_option", key=spec.key, option="key", value=by_name)
-        raise KeyExists(f"a key with a given id cannot be replaced, since both would have it; {remedy}")
+        raise KeyExists("a key with a given id cannot be replaced, since both would have it", remedy)
     for other in (*token.objects, *token.unproven_keys):
         if other.object_id == uri.object_id.hex() and other.kind.endswith("_key"):
             raise KeyExists(f"the id belongs to the object {other.label!r} on the token; give another")

@@ -117,7 +117,7 @@ class TokenInspection(InspectingStore):
                     inspection.others.append(InspectedKey(build_found_item(item["uri"]), error=rejection))
                 return []
         except KeyopsError as error:
-            raise type(error)(f"tokens[{index}]: {error}") from error
+            raise type(error)(f"tokens[{index}]: {error.cause}", error.remedy) from error
 
     def _find_named_key(self, item: KeyItem) -> _NamedKey:
         """Find the key that an item names. A token error is stored in the result."""

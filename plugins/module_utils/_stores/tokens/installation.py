@@ -23,6 +23,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, cast
 
+from ..._base import messages
 from ..._base.errors import (
     AlgorithmError,
     FormatError,
@@ -40,8 +41,9 @@ from ..._base.formats.record import Record
 from ..._base.locations import uri as uris
 from ..._base.locations.batches import StoreContext
 from ..._base.locations.uri import TokenUri
+from ..._base.messages import Message
 from ..._base.model import PrivateKey
-from ..._base.remedy_rows import offer
+from ..._base.remedies import Remedy, offer
 from ..._custody.release.approved_keys import RecoveredKey, WrappedRecoveredKey
 from ..._custody.release.pending_requests import PendingRecovery
 from ..._custody.sealing import wrapped_key_open
@@ -152,17 +154,18 @@ class TokenTargets(InstallingStore):
             self._wrap_and_verify_key(key_id, pending.request, recovered.key, recovered.record)
         return recovered
 
-    def install(self, keys: Sequence[KeyToInstall]) -> list[str]:
-        """Create the persistent objects of the verified keys, and return a warning for each removed fragment."""
-        warnings = []
+    def install(self, keys: Sequence[KeyToInstall]) -> None:
+        """Create the persistent objects of the verified keys."""
         for key in keys:
             key_id = key.item["key_id"]
-            warnings += self._import(key) if key_id in self._imports else self._write(key_id)
+            if key_id in self._imports:
+                self._import(key)
+            else:
+                self._write(key_id)
         for token in self._tokens.all:
             token.objects = objects.survey(token.session)
-        return warnings
 
-    def install_certificate(self, key_id: str, wanted: WantedCertificate, warnings: list[str]) -> bool:
+    def install_certificate(self, key_id: str, wanted: WantedCertificate) -> bool:
         """Update a recovered key's certificate on its token, and return whether that is a change."""
         target = self._targets[key_id]
         key = next((key for key in _list_private_keys(target, key_id) if key.key_id == key_id), None)
@@ -171,7 +174,7 @@ class TokenTargets(InstallingStore):
         if self._read_only:
             return certificates.plan_upkeep(target.token, key, wanted, self._state_dir).has_changes
         with key_in_errors(target.item["key"]):
-            return certificates.keep_current(target.token, key, wanted, self._state_dir, warnings)
+            return certificates.keep_current(target.token, key, wanted, self._state_dir)
 
     def finish_installation(self, completed: RecoveryRequest | None) -> None:
         """Remove from the tokens the ephemeral keys of all expired recovery requests, and of a completed one."""
@@ -192,27 +195,29 @@ class TokenTargets(InstallingStore):
         self._imports[key_id] = self._add_label(key_id, new_key, recovered.record)
         return recovered
 
-    def _import(self, key: KeyToInstall) -> list[str]:
-        """Seal a decrypted key again if it needs other groups, and import it if it is missing; return warnings."""
+    def _import(self, key: KeyToInstall) -> None:
+        """Seal a decrypted key again if it needs other groups, and import it if it is missing."""
         key_id = key.item["key_id"]
         location = key.item["key"]
-        warnings = []
         if key.presealing and location in key.presealing["owners"]:
             presealed = memory_keys.preseal(key.plaintext, key.recovered.record.usage, location, key.presealing)
             presealed_keys.write(self._state_dir, presealed)
-            warnings.append(f"{location}: the key is sealed to the current groups; to store that, run archive")
+            cause = f"{location}: the key is sealed to the current groups"
+            messages.report(
+                Message("sealed-key-not-stored", cause, Remedy("to store that, run archive"), location, key_id)
+            )
 
         new_key = self._imports[key_id]
         if new_key is None:
-            return warnings
+            return
         if key.item["extractable"]:
-            warnings.append(f"{location}: extractable is ignored, because the token cannot wrap keys for the archive")
-        warnings += self._remove_fragments(key_id, new_key)
+            cause = f"{location}: extractable is ignored, because the token cannot wrap keys for the archive"
+            messages.report(Message("ignored-extractable", cause, place=location))
+        self._remove_fragments(key_id, new_key)
         private_key = key_file.to_cryptography(key.plaintext)
         with key_in_errors(location):
             # As for an unwrapped key, no finding of the probe keeps the owner from the data.
             memory_keys.import_key(self._targets[key_id].token, new_key, private_key, probe.NAMES)
-        return warnings
 
     def _verify_wrapped_key(
         self, key_id: str, request: RecoveryRequest, wrapped: WrappedRecoveredKey, record: Record
@@ -277,8 +282,8 @@ class TokenTargets(InstallingStore):
             f"the key cannot be imported into the token {target.token.facts.label!r}: {'; '.join(problems)}"
         )
 
-    def _write(self, key_id: str) -> list[str]:
-        """Create the persistent token objects of a key that has been verified as a session object; return warnings.
+    def _write(self, key_id: str) -> None:
+        """Create the persistent token objects of a key that has been verified as a session object.
 
         Raises:
             TokenError: The token refuses the key, or created it with other attributes. No object remains.
@@ -286,7 +291,7 @@ class TokenTargets(InstallingStore):
         target = self._targets[key_id]
         verified = self._verified[key_id]
 
-        warnings = self._remove_fragments(key_id, verified.attributes)
+        self._remove_fragments(key_id, verified.attributes)
         unwrapping.restore(
             target.token.session,
             verified.session_key,
@@ -294,25 +299,23 @@ class TokenTargets(InstallingStore):
             verified.attributes,
             check=lambda created: _require_possession(created, verified.attributes.public_key, key_id),
         )
-        return warnings
 
-    def _remove_fragments(self, key_id: str, new_key: NewKey) -> list[str]:
-        """Remove what an interrupted write of this key has left, the private key first; return warnings."""
+    def _remove_fragments(self, key_id: str, new_key: NewKey) -> None:
+        """Remove what an interrupted write of this key has left, the private key first."""
         target = self._targets[key_id]
-        warnings = []
         for leftover in target.token.objects:
             if _is_incomplete_copy(leftover, target, key_id):
                 key_pairs.destroy_object(leftover)
-                warnings.append(
+                cause = (
                     f"{target.item['key']}: the token had only a part of the key {leftover.label!r}, because an "
                     "earlier run was interrupted while writing the key; that part was removed, and the key recovered "
                     "again"
                 )
+                messages.report(Message("partly-written-key", cause, place=target.item["key"], key_id=key_id))
         for leftover in target.token.objects:
             is_own_public_key = leftover.kind == "public_key" and leftover.key_id == key_id
             if is_own_public_key and leftover.object_id == new_key.object_id.hex():
                 key_pairs.destroy_object(leftover)
-        return warnings
 
     def _add_label(self, key_id: str, new_key: NewKey, record: Record) -> NewKey:
         """Return a recovered key's PKCS#11 attributes with its label: the requested one, or else the archived one.
@@ -368,8 +371,8 @@ def _require_pin(item: KeyItem) -> None:
         return
     remedy = offer("If the key's URI has changed since the request, create a new request", "request_again")
     raise OptionError(
-        f"pin: is missing for {item['key']}; give the user PIN in an item with this URI, or pin-source=file:/path in "
-        f"the URI. {remedy}"
+        f"pin: is missing for {item['key']}",
+        "give the user PIN in an item with this URI, or pin-source=file:/path in the URI. " + remedy,
     )
 
 

@@ -7,7 +7,10 @@ from __future__ import annotations
 
 from typing import cast
 
+from ..._base import messages
 from ..._base.errors import OptionError
+from ..._base.messages import Message
+from ..._base.remedies import Remedy
 from ..._lifecycle.archiving import presealed_keys
 from ..._lifecycle.generation.store import KeySpec
 from ..._lifecycle.key_access.open_tokens import OpenToken
@@ -33,14 +36,14 @@ def check(token: OpenToken, spec: KeySpec) -> None:
     _get_presealing(spec)
 
 
-def warn_of_ignored_option(spec: KeySpec) -> list[str]:
-    """Return a warning if the item of a key that is about to be imported has ``extractable``."""
-    if not get_options(spec).asks_extractable:
-        return []
-    return [
-        f"{spec.key}: extractable has no effect, because through_memory imports the key as unextractable. The vendor's "
-        "backup may omit it, but the agents can recover it from its archive; remove extractable"
-    ]
+def report_ignored_option(spec: KeySpec) -> None:
+    """Report that the item of a key that is about to be imported has ``extractable``."""
+    if get_options(spec).asks_extractable:
+        cause = (
+            f"{spec.key}: extractable has no effect, because through_memory imports the key as unextractable. The "
+            "vendor's backup may omit it, but the agents can recover it from its archive"
+        )
+        messages.report(Message("ignored-extractable", cause, Remedy("remove extractable"), place=spec.key))
 
 
 def _get_presealing(spec: KeySpec) -> Presealing:

@@ -26,13 +26,13 @@ from dataclasses import replace
 from typing import Any
 
 from ..._base.algorithms import NONSIGNING
-from ..._base.errors import KeyExists, KeyNotFound, OptionError, RotationRefused
+from ..._base.errors import KeyExists, KeyNotFound, OptionError
 from ..._base.locations import uri
 from ..._base.locations import uri as uris
 from ..._base.locations.batches import StoreContext
 from ..._base.locations.location import TOKEN, build_predecessor_name, build_successor_name, normalize
 from ..._base.playbook_names import PROVISION, ROTATE
-from ..._base.remedy_rows import offer
+from ..._base.remedies import Remedy, offer
 from ..._lifecycle.certification import certificate_files
 from ..._lifecycle.certification.store import WantedCertificate
 from ..._lifecycle.key_access import key_removal, removal_reasons, untested_keys
@@ -105,7 +105,7 @@ class TokenRotation(RotatingStore):
         key_ids = [str(private.key_id) for private in token.list_private_keys(TOKEN.get_name(item["key"]))]
         return switch_notes.find(token, normalize(item["key"]), key_ids)
 
-    def list_predecessors(self, rotation: Rotation, warnings: list[str]) -> list[StoredKey]:
+    def list_predecessors(self, rotation: Rotation) -> list[StoredKey]:
         """Return the keys whose labels end in the first digits of their own key ID."""
         token = self._tokens.get_token(rotation.item["key"])
         if token is None or not TOKEN.can_rename(rotation.location):
@@ -152,16 +152,18 @@ class TokenRotation(RotatingStore):
             raise OptionError(f"{rotation.location}: select the key by object= alone, since a successor has another ID")
         obstacle = self._find_label_obstacle(rotation, current) or self._get_token(rotation).ownership_problem
         if obstacle:
-            raise OptionError(f"{rotation.location}: {obstacle}")
+            raise OptionError(f"{rotation.location}: {obstacle.cause}", obstacle.remedy)
 
-    def find_successor_problem(self, rotation: Rotation, successor: StoredKey) -> str | None:
+    def find_successor_problem(self, rotation: Rotation, successor: StoredKey) -> OptionError | None:
         """Return why the successor or the key in use cannot leave its label, or None."""
         private = self._get_pair(rotation, successor.location, successor.facts.key_id).private
         problem = renaming.find_obstacle(private, self._get_token(rotation).capabilities)
         if problem:
-            return f"{problem}. {_offer_removal(successor)}"
+            return OptionError(problem, _offer_removal(successor))
         if private.label in untested_keys.UntestedKeys(self._state_dir, self._get_token(rotation).facts):
-            return f"an interrupted run has left {private.label!r} untested; {ROTATE.playbook} or private_key tests it"
+            return OptionError(
+                f"an interrupted run has left {private.label!r} untested; {ROTATE.playbook} or private_key tests it"
+            )
         if rotation.current is None:
             return None
         return self._find_label_obstacle(rotation, rotation.current)
@@ -181,12 +183,12 @@ class TokenRotation(RotatingStore):
         with key_in_errors(rotation.location):
             switch_notes.remove(self._get_token(rotation), switch.old_key_id)
 
-    def activate_certificate(self, rotation: Rotation, switch: PendingSwitch, warnings: list[str]) -> None:
+    def activate_certificate(self, rotation: Rotation, switch: PendingSwitch) -> None:
         """Put the new key's certificate in the place of the old key's."""
         item = rotation.item
         token = self._get_token(rotation)
         if token.leftovers:  # an interrupted switch can leave a second object with a key's ID, which Java refuses
-            warnings += destruction.remove_leftovers(token)
+            destruction.remove_leftovers(token)
             token.read_objects(in_full=True)
         predecessor_label = build_predecessor_name(TOKEN.get_name(rotation.location), switch.old_key_id)
         if not token.leftovers:  # a private key that had to stay may need it
@@ -198,7 +200,7 @@ class TokenRotation(RotatingStore):
         wanted = WantedCertificate(found[0].der, item["certificate_on_token"], switch.old_key_id)
         private = self._get_pair(rotation, rotation.location, switch.key_id).private
         with key_in_errors(rotation.location):
-            if certificates.keep_current(token, private, wanted, self._state_dir, warnings):
+            if certificates.keep_current(token, private, wanted, self._state_dir):
                 token.read_objects(in_full=True)
 
     def remove_predecessor(self, rotation: Rotation, key: StoredKey, permit: key_removal.Permit) -> None:
@@ -222,33 +224,33 @@ class TokenRotation(RotatingStore):
             raise KeyNotFound(f"{location}: the key {key_id[:16]}... no longer has this label; run again")
         return pair
 
-    def _find_label_obstacle(self, rotation: Rotation, current: StoredKey) -> str | None:
+    def _find_label_obstacle(self, rotation: Rotation, current: StoredKey) -> OptionError | None:
         """Return why the key in use can be neither relabelled nor destroyed at the switch, or None."""
         private = self._get_pair(rotation, current.location, current.facts.key_id).private
         capabilities = self._get_token(rotation).capabilities
         predecessor_label = build_predecessor_name(private.label, current.facts.key_id)
         if capabilities.relabelling == "by_id" and len(predecessor_label) > key_pairs.MAX_NAME_LENGTH:
-            return f"the old key's label would be too long for this token. {_offer_new_label(current)}"
+            return OptionError("the old key's label would be too long for this token", _offer_new_label(current))
         if _is_bound_to_label(self._get_token(rotation), private):
             problem = f"the key {private.label!r} is sealed, so it cannot be relabelled, and the token cannot wrap keys"
-            return f"{problem}. {_offer_new_label(current)}"
+            return OptionError(problem, _offer_new_label(current))
         obstacle = renaming.find_obstacle(private, capabilities)
         if obstacle is None:
             return None
         if not renaming.can_relabel(capabilities):
-            return f"{obstacle}, so no successor can take this key's label. {_offer_new_label(current)}"
+            return OptionError(f"{obstacle}, so no successor can take this key's label", _offer_new_label(current))
         if not _only_signs(private):
-            return f"{obstacle}. {_offer_recovery(current)}"
+            return OptionError(obstacle, _offer_recovery(current))
 
         removal = self._inspect_replaced(rotation.item, private)
         if not removal.needs_archive:
             return None
         if rotation.item["old_keys"] == "keep":
-            return (
+            return OptionError(
                 "the old key cannot be relabelled, so the switch would destroy it despite old_keys: keep. Remove that "
                 "option, or declare a new key with another label"
             )
-        return (
+        return OptionError(
             "the old key cannot be relabelled, so the switch would destroy its only copy, and it may have encrypted "
             f"data ({removal.reason}). Set destroy_unarchived: true to lose it permanently"
         )
@@ -266,9 +268,9 @@ class TokenRotation(RotatingStore):
             evidence.append(OperatorRequest(removal.key_id, rotation.item["key"]))
         permit = rotation.authorize_removal(removal, evidence)
         if permit is None and rotation.is_banned(removal.key_id):
-            raise RotationRefused(removal_reasons.explain_banned_switch(rotation.item["key"], removal.key_id))
+            raise removal_reasons.explain_banned_switch(rotation.item["key"], removal.key_id)
         if permit is None:
-            raise RotationRefused(removal_reasons.explain_second_label(rotation.item["key"]))
+            raise removal_reasons.explain_second_label(rotation.item["key"])
         return permit
 
     def _relabel_successor(self, rotation: Rotation, switch: PendingSwitch) -> None:
@@ -333,7 +335,7 @@ def _is_bound_to_label(token: OpenToken, private: TokenObject) -> bool:
     return needs_wrapping and not _only_signs(private) and not memory_keys.can_wrap(token)
 
 
-def _offer_new_label(current: StoredKey) -> str:
+def _offer_new_label(current: StoredKey) -> Remedy:
     """Return the steps that replace a key without a rotation."""
     declare = offer(
         "add an item with a new label (object=) and its own paths for certificate and CSR",
@@ -341,29 +343,31 @@ def _offer_new_label(current: StoredKey) -> str:
         key=current.location,
     )
     return (
-        f"To change to a new key, {declare}, and run {PROVISION.name}. Then configure its services, or a CA's "
+        "To change to a new key, " + declare + f", and run {PROVISION.name}. Then configure its services, or a CA's "
         "issuers, with that key. Once no data or certificate depends on the old key, set state: absent in its item, "
         f"and run {PROVISION.name}. Until then, {PROVISION.name} fails for the old key if that is banned"
     )
 
 
-def _offer_removal(successor: StoredKey) -> str:
+def _offer_removal(successor: StoredKey) -> Remedy:
     """Return the remedy for a successor that cannot leave its label. It is not in use, so another can replace it."""
     text = f"Give {successor.location} an item of its own with state: absent, and run {PROVISION.name}"
     remove = offer(text, "remove_file", path=successor.location)
     return (
-        f"{remove}; the removal is refused if this is its only usable copy. Then delete that item: the next rotation "
+        remove + "; the removal is refused if this is its only usable copy. Then delete that item: the next rotation "
         "generates another successor"
     )
 
 
-def _offer_recovery(key: StoredKey) -> str:
+def _offer_recovery(key: StoredKey) -> Remedy:
     """Return the remedy for a key in use that cannot leave its label."""
     key_id = key.facts.key_id
     text = f"remove the key {key_id[:16]} with state: absent, and recover it with extractable: true"
     recover = offer(text, "recover_extractable", key=key.location, key_id=key_id)
     return (
-        f"If it is archived, {recover}; the removal is refused if this is its only usable copy. Otherwise generate a "
+        "If it is archived, "
+        + recover
+        + "; the removal is refused if this is its only usable copy. Otherwise generate a "
         "key with another label"
     )
 
@@ -410,16 +414,18 @@ def _find_current_key(token: OpenToken, item: KeyItem, pending: PendingSwitch | 
         if new_keys:
             keys = new_keys
     if len(keys) > 1:
-        remedy = "give the one that is not in use another label"
+        remedy = Remedy("give the one that is not in use another label")
         if item.get("shared_hsm"):
             finish = offer(f"run {ROTATE.playbook} for that host", "run", playbook="rotate")
             remedy = (
-                f"if a rotation was interrupted on another host, {finish}, with state: present in its item. "
-                f"Otherwise {remedy}"
+                "if a rotation was interrupted on another host, "
+                + finish
+                + ", with state: present in its item. Otherwise "
+                + remedy
             )
         raise KeyExists(
-            f"{len(keys)} keys on the token have the label {label!r}; {remedy}. Destroy it only if it is archived or "
-            "only signs: it may be the only copy"
+            f"{len(keys)} keys on the token have the label {label!r}",
+            remedy + ". Destroy it only if it is archived or only signs: it may be the only copy",
         )
     return keys[0] if keys else None
 

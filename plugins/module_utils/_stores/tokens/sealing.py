@@ -27,7 +27,7 @@ from ..._base.locations.batches import StoreContext
 from ..._base.locations.location import TOKEN, KeyLocation, build_predecessor_name
 from ..._base.model import KeyFacts
 from ..._base.playbook_names import PROVISION
-from ..._base.remedy_rows import offer
+from ..._base.remedies import offer
 from ..._custody.sealing import cms_parts
 from ..._custody.sealing.groups import require_wrapping_certificates
 from ..._custody.sealing.seal_key import encode_sealed_key, seal_token_key
@@ -91,14 +91,14 @@ class TokenKeys(SealingStore):
         key = self._keys[item["key"]]
         if key.facts is None and not missing_ok:
             remedy = offer(f"generate it with private_key or {PROVISION.playbook}", "run", playbook="provision")
-            raise KeyNotFound(f"{item['key']}: there is no such private key on the token; {remedy}")
+            raise KeyNotFound(f"{item['key']}: there is no such private key on the token", remedy)
         return key.facts
 
     def examine_certificates(self) -> Findings:
         """Return the certificates on these tokens."""
         return self._findings
 
-    def examine_predecessors(self, item: KeyItem, warnings: list[str]) -> Iterator[tuple[str, str]]:
+    def examine_predecessors(self, item: KeyItem) -> Iterator[tuple[str, str]]:
         """Yield the URI and key ID of each key with a predecessor's label, whichever host has replaced it."""
         token = self._keys[item["key"]].token
         location = TOKEN.locate_by_name(item["key"])
@@ -236,22 +236,22 @@ def _find_key_on_token(item: KeyItem, token: OpenToken | None, pool: token_facts
 
 
 def _read_token_certificates(tokens: OpenTokens) -> Findings:
-    """Return the certificates on the tokens, and a warning for each object that cannot be examined."""
+    """Return the certificates on the tokens, and a line for each object that cannot be examined."""
     certificates: list[CertificateFacts] = []
-    warnings: list[str] = []
+    not_looked_at: list[str] = []
     for token in tokens.all:
-        readable, problems = token_certificates.read(token.objects, token.facts)
+        readable, unreadable = token_certificates.read(token.objects, token.facts)
         certificates.extend(readable)
-        warnings.extend(problems)
+        not_looked_at.extend(unreadable)
 
     for token in tokens.all:
         for token_object in token.objects:
             if _is_unidentified_signing_key(token_object):
                 name = untrusted_files.format_path(f"the key {token_object.label!r} on the token {token.facts.label!r}")
-                warnings.append(
+                not_looked_at.append(
                     name + ": it can sign, and the token does not expose its public key, so it cannot be identified"
                 )
-    return Findings(tuple(certificates), tuple(warnings))
+    return Findings(tuple(certificates), tuple(not_looked_at))
 
 
 def _is_unidentified_signing_key(token_object: TokenObject) -> bool:

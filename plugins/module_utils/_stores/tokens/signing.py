@@ -17,6 +17,8 @@ from typing import Final
 from ..._base.errors import OptionError, StateError, record_missing_library
 from ..._base.locations import uri as uris
 from ..._base.locations.batches import StoreContext
+from ..._base.messages import Message
+from ..._base.remedies import Remedy
 from ..._lifecycle.certification.store import ProvingKey, ProvingStore, WantedCertificate, explain_missing_key
 from ..._lifecycle.key_access.key_files import choose_lock_directory
 from ..._lifecycle.key_access.open_tokens import OpenTokens, RequestedKey, key_in_errors
@@ -122,19 +124,20 @@ class TokenKey(ProvingKey):
             return replace(existing, signature_hash=desired.signature_hash) == desired
         return existing == desired
 
-    def check_new_csr(self, content: csr_profiles.Content) -> str | None:
-        """Warn if a key in an HSM gets an unsigned CSR; raise OptionError if that would have a challenge password."""
+    def check_new_csr(self, content: csr_profiles.Content, location: str) -> Message | None:
+        """Return a message if a key in an HSM gets an unsigned CSR; raise OptionError for a challenge password."""
         if self._signs or self.on_card or self._find_stored_csr(content):
             return None
         if content.challenge_password:
             raise OptionError("challenge_password: the token does not let this key sign another CSR; omit the option")
-        warning = (
-            "its token does not let it sign, so its CSR is unsigned, which the issuer authority accepts and most CAs "
-            "refuse. For those, put a signed CSR of this key at the CSR's path, or rotate the key"
+        cause = (
+            f"{location}: its token does not let it sign, so its CSR is unsigned, which the issuer authority accepts "
+            "and most CAs refuse"
         )
         if self.stored_csr:
-            warning += f". Its signed CSR has {_describe_csr(self.stored_csr[1])}"
-        return warning
+            cause += f". Its signed CSR has {_describe_csr(self.stored_csr[1])}"
+        remedy = Remedy("For those, put a signed CSR of this key at the CSR's path, or rotate the key")
+        return Message("unsigned-token-csr", cause, remedy, place=location)
 
     def preserve_csr(self, pem: bytes) -> None:
         """Store a CSR that the key signed before it came into the token, so that a mistyped subject can be undone."""
@@ -232,7 +235,7 @@ class TokenKeys(ProvingStore):
             raise StateError(f"the stored CSR of the key {facts.key_id[:16]}... is damaged; remove it from {path}")
         return replace(key, stored_csr=(pem, content))
 
-    def store_certificate(self, access: KeyAccess, wanted: WantedCertificate, warnings: list[str]) -> None:
+    def store_certificate(self, access: KeyAccess, wanted: WantedCertificate) -> None:
         """Update the key's certificate on its token.
 
         Raises:
@@ -244,4 +247,4 @@ class TokenKeys(ProvingStore):
             raise explain_missing_key()
         if pair.private.key_id != identity.key_id_of_certificate(wanted.der):
             raise OptionError(f"key: {access['key']} is not the key of the CSR; create the CSR again with csr")
-        certificates.keep_current(token, pair.private, wanted, self._state_dir, warnings)
+        certificates.keep_current(token, pair.private, wanted, self._state_dir)

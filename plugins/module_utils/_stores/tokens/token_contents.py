@@ -51,7 +51,9 @@ def _select_declared(protected: Sequence[str], facts: TokenFacts) -> dict[str, T
         try:
             key = uri.parse(text)
         except KeyReferenceError as error:
-            raise KeyReferenceError(f"protected_keys (keyops_keys in the roles): {error}") from error
+            raise KeyReferenceError(
+                f"protected_keys (keyops_keys in the roles): {error.cause}", error.remedy
+            ) from error
         wanted = (key.token, key.serial, key.manufacturer, key.model)
         actual = (facts.label, facts.serial, facts.manufacturer, facts.model)
         if all(part in (None, value) for part, value in zip(wanted, actual)):

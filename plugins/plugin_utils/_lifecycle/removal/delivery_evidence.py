@@ -16,7 +16,8 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.messages import Message
+from ....module_utils._base.remedies import offer
 from ....module_utils._lifecycle.key_access.removal_evidence import VerifiedExport
 from ....module_utils._protocol.key_export import Row
 from ..._ansible.managed_host import ManagedHost
@@ -89,14 +90,17 @@ def _list_key_ids(export: Row) -> list[str]:
     return [str(key["key_id"]) for key in export["keys"] if key["algorithm"]]
 
 
-def _explain_no_copy(location: str, key_id: str, export: Row) -> str:
+def _explain_no_copy(location: str, key_id: str, export: Row) -> Message:
     if export["_recipients"] is None:
         cause = "it is missing, has changed, or was encrypted to another recipient"
         remedy = "Add an export with another dest for this key"
     else:
         cause = "it can be opened only with a key that this delivery would remove"
         remedy = "Set password_to and encrypt_to to a key that the owner already has"
-    return (
-        f"{location}: the key {key_id[:16]}... is kept, because {export['dest']} is no copy of it: {cause}. "
-        f"{offer(remedy, 'correct')}, and run deliver again"
+    return Message(
+        "key-without-delivered-copy",
+        f"{location}: the key {key_id[:16]}... is kept, because {export['dest']} is no copy of it: {cause}",
+        offer(remedy, "correct") + ", and run deliver again",
+        location,
+        key_id,
     )

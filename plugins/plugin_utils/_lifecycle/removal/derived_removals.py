@@ -14,6 +14,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 
+from ....module_utils._base.messages import Message
 from ....module_utils._lifecycle.key_access import removal_evidence, removal_reasons
 from ....module_utils._lifecycle.key_access.removal_evidence import Ban, RemovalEvidence, ReportedTheft
 from ....module_utils._lifecycle.key_access.removal_reasons import Reason
@@ -33,7 +34,7 @@ class DerivedRemoval:
 
     key_id: str
     evidence: tuple[RemovalEvidence, ...]
-    warning: str | None = None
+    warning: Message | None = None
     must_stay: bool = False
 
     @property
@@ -60,6 +61,9 @@ def encode(removals: Mapping[str, DerivedRemoval]) -> dict[str, CheckedKey]:
     for location, removal in removals.items():
         evidence = removal_evidence.encode(removal.evidence)
         checked[location] = CheckedKey(
-            key_id=removal.key_id, evidence=evidence, warning=removal.warning, must_stay=removal.must_stay
+            key_id=removal.key_id,
+            evidence=evidence,
+            warning=removal.warning.dump() if removal.warning else None,
+            must_stay=removal.must_stay,
         )
     return checked

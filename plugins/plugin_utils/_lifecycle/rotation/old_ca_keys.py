@@ -61,10 +61,10 @@ def find_switch_refusal(
     if removal_reasons.would_suffice(expected, is_ca=is_ca, only_signs=True):
         return None
     if key_id in banned:
-        return RotationRefused(removal_reasons.explain_banned_switch(row["key"], key_id))
+        return removal_reasons.explain_banned_switch(row["key"], key_id)
     if item["destroy_unarchived"]:
         return RotationRefused(_explain_revoked_switch(row["key"], key_id))
-    return RotationRefused(removal_reasons.explain_second_label(row["key"]))
+    return removal_reasons.explain_second_label(row["key"])
 
 
 def _explain_revoked_switch(location: str, key_id: str) -> str:

@@ -96,8 +96,8 @@ def list_warnings(row: InspectionRow, records: KeyRecords, stolen: Container[str
 
 def _explain_kept_ca(old: PredecessorRow, records: KeyRecords) -> str:
     if old["key_id"] in records.ban_times:
-        return removal_reasons.explain_banned_ca(old["key"], old["key_id"])
-    return removal_reasons.explain_kept(old["key"], old["key_id"], is_ca=True)
+        return removal_reasons.explain_banned_ca(old["key"], old["key_id"]).format()
+    return removal_reasons.explain_kept(old["key"], old["key_id"], is_ca=True).format()
 
 
 def find_successors(row: InspectionRow) -> list[ProvenSuccessor]:

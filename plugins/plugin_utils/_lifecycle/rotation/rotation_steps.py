@@ -215,7 +215,7 @@ def _wait_for_removal(state: RotationState, key: PlannedKey) -> None:
         progress.is_stopped = True
         return
     kept = removal_reasons.explain_kept(key.row["next"], str(key.row["next_key_id"]), is_ca=False)
-    remedy = offer(kept, "remove_file", path=key.row["next"])
+    remedy = offer(kept.format(), "remove_file", path=key.row["next"])
     state.progress.fail(
         key.key, RotationRefused(f"It is not replaced, although {key.plan.describe_reasons()}. {remedy}")
     )

@@ -37,4 +37,35 @@ ENTRIES: tuple[Entry, ...] = (
         "Remove the option. For a CA's key, you can allow it in the policy instead",
         is_acceptable=False,
     ),
+    Entry("kept-differing-key", Kind.ADVICE, "An existing key differs from its item, and `regenerate` keeps it"),
+    Entry(
+        "kept-ca-key",
+        Kind.ADVICE,
+        "A CA's old key is kept",
+        "Once no certificate depends on it, give it an item with `state: absent`",
+    ),
+    Entry(
+        "kept-banned-ca-key",
+        Kind.ADVICE,
+        "A CA's banned key is kept, because only a run that names it destroys it",
+        "Run `compromise` for that key",
+    ),
+    Entry(
+        "key-not-proven-dispensable",
+        Kind.ADVICE,
+        "A key is kept, because nothing proves that it is dispensable",
+        "If it is, give it an item with `state: absent`",
+    ),
+    Entry(
+        "kept-unchecked-key",
+        Kind.ADVICE,
+        "A key is not removed, because it is not the one that the run has checked",
+        "Find out what has put it there, and run again",
+    ),
+    Entry(
+        "key-without-delivered-copy",
+        Kind.ADVICE,
+        "A delivered key is kept on the station, because its export is no usable copy of it",
+        "Add an export that its owner can open",
+    ),
 )

@@ -6,6 +6,126 @@
 
 from __future__ import annotations
 
-from .entry import Entry
+from .entry import Entry, Kind
 
-ENTRIES: tuple[Entry, ...] = ()
+ENTRIES: tuple[Entry, ...] = (
+    Entry(
+        "world-readable-key",
+        Kind.ADVICE,
+        "Every user can read a key file, so a rotation refuses it",
+        "Set `mode` in the item",
+    ),
+    Entry(
+        "wide-key-file-mode",
+        Kind.ADVICE,
+        "A key file's mode is wider than 0660, although other users cannot read it",
+        "Set `mode` in the item",
+    ),
+    Entry(
+        "hard-linked-key-file",
+        Kind.ADVICE,
+        "A key file has other hard links, so a rotation refuses it",
+        "Remove the links, or replace them with symbolic links",
+    ),
+    Entry(
+        "pem-named-like-keystore",
+        Kind.ADVICE,
+        "A new key file is named like a keystore, but is PEM",
+        "For a PKCS#12 keystore, end the name in .p12 or .jks, give the same path as certificate, and remove this file",
+    ),
+    Entry("lost-openssh-format", Kind.ADVICE, "A key in OpenSSH's format is replaced by one in PKCS#8"),
+    Entry("lost-traditional-format", Kind.ADVICE, "A key file changes from a traditional format to PKCS#8"),
+    Entry("unreadable-old-key", Kind.ADVICE, "An old key's file cannot be read, so it is neither archived nor removed"),
+    Entry(
+        "unchanged-old-passphrase",
+        Kind.ADVICE,
+        "An old key's file cannot be decrypted, so its passphrase is not changed",
+    ),
+    Entry("file-named-like-old-key", Kind.ADVICE, "A file has the name of an old key, but does not contain that key"),
+    Entry("unarchived-age-identity", Kind.ADVICE, "An age identity file has a line that cannot be archived"),
+    Entry(
+        "unannounced-age-recipient",
+        Kind.ADVICE,
+        "No recipient is announced for an age identity file, whose identity in use is unsupported",
+    ),
+    Entry("commented-age-identity", Kind.ADVICE, "An age identity is commented out", "Remove the `#`"),
+    Entry(
+        "malformed-age-file",
+        Kind.ADVICE,
+        "An age identity file has spaces or a byte order mark, which age refuses",
+        "Remove them",
+    ),
+    Entry(
+        "recovered-identity-not-in-use",
+        Kind.ADVICE,
+        "A recovered age identity is stored after the unsupported one in use",
+        "To use it, move its line to the top",
+    ),
+    Entry(
+        "outdated-certificate-on-token",
+        Kind.ADVICE,
+        "A token has refused the renewed certificate of its key",
+        "Replace the certificate with the token's own tools",
+    ),
+    Entry(
+        "certificate-omitted-from-token",
+        Kind.ADVICE,
+        "A token cannot hold all certificates of a delivered key",
+        "Give them to the owner separately",
+    ),
+    Entry("leftover-token-entry", Kind.ADVICE, "A token has a harmless leftover entry that cannot be removed"),
+    Entry(
+        "partly-written-key", Kind.ADVICE, "An interrupted run has left a part of a key on a token, which is removed"
+    ),
+    Entry(
+        "key-cannot-unwrap",
+        Kind.ADVICE,
+        "An archived key on a token cannot unwrap, although its item has `unwrap`",
+        "Rotate it; or remove it and recover it again with this option",
+    ),
+    Entry(
+        "token-key-without-pss",
+        Kind.ADVICE,
+        "A new RSA key on a token cannot sign with RSA-PSS, which TLS 1.3 needs",
+        "For TLS, set `algorithm: ec-p256`",
+    ),
+    Entry(
+        "unsigned-token-csr",
+        Kind.ADVICE,
+        "A key on a token cannot sign, so its CSR is unsigned",
+        "If the CA refuses that, supply a signed CSR or rotate the key",
+    ),
+    Entry(
+        "sealed-key-not-stored",
+        Kind.ADVICE,
+        "A recovered key is sealed to the current groups, and the vault lacks that revision",
+        "Run `archive`",
+    ),
+    Entry("ignored-extractable", Kind.ADVICE, "An item's `extractable` has no effect on its key", "Remove the option"),
+    Entry(
+        "unextractable-ca-key",
+        Kind.ADVICE,
+        "A CA's key is not extractable as its item asks, so the vendor's backup may omit it",
+        "Rotate the key, or remove the option",
+    ),
+    Entry(
+        "ca-key-without-backup",
+        Kind.ADVICE,
+        "No backup of its device can include a CA's new key",
+        "Set `extractable: true`, allow that in the policy, and replace the key",
+    ),
+    Entry(
+        "skipped-token-rehearsal", Kind.ADVICE, "Check mode skips the rehearsal on a token, because it generates keys"
+    ),
+    Entry(
+        "foreign-rehearsal-keys",
+        Kind.ADVICE,
+        "A token has test keys that may come from another host's rehearsal",
+        "Rehearse on that host again, or delete them with the token's own tool",
+    ),
+    Entry(
+        "recovered-without-certificate",
+        Kind.ADVICE,
+        "A recovered key file lacks its certificate, because the archive has none",
+    ),
+)

@@ -293,9 +293,9 @@ def _is_enabled(value: object) -> bool:
 def _find_obstacle(key: ObservedKey) -> str | None:
     """Return why the host would refuse to switch this key file, as far as its mode and links show."""
     if key.mode is not None and key.mode & stat.S_IROTH and not key.declared.options.get("mode"):
-        return f"{key.path}: {key_file_warnings.explain_public_mode(key.mode)}"
+        return key_file_warnings.explain_public_mode(key.path, key.mode).format()
     if key.has_hard_links:
-        return f"{key.path}: {key_file_warnings.explain_hard_links()}"
+        return key_file_warnings.explain_hard_links(key.path).format()
     return None
 
 

@@ -20,6 +20,7 @@ from dataclasses import dataclass, field
 from ...._base import fips
 from ...._base.errors import AlgorithmUnavailable, FormatError, KeyUnreadable
 from ...._base.model import KeyFacts, PrivateKey
+from ...._base.remedies import offer
 from .. import der, pkcs8
 
 PLUGIN = "a plugin identity, which is not supported"
@@ -58,9 +59,13 @@ def is_encrypted(data: bytes) -> bool:
 def read_lines(data: bytes) -> list[Line]:
     """Parse an identity file; raise KeyUnreadable if it is encrypted or in UTF-16, or FIPS mode refuses it."""
     if is_encrypted(data):
-        raise KeyUnreadable("an encrypted identity file is not supported; decrypt it with age --decrypt")
+        raise KeyUnreadable(
+            "an encrypted identity file is not supported", offer("decrypt it with age --decrypt", "correct")
+        )
     if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
-        raise KeyUnreadable("the file is in UTF-16, which age cannot read; convert it with iconv -f UTF-16 -t UTF-8")
+        raise KeyUnreadable(
+            "the file is in UTF-16, which age cannot read", offer("convert it with iconv -f UTF-16 -t UTF-8", "correct")
+        )
     return [_read_line(number, text) for number, text in enumerate(_split_lines(data), 1)]
 
 
