@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from typing import TypedDict
 
+from .._base.remedies import RemedyRow
 from .common import RecoveryGroupOptions
 
 
@@ -52,4 +53,4 @@ class Result(TypedDict):
     rejected: list[str]
     left: list[str]
     summary: list[str]
-    warnings: list[str]
+    remedies: list[RemedyRow]

@@ -135,7 +135,7 @@ class ControllerTask(Generic[OptionsT_co, VaultT_co]):
     @property
     def log(self: ControllerTask[object, Vault | None]) -> TaskLog:
         """The object with which this task appends events to the vault's event log."""
-        return TaskLog(self.vault, self.actor, self.host, self.log_signing_key, self.check_mode, self.warn)
+        return TaskLog(self.vault, self.actor, self.host, self.log_signing_key, self.check_mode)
 
     def describe_host(
         self: ControllerTask[object, Vault | None], connection: HostConnection | None = None

@@ -671,7 +671,7 @@ class LifecycleAction(ModuleRunner):
         warnings = list(self._policy_warnings)
         warnings += self._option_warnings
         for vault in self._vaults:
-            warnings += vault.warnings()
+            messages.report(*vault.list_messages())
         if warnings:
             result["warnings"] = [*warnings, *(result.get("warnings") or [])]
         return remedy_rows.attach(result)

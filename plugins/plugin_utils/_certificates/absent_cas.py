@@ -106,9 +106,10 @@ def keep_copy(vault: Vault | None, host: str, params: CaOptions, reported: objec
     if reported is None:
         return []
     try:
-        return ca_copies.record(vault, parse_copy(host, params, reported))
+        ca_copies.record(vault, parse_copy(host, params, reported))
     except FormatError as error:
         return [f"the vault's copy of the CA {params['certificate']} was not updated: {error}"]
+    return []
 
 
 def _name_host(host: str) -> str:

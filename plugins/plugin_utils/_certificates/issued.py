@@ -285,7 +285,8 @@ def _check_policy(policy: object, path: str, usage: str, certificate: IssuedCert
         key_usage=certificate.facts.key_usage or (),
         extended_key_usage=certificate.facts.extended_key_usage or (),
     )
-    return policy_enforcement.refuse_violations((path, violation) for violation in violations)
+    advice = policy_enforcement.refuse_violations((path, violation) for violation in violations)
+    return [message.format() for message in advice]
 
 
 def _validate_key_usage(facts: CertificateFacts, allowed_bits: tuple[str, ...], usage: str) -> None:

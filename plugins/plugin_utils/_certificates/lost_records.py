@@ -42,7 +42,7 @@ def check(vault: Vault | None, reported: object, check_mode: bool) -> list[str]:
         if has_had_crl:
             run_notes.add(_TOPIC, escape_controls(started["path"]))
         if not check_mode:
-            warnings += observed_cas.record(vault, started["dates"])
+            observed_cas.record(vault, started["dates"])
     return warnings
 
 

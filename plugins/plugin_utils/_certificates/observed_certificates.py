@@ -55,14 +55,8 @@ def _read_recipients(installed: issued.IssuedCertificate) -> str:
     return " ".join(sorted(email_addresses.parse(facts.der)))
 
 
-def record_new_certificates(
-    vault: Vault | None, host: str, texts: Mapping[str, str], rows: Iterable[Row] = ()
-) -> list[str]:
-    """Record the PEM certificates that were installed for recorded keys, and the held requests in ``rows``.
-
-    Returns:
-        Warnings.
-    """
+def record_new_certificates(vault: Vault | None, host: str, texts: Mapping[str, str], rows: Iterable[Row] = ()) -> None:
+    """Record the PEM certificates that were installed for recorded keys, and the held requests in ``rows``."""
     held = {row["key"]: HeldRequest.of(row["held"]) for row in rows if row["key"] and row["held"]}
 
     def change(keys: ObservedKeys) -> None:
@@ -74,4 +68,5 @@ def record_new_certificates(
         for key in keys.keys() & held.keys():
             keys[key].held = held[key]
 
-    return observed_keys.update(vault, host, change) if texts or held else []
+    if texts or held:
+        observed_keys.update(vault, host, change)

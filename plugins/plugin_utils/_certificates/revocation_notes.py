@@ -83,5 +83,5 @@ def record_reply(vault: Vault | None, result: dict[str, Any], check_mode: bool) 
     if not check_mode:
         warnings += late_revocations.record(vault, late)
         for dates in all_dates:
-            warnings += observed_cas.record(vault, dates)
+            observed_cas.record(vault, dates)
     return warnings

@@ -14,6 +14,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from ...module_utils._base.messages import Message
 from ...module_utils._protocol.signed_certificates import CaKeyFacts
 from . import key_storage, policy_enforcement, policy_evaluation, policy_loading
 from .policy_rules import Policy, Violation
@@ -21,8 +22,8 @@ from .policy_rules import Policy, Violation
 _USAGE = "certificate_signing"
 
 
-def check_ca_key(option: object, name: str, location: str, facts: CaKeyFacts, is_first: bool) -> list[str]:
-    """Return a warning for each rule that a CA's key violates, or raise PolicyRefused.
+def check_ca_key(option: object, name: str, location: str, facts: CaKeyFacts, is_first: bool) -> list[Message]:
+    """Return a message for each rule that a CA's key violates, or raise PolicyRefused.
 
     Args:
         option: The value of the option ``policy``.
@@ -34,14 +35,17 @@ def check_ca_key(option: object, name: str, location: str, facts: CaKeyFacts, is
     violations = policy_evaluation.evaluate_algorithm(policy, _USAGE, facts["algorithm"])
     violations += key_storage.evaluate(policy, _USAGE, location, facts["file"])
 
-    located = []
-    for violation in violations:
-        if is_first and _is_binding(policy, violation):
-            remedy = f"{violation.remedy}, or set enforce: false for this rule until then"
-            located.append((name, replace(violation, remedy=remedy)))
-        else:
-            located.append((name, replace(violation, enforced=False)))
-    return policy_enforcement.refuse_violations(located)
+    policy_enforcement.refuse_violations(
+        (name, replace(violation, remedy=f"{violation.remedy}, or set enforce: false for this rule until then"))
+        for violation in violations
+        if is_first and _is_binding(policy, violation)
+    )
+    return [
+        Message("ca-key-violates-policy", *violation.explain(name), place=location)
+        if _is_binding(policy, violation)
+        else Message("ca-violates-advisory-rule", *violation.explain(name), place=location)
+        for violation in violations
+    ]
 
 
 def _is_binding(policy: Policy, violation: Violation) -> bool:

@@ -20,6 +20,7 @@ from typing import cast
 from ...module_utils._base.errors import PolicyRefused
 from ...module_utils._base.locations.capabilities import Capabilities
 from ...module_utils._base.locations.location import KeyLocation
+from ...module_utils._base.messages import Message
 from ...module_utils._custody.sealing.sealed_keys import RecoveryGroup
 from ...module_utils._pki.usage import usages
 from ...module_utils._protocol import csr, private_key
@@ -33,10 +34,11 @@ _NONSIGNING = ("key_transport", "key_agreement")
 #: Pairs of a key location and a rule that the key violates.
 LocatedViolations = list[tuple[str, Violation]]
 _PrivateKeyReply = HostReply[private_key.ProvisionReply | None, private_key.Row]
+_GROUPS = "recovery_groups"
 
 
-def refuse_violations(violations: Iterable[tuple[str, Violation]]) -> list[str]:
-    """Raise PolicyRefused if any violated rule is enforced; otherwise return a warning for each violation.
+def refuse_violations(violations: Iterable[tuple[str, Violation]]) -> list[Message]:
+    """Raise PolicyRefused if any violated rule is enforced; otherwise return a message for each violation.
 
     Args:
         violations: Pairs of a key location, or an option name, and a violation.
@@ -44,20 +46,20 @@ def refuse_violations(violations: Iterable[tuple[str, Violation]]) -> list[str]:
     Raises:
         PolicyRefused: Its message lists all violations of enforced rules.
     """
-    refusals = []
-    warnings = []
     # Without duplicates, such as those of one rule of all_usages for several usages.
-    messages = {f"{location}: {violation.message()}": violation.enforced for location, violation in violations}
-    for message, is_enforced in messages.items():
-        if is_enforced:
-            refusals.append(message)
-        else:
-            warnings.append(message)
-
+    distinct = {f"{location}: {violation.message()}": (location, violation) for location, violation in violations}
+    refusals = [text for text, (_location, violation) in distinct.items() if violation.enforced]
     if refusals:
         count = f"{len(refusals)} times: " if len(refusals) > 1 else ""
         raise PolicyRefused(f"refused by the policy, and nothing was changed: {count}{'. '.join(refusals)}")
-    return warnings
+    return [_describe_advisory(location, violation) for location, violation in distinct.values()]
+
+
+def _describe_advisory(location: str, violation: Violation) -> Message:
+    """Return the message for the violation of a rule that is not enforced."""
+    if location == _GROUPS:
+        return Message("group-violates-advisory-rule", *violation.explain(location), place=location)
+    return Message("key-violates-advisory-rule", *violation.explain(location), place=location)
 
 
 # --- private_key -------------------------------------------------------------------------------------------------
@@ -65,8 +67,8 @@ def refuse_violations(violations: Iterable[tuple[str, Violation]]) -> list[str]:
 
 def check_private_key(
     option: object, items: Sequence[private_key.KeyItem], predicted: _PrivateKeyReply | None = None
-) -> list[str]:
-    """Check the keys of a key generation task against the security policy; return warnings or raise PolicyRefused.
+) -> list[Message]:
+    """Check the keys of a key generation task against the security policy; return messages or raise PolicyRefused.
 
     If the policy requires a key on a token to be archived, this also sets the option ``archive: required`` in its item.
 
@@ -86,9 +88,9 @@ def check_private_key(
     if predicted:
         violations += _evaluate_prediction(policy, items, predicted)
 
-    warnings = refuse_violations(violations)
+    advice = refuse_violations(violations)
     _require_archivable_token_keys(policy, items)
-    return warnings
+    return advice
 
 
 def needs_prediction(option: object, items: Sequence[private_key.KeyItem]) -> bool:
@@ -97,22 +99,25 @@ def needs_prediction(option: object, items: Sequence[private_key.KeyItem]) -> bo
     return any(_depends_on_host(policy, item) for item in items)
 
 
-def warn_about_existing_modes(
+def check_existing_modes(
     option: object, items: Sequence[private_key.KeyItem], reply: _PrivateKeyReply
-) -> list[str]:
-    """Return warnings for existing key files whose mode violates the policy, and which the task leaves unchanged.
+) -> list[Message]:
+    """Return messages for existing key files whose mode violates the policy, and which the task leaves unchanged.
 
     Only the host knows these modes. Nothing about the files has changed, so they do not block the other keys.
     """
     policy = policy_loading.load_policy(option)
-    violations: LocatedViolations = []
+    found = []
     for item, row in zip(items, reply.results):
         if row["state"] != "present" or not row["key_id"] or item["mode"] is not None:
             continue
         for violation in policy_evaluation.evaluate_file(policy, row["usage"], mode=_parse_mode(row["mode"])):
-            advisory = replace(violation, enforced=False, remedy="name the mode in the task")
-            violations.append((row["key"], advisory))
-    return refuse_violations(violations)
+            explained = replace(violation, remedy="name the mode in the task")
+            if violation.enforced:
+                found.append(Message("key-mode-violates-policy", *explained.explain(row["key"]), place=row["key"]))
+            else:
+                found.append(_describe_advisory(row["key"], explained))
+    return found
 
 
 def check_encryption(option: object, key: str, usage: str | None, is_encrypted: bool) -> None:
@@ -248,7 +253,7 @@ def _evaluate_predicted_key(policy: Policy, item: private_key.KeyItem, row: priv
         encrypted=row["encrypted"],
     )
     if item["mode"] is None:
-        # The task leaves the mode as it is, which ``warn_about_existing_modes`` reports.
+        # The task leaves the mode as it is, which ``check_existing_modes`` reports.
         return [violation for violation in violations if not violation.rule.endswith(".maximum_mode")]
     return violations
 
@@ -256,8 +261,8 @@ def _evaluate_predicted_key(policy: Policy, item: private_key.KeyItem, row: priv
 # --- csr ---------------------------------------------------------------------------------------------------------
 
 
-def check_csrs(option: object, items: Sequence[csr.KeyItem], facts: Sequence[csr.KeyItem | csr.Row]) -> list[str]:
-    """Check the CSRs of a task against the policy, and return warnings or raise PolicyRefused.
+def check_csrs(option: object, items: Sequence[csr.KeyItem], facts: Sequence[csr.KeyItem | csr.Row]) -> list[Message]:
+    """Check the CSRs of a task against the policy, and return messages or raise PolicyRefused.
 
     Args:
         option: The value of the option ``policy``.
@@ -281,7 +286,7 @@ def find_csr_refusals(
         try:
             refuse_violations((item["key"], violation) for violation in _evaluate_csr(policy, item, item_facts))
         except PolicyRefused as error:
-            refusals[item["key"]] = {"class": type(error).__name__, "message": str(error)}
+            refusals[item["key"]] = error.build_row()
     return refusals
 
 
@@ -326,8 +331,8 @@ def check_recovery_groups(
     key_usages: Iterable[str | None],
     groups: Iterable[RecoveryGroup],
     without_layer: Sequence[str] = (),
-) -> list[str]:
-    """Check the recovery groups against the policy for each key usage, and return warnings or raise PolicyRefused.
+) -> list[Message]:
+    """Check the recovery groups against the policy for each key usage, and return messages or raise PolicyRefused.
 
     Args:
         option: The value of the option ``policy``.
@@ -351,7 +356,7 @@ def check_recovery_groups(
             policy, usage, classical_agent_counts, without_layer
         )
         violations += policy_evaluation.evaluate_layer_algorithm(policy, usage, recovery_groups)
-    return refuse_violations(("recovery_groups", violation) for violation in violations)
+    return refuse_violations((_GROUPS, violation) for violation in violations)
 
 
 def build_archive_check(option: object) -> Callable[[str | None], ErrorRow | None]:
@@ -367,7 +372,7 @@ def build_archive_check(option: object) -> Callable[[str | None], ErrorRow | Non
             return None
         for violation in policy_evaluation.evaluate_archive(policy, usage, archived=True):
             if violation.enforced:
-                return {"class": "PolicyRefused", "message": violation.message()}
+                return PolicyRefused(violation.message()).build_row()
         return None
 
     return find_refusal

@@ -13,7 +13,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 
 from ...module_utils._base.errors import PolicyError
-from ...module_utils._base.remedy_rows import offer
+from ...module_utils._base.remedies import offer
 
 MAX_VALUES = 10_000
 MAX_CHARACTERS = 1_000_000
@@ -50,4 +50,4 @@ def _walk(value: object, depth: int) -> Iterator[tuple[object, int]]:
 def _build_error(option: str, limit: str) -> PolicyError:
     """Return the error for a document that exceeds a limit."""
     remedy = offer("shorten the policy, or remove aliases that repeat or contain each other", "correct")
-    return PolicyError(f"{option}: it has more than {limit}, counting each use of a YAML alias (*name); {remedy}")
+    return PolicyError(f"{option}: it has more than {limit}, counting each use of a YAML alias (*name)", remedy)

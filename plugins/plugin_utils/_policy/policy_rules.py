@@ -20,6 +20,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
+from ...module_utils._base.remedies import Remedy
+
 
 @dataclass(frozen=True)
 class Rule:
@@ -106,6 +108,10 @@ class Violation:
     def message(self) -> str:
         """Return the problem, the violated rule and the remedy in one line."""
         return f"{self.describe()}; {self.remedy}"
+
+    def explain(self, subject: str) -> tuple[str, Remedy]:
+        """Return the cause and the remedy of a message about the key, CA or option that violates the rule."""
+        return f"{subject}: {self.describe()}", Remedy(self.remedy)
 
     def describe(self) -> str:
         """Return the problem and the violated rule."""

@@ -11,13 +11,15 @@ rules on storage apply. An old key keeps its algorithm, and the callers leave ou
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 
 from ...module_utils._base.errors import PolicyError
+from ...module_utils._base.messages import Message
+from ...module_utils._base.remedies import Remedy
 from ...module_utils._protocol.key_storage import KeyFileFacts
 from . import key_storage, policy_evaluation, policy_loading
 
-_REMEDY = "the recovery goes on. Afterwards, correct the file or replace the key with one that complies"
+_REMEDY = Remedy("the recovery goes on. Afterwards, correct the file or replace the key with one that complies")
 
 
 @dataclass(frozen=True)
@@ -40,7 +42,7 @@ class Outcome:
         rules: The same, with only the path of each rule.
     """
 
-    warnings: list[str]
+    messages: list[Message]
     violations: Mapping[str, list[str]] = field(default_factory=dict)
     rules: Mapping[str, list[str]] = field(default_factory=dict)
 
@@ -50,9 +52,10 @@ def check_destinations(option: object, destinations: Iterable[Destination]) -> O
     try:
         policy = policy_loading.load_policy(option)
     except PolicyError as error:
-        return Outcome([f"the recovery is not compared with the policy, which is invalid: {error}"])
+        cause = f"the recovery is not compared with the policy, which is invalid: {error.cause}"
+        return Outcome([Message("recovery-policy-invalid", cause, error.remedy)])
 
-    warnings = []
+    found = []
     violations: dict[str, list[str]] = {}
     rules: dict[str, list[str]] = {}
     for destination in destinations:
@@ -61,7 +64,8 @@ def check_destinations(option: object, destinations: Iterable[Destination]) -> O
         if destination.through_memory:
             violated += policy_evaluation.evaluate_through_memory(policy, destination.usage)
         for violation in violated:
-            warnings.append(f"{name} is recovered against the policy: {replace(violation, remedy=_REMEDY).message()}")
+            cause = f"{name} is recovered against the policy: {violation.describe()}"
+            found.append(Message("recovery-violates-policy", cause, _REMEDY, destination.location, destination.key_id))
             violations.setdefault(destination.key_id, []).append(violation.describe())
             rules.setdefault(destination.key_id, []).append(violation.rule)
-    return Outcome(warnings, violations, rules)
+    return Outcome(found, violations, rules)

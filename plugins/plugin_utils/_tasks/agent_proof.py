@@ -33,11 +33,10 @@ _KEY_LOSS_ERRORS = ("KeyNotFound", "KeyUnreadable", "HalvesDiffer", "FileMissing
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Have a recovery agent decrypt a sample of their shares, and store the signed result in the vault."""
-    # Read first, so that an error here cannot fail work that is already done.
-    warnings = task.vault.credential_warnings()
+    # Check first, so that an error here cannot fail work that is already done.
+    task.vault.report_expiring_credential()
     with task.log.refusals_recorded("prove", []):
-        result = _prove(task)
-        return add_warnings(result, warnings)
+        return _prove(task)
 
 
 def _prove(task: ControllerTask[protocol.Options]) -> TaskResult:

@@ -129,7 +129,9 @@ def _find_keys(
     """
     owner = key_lookup.resolve_owner(task.vault, survey, text)
     try:
-        return key_lookup.find_keys(survey, text, owner), [owner.problem] if owner.problem else list(owner.warnings)
+        return key_lookup.find_keys(survey, text, owner), [
+            message.format() for message in ([owner.ambiguity] if owner.ambiguity else owner.advice)
+        ]
     except ObjectNotFound as error:
         owner.require_unambiguous("find")
         key_ids = short_ids.find_key_ids(task.vault, text)

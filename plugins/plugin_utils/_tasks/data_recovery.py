@@ -17,6 +17,7 @@ from __future__ import annotations
 
 from typing import TypeGuard, cast
 
+from ...module_utils._base import messages
 from ...module_utils._base.errors import DataError, FormatError, OptionError, StateError
 from ...module_utils._base.formats import canonical, paths
 from ...module_utils._base.formats.canonical import check_digest
@@ -130,8 +131,8 @@ def _decrypt_with_recovery_request(task: ControllerTask[protocol.Options], reque
         task.call(CLOSE, None)
         warnings += key_recovery.withdraw_letters(task, request_id)
 
-    head_warnings = known_heads.list_warnings(task.vault)
-    return add_warnings(reply.raw, [*warnings, *contents.problems, *unreadable_files, *head_warnings])
+    messages.report(*known_heads.list_doubts(task.vault))
+    return add_warnings(reply.raw, [*warnings, *contents.problems, *unreadable_files])
 
 
 def _compare_with_log(vault: Vault, request_id: str, outcome: protocol.DecryptReply) -> list[str]:

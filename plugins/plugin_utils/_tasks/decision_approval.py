@@ -23,7 +23,6 @@ from ...module_utils._protocol import decision_approval as protocol
 from ...module_utils._protocol.agent_keys import SharesRequest
 from ...module_utils._protocol.common import TaskResult
 from .._ansible.controller_task import ControllerTask
-from .._ansible.host_reply import add_warnings
 from .._custody.approvals import vault_contents
 from .._custody.membership.recorded_members import require_agent
 from .._state.ledger import current_revisions, decisions, destroyed_archives, records
@@ -33,11 +32,11 @@ from .._state.vault.contract import Vault
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Approve, as one recovery agent, a decision to destroy archived keys or old shares, or to release a legal hold."""
-    # Read first, so that an error here cannot fail a completed approval.
-    vault_warnings = task.vault.credential_warnings()
+    # Check first, so that an error here cannot fail a completed approval.
+    task.vault.report_expiring_credential()
     decision_id = check_id(task.params["decision_id"], "decision_id")
     with task.log.refusals_recorded("decide", []):
-        return add_warnings(_approve(task, decision_id), vault_warnings)
+        return _approve(task, decision_id)
 
 
 class DecisionSummary:

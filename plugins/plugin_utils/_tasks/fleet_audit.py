@@ -498,10 +498,10 @@ def _find_rollback(task: _Task, acknowledged: Set[str]) -> list[Finding]:
     if not lost or lost & acknowledged:
         return []
 
-    message = known_heads.explain_rollback(task.required_vault)
-    if not message:
+    rollback = known_heads.find_rollback(task.required_vault)
+    if not rollback:
         return []
-    return [Finding(LOG_WENT_BACK, location=paths.EVENTS, detail=message, subject=min(lost))]
+    return [Finding(LOG_WENT_BACK, location=paths.EVENTS, detail=str(rollback), subject=min(lost))]
 
 
 def _read_mapping(value: object, option: str) -> Mapping[str, Any]:

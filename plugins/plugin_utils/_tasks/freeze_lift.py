@@ -29,9 +29,9 @@ _UnfreezeApprovals = Mapping[str, Sequence[bytes]]
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Approve, as one recovery agent, lifting the block (freeze) on the recovery of an archived key."""
-    # Read first, so that an error here cannot fail a completed approval.
-    vault_warnings = task.vault.credential_warnings()
-    return add_warnings(_approve_unfreezing(task), vault_warnings)
+    # Check first, so that an error here cannot fail a completed approval.
+    task.vault.report_expiring_credential()
+    return _approve_unfreezing(task)
 
 
 def _approve_unfreezing(task: ControllerTask[protocol.Options]) -> TaskResult:

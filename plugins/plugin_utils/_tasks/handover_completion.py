@@ -14,6 +14,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from itertools import chain
 
+from ...module_utils._base import messages
 from ...module_utils._base.errors import OptionError
 from ...module_utils._base.formats.record import Record
 from ...module_utils._custody.sealing.groups import parse_groups
@@ -21,7 +22,6 @@ from ...module_utils._custody.sealing.post_quantum_layer import KemRecipient
 from ...module_utils._protocol import handover_completion as protocol
 from ...module_utils._protocol.common import TaskResult
 from .._ansible.controller_task import ControllerTask
-from .._ansible.host_reply import add_warnings
 from .._custody.archive import key_summary
 from .._custody.membership import handovers, new_revisions
 from .._custody.membership.agent_change import build_agent_change, read_takeover
@@ -54,7 +54,8 @@ def _replace_agents(task: ControllerTask[protocol.Options], name: str) -> TaskRe
     """
     options = task.params["recovery_groups"] or []
     groups = parse_groups(options, task.params["minimum_threshold"], None)
-    kem_recipients, warnings = stored_shares.read_recipients(options, groups, None)
+    kem_recipients, missing_layers = stored_shares.read_recipients(options, groups, None)
+    messages.report(*missing_layers)
     successors = {}
     for group in groups:
         for agent in group.agents:
@@ -85,7 +86,7 @@ def _replace_agents(task: ControllerTask[protocol.Options], name: str) -> TaskRe
         change = build_agent_change(name, takeovers, valid, in_use)
         results += _apply_change(task, valid, in_use, change, kem_recipients)
 
-    return add_warnings(_build_result(task, results), warnings)
+    return _build_result(task, results)
 
 
 def _replace_group(task: ControllerTask[protocol.Options]) -> TaskResult:
@@ -96,7 +97,8 @@ def _replace_group(task: ControllerTask[protocol.Options]) -> TaskResult:
     name = task.params["group"] or ""
     options = task.params["recovery_groups"] or []
     groups = parse_groups(options, task.params["minimum_threshold"], None)
-    kem_recipients, warnings = stored_shares.read_recipients(options, groups, None)
+    kem_recipients, missing_layers = stored_shares.read_recipients(options, groups, None)
+    messages.report(*missing_layers)
     desired = next(group for group in groups if group.name == name)
 
     resharing = Resharing(task.vault, desired)
@@ -111,7 +113,7 @@ def _replace_group(task: ControllerTask[protocol.Options]) -> TaskResult:
         resharing.add_signers(chain.from_iterable(valid.values()))
         results += _apply_change(task, valid, in_use, change, kem_recipients)
 
-    return add_warnings(_build_result(task, results), warnings)
+    return _build_result(task, results)
 
 
 def _apply_change(

@@ -59,5 +59,6 @@ def _record(task: _Task, rows: Collection[RevocationRow], serials: Collection[st
     if not digests:
         return []
     certificates = read_certificates(task.params["certificates"])
-    warnings = reported_revocations.record_answer(task.vault, rows, certificates, serials)
-    return warnings + ca_notes.record_reported(task.vault, certificates, digests, task.params["reason"])
+    reported_revocations.record_answer(task.vault, rows, certificates, serials)
+    ca_notes.record_reported(task.vault, certificates, digests, task.params["reason"])
+    return []

@@ -9,9 +9,11 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from itertools import islice
 
+from ...module_utils._base import messages
 from ...module_utils._base.errors import OptionError
 from ...module_utils._base.formats import paths
 from ...module_utils._base.formats.record import Record, RecordedGroup, check_id
+from ...module_utils._base.messages import Message
 from ...module_utils._custody.release import archived_certificates, revisions
 from ...module_utils._pki.statements.request_statement import RecoveryRequest
 from ...module_utils._protocol import key_archive_info as protocol
@@ -49,13 +51,13 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
     listing = records.list_objects(task.vault, after) if key_ids is None else _list_record_paths(task.vault, key_ids)
     rows = _iterate_archive_facts(task.vault, listing)
-    warnings: list[str] = []
     if owner is not None:
         resolved = key_history.resolve_owner(task.vault, owner)
         owner = resolved.name
-        warnings += resolved.warnings
+        messages.report(*resolved.advice)
         for former_owner in sorted(resolved.former_owners):
-            warnings.append(f"the history of {owner!r} also has the keys of the former owner {former_owner!r}")
+            cause = f"the history of {owner!r} also has the keys of the former owner {former_owner!r}"
+            messages.report(Message("history-has-former-owner", cause, place=owner))
         rows = (row for row in rows if owner in _list_owners(row))
 
     results: list[protocol.Row] = []
@@ -64,7 +66,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     is_complete = True
     if limit is not None:
         is_complete = next(rows, None) is None
-    return {"changed": False, "results": results, "complete": is_complete, "key_owner": owner, "warnings": warnings}
+    return {"changed": False, "results": results, "complete": is_complete, "key_owner": owner}
 
 
 def _list_owners(row: protocol.ArchiveFacts) -> set[str | None]:

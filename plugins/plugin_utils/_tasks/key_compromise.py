@@ -309,7 +309,9 @@ def _run_departure(
         "revocation_reason": "cessationOfOperation",
         "_just_revoked": sorted(outcome.revoked.newly_revoked),
         **_report_obligations(task, still_open, crl_files),
-        "lines": _finish_report(task, outcome.sections, [*left, *manual_steps, *resolved.warnings]),
+        "lines": _finish_report(
+            task, outcome.sections, [*left, *manual_steps, *(message.format() for message in resolved.advice)]
+        ),
     }
 
 

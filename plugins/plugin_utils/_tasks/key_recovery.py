@@ -19,6 +19,7 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import TypeVar
 
+from ...module_utils._base import messages
 from ...module_utils._base.errors import KeyopsError, OptionError, QuorumNotReached
 from ...module_utils._base.formats import canonical, key_file_formats
 from ...module_utils._base.locations.location import KeyLocation
@@ -121,7 +122,8 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         warnings += _record_keys(task, keys.other_items, reply, relay.get("declared", []))  # 4
     if event_keys and task.params["letters"] and _is_complete(task, request_id, reply.results):
         warnings += withdraw_letters(task, request_id)
-    warnings += [*keys.contents.problems, *file_problems, *known_heads.list_warnings(task.vault)]
+    warnings += [*keys.contents.problems, *file_problems]
+    messages.report(*known_heads.list_doubts(task.vault))
     result = add_warnings(reply.raw, warnings)
 
     with (
@@ -227,7 +229,8 @@ def _record_keys(
 ) -> list[str]:
     """Record in the vault where the host has these keys now, and with which certificates; return warnings."""
     recovered_locations.record_moves(task.vault, task.host, _locate_present(items, reply.results), declared)
-    return observed_keys.record_recovered(task.vault, task.host, _list_installed(items, reply))
+    observed_keys.record_recovered(task.vault, task.host, _list_installed(items, reply))
+    return []
 
 
 def _list_next_steps(keys: _RequestedKeys) -> list[str]:
@@ -373,7 +376,7 @@ def _compare_with_policy(
         through_memory = key_id in reply.relay.get("imported", ())
         destinations.append(recovery_policy.Destination(key_id, revisions[-1].usage, item["key"], file, through_memory))
     outcome = recovery_policy.check_destinations(policy, destinations)
-    return outcome.warnings, outcome.rules
+    return [message.format() for message in outcome.messages], outcome.rules
 
 
 def _complete_file_facts(file: KeyFileFacts, item: protocol.KeyItem) -> KeyFileFacts:

@@ -249,7 +249,8 @@ def _record_loaded(task: _Task, rows: Collection[protocol.Row]) -> list[str]:
         for key in keys.keys() & loaded:
             keys[key].is_pending = False
 
-    return observed_keys.update(task.vault, task.host, change)
+    observed_keys.update(task.vault, task.host, change)
+    return []
 
 
 def _record_observations(
@@ -268,7 +269,8 @@ def _record_observations(
                 keys[key].set_certificate(observed_certificates.read_certificate(previous[key]["certificate"]))
                 keys[key].set_rolled_back()
 
-    return observed_keys.update(task.vault, task.host, change)
+    observed_keys.update(task.vault, task.host, change)
+    return []
 
 
 def _record_outcome(

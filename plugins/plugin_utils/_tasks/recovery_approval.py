@@ -25,9 +25,9 @@ from .._state.vault.suggestion import suggest
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Approve, as one recovery agent, a request to recover archived keys."""
-    # Read first, so that an error here cannot fail a completed approval.
-    vault_warnings = task.vault.credential_warnings()
-    return add_warnings(_approve(task), vault_warnings)
+    # Check first, so that an error here cannot fail a completed approval.
+    task.vault.report_expiring_credential()
+    return _approve(task)
 
 
 def _approve(task: ControllerTask[protocol.Options]) -> TaskResult:
@@ -57,7 +57,7 @@ def _approve(task: ControllerTask[protocol.Options]) -> TaskResult:
             signed_approval = canonical.decode_base64(approval["envelope"])
             create_approval(task.vault, request_id, key_id, approval["agent_id"], signed_approval)
 
-    alarm_warnings = alarms.list_warnings(alarms.read(task.vault, key_ids))
+    alarm_warnings = [message.format() for message in alarms.describe(alarms.read(task.vault, key_ids))]
     result = {**reply.raw, "volumes": disk_requests.describe_for_agents(contents.revisions)}
     return add_warnings(result, [*contents.problems, *alarm_warnings])
 

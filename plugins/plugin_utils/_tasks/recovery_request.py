@@ -19,6 +19,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import cast
 
+from ...module_utils._base import messages
 from ...module_utils._base.errors import FrozenRefused, KeyopsError, ObjectNotFound, OptionError, RecordMismatch
 from ...module_utils._base.formats import canonical, paths
 from ...module_utils._base.formats.owners import suggest_similar_name
@@ -122,9 +123,9 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     unlisted_warnings = _warn_of_unlisted_keys(task, items, disk_keys, reply.relay["user"])
     warnings += unlisted_warnings
     warnings += disk_requests.list_doubts(task.vault, disk_keys)
-    warnings += known_heads.list_warnings(task.vault)
+    messages.report(*known_heads.list_doubts(task.vault))
     alarm_reasons = alarms.read_with_log(task.vault, key_ids, activity.read_events)
-    warnings += alarms.list_warnings(alarm_reasons)
+    messages.report(*alarms.describe(alarm_reasons))
     warnings += describe_problems(archived.revisions[key_id] for key_id in key_ids)
     result = {**reply.raw, **_describe_request(request, selection.key_owner, disk_keys), "warnings": warnings}
     if unlisted_warnings:
@@ -313,7 +314,7 @@ def _compare_with_policy(
             through_memory = bool(item.get("through_memory"))
             destinations.append(recovery_policy.Destination(key_id, usage, location, UNKNOWN_FILE, through_memory))
     outcome = recovery_policy.check_destinations(policy, destinations)
-    return outcome.warnings, outcome.violations
+    return [message.format() for message in outcome.messages], outcome.violations
 
 
 def _check_selection(params: protocol.Options) -> None:

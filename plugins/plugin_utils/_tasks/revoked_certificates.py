@@ -75,9 +75,9 @@ def run(task: _Task, lists_revoked: bool = False) -> TaskResult:
         result["changed"] = True
     if not task.check_mode:
         warnings += absent_cas.keep_copy(task.vault, task.host, task.params, reported_copy)
-        warnings += reported_revocations.record_answer(task.vault, answered, certificates, result.get("serials", ()))
+        reported_revocations.record_answer(task.vault, answered, certificates, result.get("serials", ()))
         revoked = reported_revocations.list_digests(answered)
-        warnings += ca_notes.record_reported(task.vault, certificates, revoked, task.params["reason"])
+        ca_notes.record_reported(task.vault, certificates, revoked, task.params["reason"])
 
     for row in reply.results:
         if row["state"] == "failed":

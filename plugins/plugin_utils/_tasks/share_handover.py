@@ -20,7 +20,6 @@ from ...module_utils._protocol import share_handover as protocol
 from ...module_utils._protocol.agent_keys import SharesRequest
 from ...module_utils._protocol.common import TaskResult
 from .._ansible.controller_task import ControllerTask
-from .._ansible.host_reply import add_warnings
 from .._custody.approvals import vault_contents
 from .._custody.archive import key_summary
 from .._custody.membership import handovers
@@ -36,12 +35,11 @@ _REMEDY = (
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Transfer all secret shares of a departing recovery agent to their successor."""
-    # Read first, so that an error here cannot fail work that is already done.
-    warnings = task.vault.credential_warnings()
+    # Check first, so that an error here cannot fail work that is already done.
+    task.vault.report_expiring_credential()
     with task.log.refusals_recorded("hand_over", []):
         successor = parse_successor(task.params["successor"])
-        result = _hand_over(task, successor)
-        return add_warnings(result, warnings)
+        return _hand_over(task, successor)
 
 
 def _hand_over(task: ControllerTask[protocol.Options], successor: Successor) -> TaskResult:

@@ -37,9 +37,9 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     task.vault.require_every_read()
     options = task.params["recovery_groups"] or []
     groups = parse_groups(options, task.params["minimum_threshold"], None)
-    recipients, warnings = stored_shares.read_recipients(options, groups, None)
-    if warnings:
-        raise MissingLibrary(warnings[0])
+    recipients, missing_layers = stored_shares.read_recipients(options, groups, None)
+    if missing_layers:
+        raise MissingLibrary(missing_layers[0].cause, missing_layers[0].remedy)
     if not recipients:
         raise OptionError(
             "recovery_groups: no agent has a post_quantum_certificate; have the agents enrol again, and add their new "
@@ -66,6 +66,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         for agent in group.agents:
             names[agent.agent_id] = agent.name
     skipped = sorted(name for agent_id, name in names.items() if agent_id not in recipients)
+    warnings = []
     if skipped:
         warnings = [f"no layer for {', '.join(skipped)}: recovery_groups has no post_quantum_certificate for them"]
 

@@ -21,7 +21,6 @@ from ...module_utils._pki.statements.successors import NewGroup, Successor
 from ...module_utils._protocol import share_repair as protocol
 from ...module_utils._protocol.common import TaskResult
 from .._ansible.controller_task import ControllerTask
-from .._ansible.host_reply import add_warnings
 from .._custody.approvals import vault_contents
 from .._custody.archive import key_summary
 from .._custody.membership import handovers
@@ -40,11 +39,10 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     Most agents encrypt their secret shares to the one agent who combines them. That agent computes the shares of the
     new agents.
     """
-    # Read first, so that an error here cannot fail work that is already done.
-    warnings = task.vault.credential_warnings()
+    # Check first, so that an error here cannot fail work that is already done.
+    task.vault.report_expiring_credential()
     with task.log.refusals_recorded(_get_action_name(task), []):
-        result = _repair(task)
-        return add_warnings(result, warnings)
+        return _repair(task)
 
 
 def _get_action_name(task: ControllerTask[protocol.Options]) -> str:

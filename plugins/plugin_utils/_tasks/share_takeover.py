@@ -18,7 +18,6 @@ from ...module_utils._pki.statements.successors import NewGroup
 from ...module_utils._protocol import share_takeover as protocol
 from ...module_utils._protocol.common import TaskResult
 from .._ansible.controller_task import ControllerTask
-from .._ansible.host_reply import add_warnings
 from .._custody.approvals import vault_contents
 from .._custody.archive import key_summary
 from .._custody.membership import group_takeover, handovers, missing_steps
@@ -33,11 +32,10 @@ _HANDOVERS_PER_CALL = 4
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Verify and accept the secret shares that a recovery agent got from a departing agent or for a new group."""
-    # Read first, so that an error here cannot fail work that is already done.
-    warnings = task.vault.credential_warnings()
+    # Check first, so that an error here cannot fail work that is already done.
+    task.vault.report_expiring_credential()
     with task.log.refusals_recorded("take_over", []):
-        result = _take_over(task)
-        return add_warnings(result, warnings)
+        return _take_over(task)
 
 
 def _take_over(task: ControllerTask[protocol.Options]) -> TaskResult:

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from ...module_utils._base import messages
 from ...module_utils._base.errors import FileMissing, FormatError, OptionError, PolicyRefused
 from ...module_utils._base.formats import canonical
 from ...module_utils._protocol import signed_certificates as protocol
@@ -74,14 +75,14 @@ def _issue(task: _Task) -> TaskResult:
     renewals = set(task.params["renewals"])
     has_first = not renewals.issuperset(csrs)
     try:
-        warnings = ca_key_policy.check_ca_key(task.policy, name, task.params["key"], ca, has_first)
+        messages.report(*ca_key_policy.check_ca_key(task.policy, name, task.params["key"], ca, has_first))
     except PolicyRefused as refusal:
         if task.params["on_refusal"] == "fail":
             raise
         refused_row = IssuedRow(issued=None, issued_by=ca["certificate"], error=str(refusal))
-        warnings = ca_key_policy.check_ca_key(task.policy, name, task.params["key"], ca, is_first=False)
-        return add_warnings(_sign_renewals(task, refused_row), warnings)
-    return add_warnings(_sign(task, csrs), warnings)
+        messages.report(*ca_key_policy.check_ca_key(task.policy, name, task.params["key"], ca, is_first=False))
+        return _sign_renewals(task, refused_row)
+    return _sign(task, csrs)
 
 
 def _read_ca(task: _Task) -> protocol.CaRow:

@@ -18,8 +18,11 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
+from ...module_utils._base import messages, remedies
 from ...module_utils._base.errors import OptionError
 from ...module_utils._base.formats import paths
+from ...module_utils._base.messages import Message
+from ...module_utils._base.remedies import Remedy
 from ...module_utils._custody.sealing.groups import parse_groups
 from ...module_utils._protocol import vault_merge as protocol
 from ...module_utils._protocol.common import TaskResult
@@ -70,7 +73,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     lost_bans.require_known(task.vault, dismissals)
 
     result = protocol.Result(
-        changed=False, results=[], restored=[], not_restored=[], rejected=[], left=[], summary=[], warnings=[]
+        changed=False, results=[], restored=[], not_restored=[], rejected=[], left=[], summary=[], remedies=[]
     )
     if copy_path:
         with rename_option_in_errors("copy"):
@@ -78,7 +81,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         with copy:
             result = _merge_copy(task, copy, reasons)
             if acceptances.ROLLBACK in reasons:
-                _warn_of_incomplete_copy(task.vault, copy, result)
+                _report_incomplete_copy(task.vault, copy, result)
 
     if result["rejected"]:
         reasons = {}
@@ -92,22 +95,23 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         result["summary"] = [*result["summary"], summary_line]
 
     if acceptances.ROLLBACK not in reasons:
-        result["warnings"] += known_heads.list_warnings(task.vault)
-    return dict(result)
+        messages.report(*known_heads.list_doubts(task.vault))
+    return {name: value for name, value in result.items() if value or name != "remedies"}
 
 
-def _warn_of_incomplete_copy(vault: Vault, copy: Vault, result: protocol.Result) -> None:
+def _report_incomplete_copy(vault: Vault, copy: Vault, result: protocol.Result) -> None:
     """Report a copy that lacks a lost event too. It may be the wrong file, or only the best that is left."""
     lost = event_log.find_missing_heads(copy, known_heads.find_unaccepted_heads(vault))
     if not lost:
         return
-    warning = (
+    message = Message(
+        "incomplete-vault-copy",
         f"The copy lacks the lost event {max(head.number for head in lost)} too, so it is an older file or another "
-        "vault's, and keys, bans and holds may still be missing. If there is a newer copy, keep it, and repeat this "
-        "command with it."
+        "vault's, and keys, bans and holds may still be missing",
+        Remedy("If there is a newer copy, keep it, and repeat this command with it."),
     )
-    result["warnings"].append(warning)
-    result["summary"].append(f"INCOMPLETE: {warning}")
+    messages.report(message)
+    result["summary"].append(f"INCOMPLETE: {message.format()}")
 
 
 def _read_reasons(params: protocol.Options) -> dict[str, str]:
@@ -183,8 +187,8 @@ def _merge_copy(task: ControllerTask[protocol.Options], copy: Vault, reasons: Ma
     key_states = dict.fromkeys(_list_key_ids(plan, Merge.HOLD), "holds from the copy")
     for key_id, decision_id in decision_ids.items():
         key_states[key_id] = f"marked as destroyed by decision {decision_id}"
-    warnings = [*merge_report.list_warnings(plan, origin), *_warn_of_revived_keys(task.vault, decision_ids)]
-    order_warnings = merge_report.warn_of_orders(diverged_orders.find(both, plan.list_omitted(Reason.SUPERSEDED)))
+    omissions = [*merge_report.describe_omissions(plan, origin), *_describe_revived_keys(task.vault, decision_ids)]
+    orders = list(merge_report.describe_orders(diverged_orders.find(both, plan.list_omitted(Reason.SUPERSEDED))))
 
     if plan.restored and not task.check_mode:  # 3
         detail = _build_event_detail(copy, agents, counts_by_agent)
@@ -196,21 +200,23 @@ def _merge_copy(task: ControllerTask[protocol.Options], copy: Vault, reasons: Ma
         task.log.remember_head(new_head, binds_copies=bool(key_states))
         merge.restore(both, plan)
     alarms = archive_rules.raise_alarms(both, task.log) if both.is_trusted else []
+    messages.report(*omissions, *orders, *alarms)
 
     rows: list[protocol.Row] = []
     for agent_id, count in counts_by_agent.items():
         rows.append({"agent": agents[agent_id].name, "agent_id": agent_id, "statements": count})
     summary = key_summary.summarize(copy, key_states)
     summary += merge_report.summarize(plan, both.is_trusted, task.check_mode)
+    left, remedy = merge_report.describe_rejected(plan)
     return {
         "changed": bool(plan.restored or has_lost_bans or alarms),
         "results": sorted(rows, key=lambda row: (row["agent"], row["agent_id"])),
         "restored": merge_report.list_restored(plan),
         "not_restored": merge_report.list_omitted(plan),
         "rejected": plan.list_omitted(Reason.REJECTED),
-        "left": merge_report.list_remaining_steps(plan),
-        "summary": summary + order_warnings,
-        "warnings": warnings + order_warnings + alarms,
+        "left": left,
+        "remedies": remedies.list_steps([remedy]),
+        "summary": summary + [order.format() for order in orders],
     }
 
 
@@ -231,11 +237,12 @@ def _list_key_ids(plan: merge.Plan, rule: Merge) -> list[str]:
     return [path.split("/")[1] for path in plan.list_restored(rule)]
 
 
-def _warn_of_revived_keys(vault: Vault, decision_ids: Mapping[str, str]) -> Iterator[str]:
+def _describe_revived_keys(vault: Vault, decision_ids: Mapping[str, str]) -> Iterator[Message]:
     """Name the decisions, given by key ID, that have destroyed keys of which the vault has archives."""
     revived = [key_id for key_id, revisions in records.read_valid(vault, decision_ids).items() if revisions]
     for decision_id in sorted({decision_ids[key_id] for key_id in revived}):
-        yield f"destroyed keys are back in the vault: run the playbook decide again with the decision {decision_id}"
+        remedy = Remedy(f"run the playbook decide again with the decision {decision_id}")
+        yield Message("destruction-not-merged", "destroyed keys are back in the vault", remedy)
 
 
 def _build_event_detail(copy: Vault, agents: Mapping[str, _Agent], counts_by_agent: Mapping[str, int]) -> str:

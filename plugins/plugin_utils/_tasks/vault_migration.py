@@ -22,9 +22,11 @@ from collections import Counter
 from collections.abc import Callable, Mapping
 from dataclasses import asdict
 
+from ...module_utils._base import messages
 from ...module_utils._base.errors import EventLogError, OptionError, VaultStillUsed
 from ...module_utils._base.formats import paths
 from ...module_utils._base.formats.names import join_first
+from ...module_utils._base.messages import Message
 from ...module_utils._pki.statements import event_statement
 from ...module_utils._pki.statements.codec import Head
 from ...module_utils._pki.statements.event_statement import Event
@@ -63,9 +65,9 @@ def run(task: ControllerTask[protocol.Options, NamedVault]) -> TaskResult:
 
     counts = passes.run_pass("comparing", Copier.compare)  # 1
     missing = _count_copied(counts)
-    warnings = known_heads.list_warnings(source)
+    messages.report(*known_heads.list_doubts(source))
     if task.check_mode:
-        return {**_predict_result(source, destination, counts, missing), "warnings": warnings}
+        return _predict_result(source, destination, counts, missing)
 
     copied: Counter[str] = Counter()
     if missing:
@@ -84,15 +86,14 @@ def run(task: ControllerTask[protocol.Options, NamedVault]) -> TaskResult:
     final_counts = passes.run_pass("completing", Copier.complete)  # 5
     copied += _count_copied(final_counts)
     _check_source_unused(source, head)
-    warnings += _check_log(source, destination, head)
-    warnings += _warn_about_invalid_names(source)
+    _check_log(source, destination, head)
+    _report_invalid_names(source)
 
     # The last pass examines only new objects, so the numbers of destroyed objects come from the pass before it.
     totals = {}
     for prefix, count in final_counts.items():
         totals[prefix] = ObjectCounts(objects=count.objects, destroyed=counts[prefix].destroyed)
-    result = _build_result(totals, copied, head, changed=bool(copied))
-    return {**result, "warnings": warnings}
+    return _build_result(totals, copied, head, changed=bool(copied))
 
 
 def _predict_result(source: NamedVault, destination: NamedVault, counts: _Counts, missing: Counter[str]) -> TaskResult:
@@ -196,8 +197,8 @@ def _find_event(vault: Vault, number: int) -> Event | None:
     return next(events, None)
 
 
-def _check_log(source: Vault, destination: Vault, head: Head) -> list[str]:
-    """Verify the destination's event log, and return warnings about problems that were copied from the source.
+def _check_log(source: Vault, destination: Vault, head: Head) -> None:
+    """Verify the destination's event log, and report the problems that were copied from the source.
 
     Verification starts at the event whose number and digest are in ``head``.
 
@@ -207,10 +208,10 @@ def _check_log(source: Vault, destination: Vault, head: Head) -> list[str]:
     problems = _list_log_problems(destination, head)
     if problems and problems != _list_log_problems(source, head):
         raise EventLogError(f"destination: the log does not verify: {problems[0].text}; see lifecycle_log_info")
-    warnings = [f"the source's log has a problem, which was copied with it: {found.text}" for found in problems[:10]]
+    causes = [f"the source's log has a problem, which was copied with it: {found.text}" for found in problems[:10]]
     if len(problems) > 10:
-        warnings.append(f"the source's log has {len(problems) - 10} more problems; see lifecycle_log_info")
-    return warnings
+        causes.append(f"the source's log has {len(problems) - 10} more problems")
+    messages.report(*(Message("log-problem-migrated", cause) for cause in causes))
 
 
 def _list_log_problems(vault: Vault, head: Head) -> list[event_check.Problem]:
@@ -222,16 +223,17 @@ def _list_log_problems(vault: Vault, head: Head) -> list[event_check.Problem]:
     return [problem for problem in problems if problem.kind != "stranger"]
 
 
-def _warn_about_invalid_names(source: Vault) -> list[str]:
-    """Return a warning if the source has entries whose names are not valid object paths."""
+def _report_invalid_names(source: Vault) -> None:
+    """Report the entries of the source whose names are not valid object paths."""
     names = []
     for prefix in paths.PREFIXES:
         names += source.list_invalid_names(f"{prefix}/", 10)
     if not names:
-        return []
+        return
 
     examples = join_first([repr(name[:100]) for name in names], 10)
-    return [f"the source contains entries that are not vault objects; they were not copied: {examples}"]
+    cause = f"the source contains entries that are not vault objects; they were not copied: {examples}"
+    messages.report(Message("foreign-entries-not-migrated", cause))
 
 
 def _build_result(counts: _Counts, copied: Counter[str], head: Head, changed: bool) -> TaskResult:

@@ -121,7 +121,6 @@ def run(task: ControllerTask[protocol.Options, Server]) -> TaskResult:
         "results": rows + readme_outcome.rows,
         "diff": diff + readme_outcome.diff,
         "secret_id_seconds": secret_id_seconds,
-        "warnings": readme_outcome.warnings,
         # The role vault chooses the duties' capabilities with this.
         "_supports_scan": server.get_product().supports_scan,
     }

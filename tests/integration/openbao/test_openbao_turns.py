@@ -69,7 +69,7 @@ def _open(options):
 
 
 def _write(vault):
-    return TaskLog(vault, "ops", "web1", None, False, pytest.fail).write("test", "success")
+    return TaskLog(vault, "ops", "web1", None, False).write("test", "success")
 
 
 def _run_workers(options, count, work):
@@ -167,7 +167,7 @@ def test_a_restore_during_a_task_leaves_no_gap_and_is_noticed(cluster, options, 
 
         head = event_log.append(vault, action="test", outcome="success", actor="ops", host="web3")
         assert vault.recall_end(paths.EVENTS) == head.number
-        assert any("restored or replaced" in warning for warning in vault.warnings()) == (kept + regrown < 4)
+        assert any("restored or replaced" in message.cause for message in vault.list_messages()) == (kept + regrown < 4)
         with pytest.raises(VaultRolledBack):
             known_heads.require_current(vault, expected=() if kept else heads)
     _assert_valid_log(options, kept + regrown + 1)

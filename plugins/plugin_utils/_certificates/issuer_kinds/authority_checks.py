@@ -86,7 +86,8 @@ def check_key_policy(params: Options, is_on_controller: bool, policy: object, is
     facts = CaKeyFacts(algorithm=None, file=UNKNOWN_FILE)
     if is_on_controller:
         facts = CaKeyFacts(algorithm=ca_settings.load_ca(params).algorithm, file=key_file_facts.read(params["key"]))
-    return ca_key_policy.check_ca_key(policy, issuer_settings.describe_ca(params), params["key"], facts, is_first)
+    found = ca_key_policy.check_ca_key(policy, issuer_settings.describe_ca(params), params["key"], facts, is_first)
+    return [message.format() for message in found]
 
 
 def check_validity_limit(days: int, ca: CertificateAuthority | None, usage: str, policy: object, kind: str) -> None:

@@ -14,7 +14,7 @@ import os
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, ClassVar, TypedDict, cast
 
-from ....module_utils._base import mistaken_secrets, option_specs
+from ....module_utils._base import messages, mistaken_secrets, option_specs
 from ....module_utils._base.errors import OptionError
 from ....module_utils._protocol.acme_order import OrderItem
 from ....module_utils._protocol.common import ArgumentSpec, TaskResult
@@ -127,4 +127,4 @@ def _connect(vault_options: _ServerOptions | None, context: IssuerContext) -> It
     mistaken_secrets.check_header_secret("issuer.pki.vault.token", vault_options["token"])
     with contextlib.closing(Server(read_server_options(vault_options, os.environ))) as server:
         yield server
-        context.warnings.extend(server.warnings())
+        messages.report(*server.list_messages())

@@ -157,7 +157,7 @@ def describe_problems(revision_series: Iterable[Iterable[records.RevisionOrProbl
     for series in revision_series:
         for item in series:
             if isinstance(item, records.RecordProblem):
-                warnings.append(item.warning)
+                warnings.append(item.describe().format())
     return tuple(warnings)
 
 

@@ -410,7 +410,7 @@ def _find_vault_refusal(key_id: str, vault_facts: KeysInVault) -> ErrorRow | Non
     They do if its archive was destroyed, it is registered as a signing key, or its recovery is blocked (frozen).
     """
     if key_id in vault_facts.destroyed:
-        return {"class": errors.DestroyedRefused.__name__, "message": destroyed_archives.explain(key_id)}
+        return destroyed_archives.build_refusal(key_id).build_row()
     try:
         check_against_vault(
             key_id, key_id in vault_facts.registered, vault_facts.frozen.get(key_id), vault_facts.originals.get(key_id)

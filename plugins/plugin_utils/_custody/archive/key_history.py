@@ -17,6 +17,7 @@ from itertools import islice
 from ....module_utils._base.errors import ObjectNotFound, OptionError
 from ....module_utils._base.formats.names import join_first
 from ....module_utils._base.formats.record import Record
+from ....module_utils._base.messages import Message
 from ....module_utils._base.remedy_rows import offer
 from ..._certificates import email_addresses
 from ..._state.ledger import owner_names, owner_spellings, records
@@ -88,7 +89,7 @@ class KeyHistory:
 
     def list_request_warnings(self) -> list[str]:
         """Name the keys that may be the person's, and that a recovery request for this one owner cannot have."""
-        warnings = [*self.owner.warnings, *self._explain_former_owners()]
+        warnings = [*map(Message.format, self.owner.advice), *self._explain_former_owners()]
         if self.other_owners:
             warnings.append(f"this request is incomplete. {self.explain_other_owners(self.owner.name)}")
         for (key_owner, address), key_ids in islice(sorted(self.namesakes.items()), _MAX_NAMED_OWNERS):
@@ -105,7 +106,7 @@ class KeyHistory:
         """Name the keys that may be the person's, and that a hold or a decision does not cover."""
         key_ids = set(self.other_key_ids).union(*self.namesakes.values())
         if not key_ids:
-            return list(self.owner.warnings)
+            return [message.format() for message in self.owner.advice]
         names = self.other_owners.union(key_owner for key_owner, _address in self.namesakes)
         owners = join_first([repr(name) for name in sorted(names)], _MAX_NAMED_OWNERS)
         warning = (
@@ -113,7 +114,7 @@ class KeyHistory:
             f"archived for {owners}. If they are the same person's, repeat this with "
             f"{format_option('keyops_decision_keys', sorted(key_ids))}"
         )
-        return [*self.owner.warnings, warning]
+        return [*map(Message.format, self.owner.advice), warning]
 
     def _explain_former_owners(self) -> list[str]:
         return [

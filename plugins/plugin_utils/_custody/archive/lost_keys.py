@@ -259,7 +259,7 @@ def advise_merge(vault: Vault | None) -> str:
     if vault is None:
         return ""
     try:
-        rollback = known_heads.explain_rollback(vault)
+        rollback = known_heads.find_rollback(vault)
     except (StateError, OptionError):  # the status reports unusable evidence, which must not hide a lost key
         return ""
     if rollback is None:

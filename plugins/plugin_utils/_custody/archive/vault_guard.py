@@ -141,7 +141,8 @@ class VaultGuard:
         if are_of_task:
             _require_match(vault, heads, self._host, self._inventory)
         elif not _has_any(vault, heads) and not acceptances.is_recorded(vault):
-            self._report_other_vault(_get_location(vault), known_heads.list_warnings(vault))
+            doubts = [message.format() for message in known_heads.list_doubts(vault)]
+            self._report_other_vault(_get_location(vault), doubts)
 
     def _read_receipted(self, vault: Vault, receipts: object) -> list[Head]:
         """Return the heads of the reported receipts whose archives the vault should have, and lacks.
@@ -236,11 +237,12 @@ def _require_match(vault: Vault, heads: Sequence[Head], host: str, inventory: Se
     if _has_any(vault, heads):
         return
 
-    rollback_warnings = known_heads.list_warnings(vault)
-    if rollback_warnings:
+    doubts = known_heads.list_doubts(vault)
+    if doubts:
         raise WrongVault(
             f"vault: it has none of the events that the receipts of {escape_controls(host)} name, so nothing was "
-            f"changed: {rollback_warnings[0]}"
+            f"changed: {doubts[0].cause}",
+            doubts[0].remedy,
         )
     if not acceptances.is_recorded(vault):
         raise _explain_mismatch(host, inventory, f"the vault ({vault.address}) has none of the events that they name")
@@ -303,7 +305,7 @@ def warn_of_lost_heads(vault: Vault, heads: Sequence[tuple[object, str]]) -> lis
     if not lost:
         return []
     accepted_number = acceptances.find_accepted_number(vault)
-    if lost[-1].number <= accepted_number and not known_heads.list_warnings(vault):
+    if lost[-1].number <= accepted_number and not known_heads.list_doubts(vault):
         return []
 
     exception = " This is expected if their loss is the one that was already accepted." if accepted_number else ""

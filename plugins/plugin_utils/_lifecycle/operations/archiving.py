@@ -320,7 +320,7 @@ def _decide(job: Archiving, facts: _Facts) -> _Decided:
         in_vault = replace(in_vault, destroyed=in_vault.destroyed | being_destroyed)
         decisions = decide(rows, certificates, in_vault, spec, key_owners)
     decisions = _refuse_doubtful_groups(job, spec.groups, decisions, in_vault)
-    warnings += [problem.warning for problem in list_invalid_records(decisions, in_vault)]
+    warnings += [problem.describe().format() for problem in list_invalid_records(decisions, in_vault)]
     return _Decided(decisions, items, replace(facts, in_vault=in_vault), warnings)
 
 
@@ -710,8 +710,8 @@ def read_groups(params: RecoveryGroupOptions) -> tuple[tuple[RecoveryGroup, ...]
     groups = parse_groups(params["recovery_groups"], params["minimum_threshold"], now)
     options = params["recovery_groups"] or []
     require_quorum(options)
-    recipients, warnings = stored_shares.read_recipients(options, groups, now)
-    return groups, recipients, warnings
+    recipients, missing_layers = stored_shares.read_recipients(options, groups, now)
+    return groups, recipients, [message.format() for message in missing_layers]
 
 
 def _decode_certificates(encoded_certificates: Sequence[str]) -> tuple[bytes, ...]:
@@ -753,7 +753,8 @@ def _check_policy(
     from ..._policy import policy_enforcement
 
     options = settings["recovery_groups"] or []
-    return policy_enforcement.check_recovery_groups(host.policy, options, usages, groups, layer_warnings)
+    violations = policy_enforcement.check_recovery_groups(host.policy, options, usages, groups, layer_warnings)
+    return [message.format() for message in violations]
 
 
 def refuse_agent_keys(

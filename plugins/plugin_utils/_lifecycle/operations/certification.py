@@ -182,8 +182,8 @@ def certify(job: Certification, inspection: HostReply[None, protocol.InspectionR
     if not host.check_mode:
         has_new_refusal = any(plan.refusal and not plan.refusal_note for plan in plans)
         _record_issued_certificates(host, plans)  # first, because the vault must know all that were issued
-        warnings += _freeze_signing_keys(host, plans)
-        warnings += open_requests.record(host.vault, host.name, held_orders.list_findings(plans))
+        _freeze_signing_keys(host, plans)
+        open_requests.record(host.vault, host.name, held_orders.list_findings(plans))
         plans = revoked_issuers.refuse(host.vault, host.name, plans)
         plans = _share_certificates(host, plans)
         plans = _write_certificates(job, plans, warnings)
@@ -194,8 +194,8 @@ def certify(job: Certification, inspection: HostReply[None, protocol.InspectionR
     if host.check_mode or job.is_observed_later:
         return outcome
     new = _list_installed([plan for plan in plans if plan.new_certificate])
-    further_warnings = observed_certificates.record_new_certificates(host.vault, host.name, new, outcome.rows)
-    return replace(outcome, warnings=[*outcome.warnings, *further_warnings])
+    observed_certificates.record_new_certificates(host.vault, host.name, new, outcome.rows)
+    return outcome
 
 
 def _list_installed(plans: Sequence[CertificatePlan]) -> dict[str, str]:
@@ -422,15 +422,15 @@ def _record_issued_certificates(host: ManagedHost, plans: Sequence[CertificatePl
     ca_chains.add(host.vault, host.name, filter(None, chains))
 
 
-def _freeze_signing_keys(host: ManagedHost, plans: Sequence[CertificatePlan]) -> list[str]:
-    """Freeze the archived keys whose refused certificates allow signing, and return warnings."""
+def _freeze_signing_keys(host: ManagedHost, plans: Sequence[CertificatePlan]) -> None:
+    """Freeze the archived keys whose refused certificates allow signing."""
     refused_csrs = [plan.csr for plan in plans if plan.csr and plan.refusal]
     key_ids = {csr.content.key_id for csr in refused_csrs if csr.usage in NONSIGNING}
     if host.vault is None or not key_ids:
-        return []
+        return
     certificates = signing_certificates.find(host.vault, host.name, key_ids)
     signing_certificates.raise_alarms(host.vault, host.log, certificates)
-    return signing_certificates.list_warnings(host.vault, certificates)
+    messages.report(*signing_certificates.describe_unrevoked(host.vault, certificates))
 
 
 def _list_delivered_chain(plan: CertificatePlan) -> list[bytes]:

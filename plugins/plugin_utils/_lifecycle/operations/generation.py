@@ -30,6 +30,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, cast
 
+from ....module_utils._base import messages
 from ....module_utils._base.errors import (
     BannedRefused,
     FormatError,
@@ -236,7 +237,8 @@ def _record_changes(
     if accepted_losses:
         overwrites.give_up(host.required_vault, host.name, accepted_losses)
     removed = [row["key"] for row in rows if row["state"] == "absent"]
-    return observed_keys.forget(host.vault, host.name, removed, _list_declared(job))
+    observed_keys.forget(host.vault, host.name, removed, _list_declared(job))
+    return []
 
 
 def _list_declared(job: Generation) -> list[str]:
@@ -427,22 +429,22 @@ def _change_keys(job: Generation, expected: lost_keys.ExpectedKeys) -> tuple[_Re
     items = job.items
     needs_prediction = policy_enforcement.needs_prediction(host.policy, items)
     try:
-        warnings = policy_enforcement.check_private_key(host.policy, items)
+        violations = policy_enforcement.check_private_key(host.policy, items)
     except PolicyRefused:
         if not expected.in_task:
             raise
         needs_prediction = True  # the refused key may be lost; otherwise the next check refuses it again
     if needs_prediction:
         reply, expected = _call_host(job, expected, {"announce": True})
-        warnings = policy_enforcement.check_private_key(host.policy, items, reply)
+        violations = policy_enforcement.check_private_key(host.policy, items, reply)
         if "announced" in _get_relay(reply):
             reply, expected = _call_host(job, expected, {})
     else:
         reply, expected = _call_host(job, expected, {})
 
     reply, expected = _confirm_removals(job, reply, expected)
-    warnings = [*warnings, *policy_enforcement.warn_about_existing_modes(host.policy, items, reply)]
-    return replace(reply, raw=add_warnings(reply.raw, warnings)), expected
+    messages.report(*violations, *policy_enforcement.check_existing_modes(host.policy, items, reply))
+    return reply, expected
 
 
 def _call_host(

@@ -52,7 +52,8 @@ def request(job: Requesting, predicted: HostReply[Any, protocol.Row] | None = No
         policy_enforcement.check_csrs(host.policy, items, items)  # 1
         if predicted is None:
             predicted = hold_messages(lambda: job.call(protocol.WRITE, None, predicting=True))
-        warnings = policy_enforcement.check_csrs(host.policy, items, predicted.results)
+        advice = policy_enforcement.check_csrs(host.policy, items, predicted.results)
+        warnings = [message.format() for message in advice]
 
     only_predicts = host.check_mode and host.vault is None
     if predicted and (only_predicts or _is_prediction_final(predicted)):
@@ -72,7 +73,8 @@ def check_drafts(job: Requesting, written: HostReply[None, protocol.Row]) -> Out
         from ..._policy import policy_enforcement
 
         policy_enforcement.check_csrs(host.policy, items, items)
-        warnings = policy_enforcement.check_csrs(host.policy, items, written.results)
+        advice = policy_enforcement.check_csrs(host.policy, items, written.results)
+        warnings = [message.format() for message in advice]
     return _build_outcome(job, written, warnings)
 
 

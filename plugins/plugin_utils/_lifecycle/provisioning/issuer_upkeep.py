@@ -92,14 +92,13 @@ def record_dates(
 ) -> list[str]:
     """Record for the status the dates of the CAs on the controller and the mounts of PKI engines; return warnings."""
     configured = {key: issuer for key, issuer in issuers_by_key.items() if issuer}
-    warnings = []
     mounts = set()
     for issuer, _keys in _group_keys(configured):
-        warnings += observed_cas.record(vault, issuer.read_dates(playbook_dir))
+        observed_cas.record(vault, issuer.read_dates(playbook_dir))
         mount = issuer.get_mount()
         if mount:
             mounts.add(mount)
-    return warnings + engine_dates.record_mounts(vault, mounts)
+    return engine_dates.record_mounts(vault, mounts)
 
 
 def _group_keys(issuers_by_key: Mapping[str, IssuerOption]) -> list[tuple[Issuer, list[str]]]:

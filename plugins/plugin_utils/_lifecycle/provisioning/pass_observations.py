@@ -47,13 +47,13 @@ class PassObservations:
 
         certified = self._list_certified()
         if any(item["certificate"] for item in self.params["generate"]):
-            warnings = observed_keys.update(vault, host, change)
+            observed_keys.update(vault, host, change)
         else:  # the role certify only installs certificates
             new = {key: text for key, text in self.certificates.items() if key in certified}
             in_use = {key: text for key, text in new.items() if not KeyLocation.parse(key).is_successor}
-            warnings = observed_certificates.record_new_certificates(vault, host, in_use, self.outcome.certificate_rows)
+            observed_certificates.record_new_certificates(vault, host, in_use, self.outcome.certificate_rows)
         issuers = {str(item["key"]): item["issuer"] for item in self.params["certify"] if item["key"] in certified}
-        return warnings + issuer_upkeep.record_dates(issuers, vault, playbook_dir)
+        return issuer_upkeep.record_dates(issuers, vault, playbook_dir)
 
     def _list_certified(self) -> set[str | None]:
         return {row["key"] for row in self.outcome.certificate_rows if row["changed"]}

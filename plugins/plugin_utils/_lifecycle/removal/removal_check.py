@@ -31,7 +31,6 @@ from ....module_utils._base.errors import (
     KeyopsError,
     NotArchivedRefused,
     VaultMoved,
-    VaultRolledBack,
 )
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.locations.location import KeyLocation
@@ -149,10 +148,7 @@ def find_stale_vault_error(vault: Vault) -> KeyopsError | None:
     if migration:
         return VaultMoved(migration.explain())
 
-    message = known_heads.explain_rollback(vault)
-    if message:
-        return VaultRolledBack(message)
-    return None
+    return known_heads.find_rollback(vault)
 
 
 def _find_destroyed(vault: Vault, marked: frozenset[str]) -> frozenset[str]:

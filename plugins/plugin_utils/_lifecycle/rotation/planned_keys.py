@@ -11,7 +11,7 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
-from ....module_utils._base import messages
+from ....module_utils._base import messages, remedies
 from ....module_utils._base.errors import FormatError, KeyopsError, RecoveryGroupRefused
 from ....module_utils._base.formats import times
 from ....module_utils._base.formats.names import escape_controls
@@ -457,7 +457,7 @@ def _warn_of_unknown_sharers(location: str, key_id: str, hosts: Collection[str])
         "only this host a new key, so data that is encrypted to the new key is unreadable there. To share one key "
         f"again, see {key_plans.SHARING_PAGE}"
     )
-    return presence.warn_of_unknown(hosts, consequence)
+    return remedies.format_line(*presence.explain_unknown(hosts, consequence))
 
 
 def _build_host_facts(key: InspectedKey) -> HostFacts:

@@ -27,12 +27,12 @@ def record(state: RotationState) -> list[str]:
     if state.host.check_mode or state.host.vault is None:
         return []
     prefetching.fetch_observations(state.host.vault, state.host.name)
-    warnings = observed_keys.update(state.host.vault, state.host.name, partial(_apply, state))
-    warnings += reported_revocations.record(state.host.vault, _list_revoked(state))
+    observed_keys.update(state.host.vault, state.host.name, partial(_apply, state))
+    reported_revocations.record(state.host.vault, _list_revoked(state))
     if not state.criteria.compromised and (state.progress.is_first or state.prepared):
         issuers = {key: state.items.get_issuer(key) for key in state.items.rotated}
-        warnings += issuer_upkeep.record_dates(issuers, state.host.vault, state.host.playbook_dir)
-    return warnings
+        return issuer_upkeep.record_dates(issuers, state.host.vault, state.host.playbook_dir)
+    return []
 
 
 def is_rolled_back(state: RotationState, row: CheckedRow) -> bool:

@@ -13,6 +13,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, field
 
+from ....module_utils._base import remedies
 from ....module_utils._base.errors import FormatError
 from ....module_utils._base.formats import canonical
 from ....module_utils._base.formats.names import escape_controls
@@ -92,7 +93,7 @@ def _warn_of_unknown_hosts(entry: FormerEntry, hosts: Collection[str]) -> str:
         f"Certificates there depend on {kind} {escape_controls(entry['name'])}, which no CA of this inventory reports. "
         "Members keep that entry until it expires or those certificates do"
     )
-    return presence.warn_of_unknown(hosts, consequence)
+    return remedies.format_line(*presence.explain_unknown(hosts, consequence))
 
 
 def _is_unlisted_namesake(root: FormerEntry, installed: Iterable[InstalledRoot], cas: Sequence[DeclaredCa]) -> bool:

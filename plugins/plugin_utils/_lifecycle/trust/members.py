@@ -166,7 +166,8 @@ class Member:
             return []
         crls_by_key = {row["key"]: row["crls"] for row in rows if row["crls"] is not None}
         with explain_malformed_reply("its CRLs"):
-            return member_crls.record(self._host.vault, self._host.name, crls_by_key)
+            member_crls.record(self._host.vault, self._host.name, crls_by_key)
+        return []
 
     def _name_topic(self, ca: InventoryCa) -> str:
         """Return the name of a CA's report. It is asked again after its own batch, which may have changed it."""

@@ -6,6 +6,53 @@
 
 from __future__ import annotations
 
-from .entry import Entry
+from .entry import Entry, Kind
 
-ENTRIES: tuple[Entry, ...] = ()
+ENTRIES: tuple[Entry, ...] = (
+    Entry(
+        "key-violates-advisory-rule",
+        Kind.ADVICE,
+        "A key, CSR or certificate violates a rule of the policy that is not enforced",
+        "Change the option that the message names",
+    ),
+    Entry(
+        "group-violates-advisory-rule",
+        Kind.ADVICE,
+        "The recovery groups violate a rule of the policy that is not enforced",
+        "Change the groups with the playbook `agents`",
+        is_about_host=False,
+    ),
+    Entry(
+        "key-mode-violates-policy",
+        Kind.ADVICE,
+        "The mode of an existing key file violates the policy, and the task leaves it unchanged",
+        "Set `mode` in the key's item",
+    ),
+    Entry(
+        "ca-key-violates-policy",
+        Kind.ADVICE,
+        "A CA's key violates an enforced rule of your policy. It still signs renewals",
+        "Replace the key with one that complies, or set `enforce: false` for the rule",
+        is_about_host=False,
+    ),
+    Entry(
+        "ca-violates-advisory-rule",
+        Kind.ADVICE,
+        "A CA's key violates a profile's rule, or one that is not enforced",
+        "Replace the key with one that complies",
+        is_about_host=False,
+    ),
+    Entry(
+        "recovery-violates-policy",
+        Kind.ADVICE,
+        "A key is recovered to a destination that the policy forbids",
+        "Afterwards, correct the file or replace the key with one that complies",
+    ),
+    Entry(
+        "recovery-policy-invalid",
+        Kind.ADVICE,
+        "A recovery is not compared with the policy, which is invalid",
+        "Correct the policy",
+        is_about_host=False,
+    ),
+)

@@ -178,7 +178,7 @@ def _read_facts(
     return _Facts(
         time=times.format_time(times.now()),
         address=vault.address,
-        stale=_explain_stale_vault(vault) or lost_bans.explain(vault, events),
+        stale=_explain_stale_vault(vault) or str(lost_bans.find_error(vault, events) or "") or None,
         retirements=retirements,
         alarm_reasons=alarm_reasons,
         open_steps=open_steps,
@@ -350,8 +350,8 @@ def _explain_stale_vault(vault: Vault) -> str | None:
     if migration:
         return migration.explain()
 
-    warnings = known_heads.list_warnings(vault)
-    return warnings[0] if warnings else None
+    doubts = known_heads.list_doubts(vault)
+    return doubts[0].format() if doubts else None
 
 
 def _collect_holder_ids(assessed: Recoverability) -> set[str]:

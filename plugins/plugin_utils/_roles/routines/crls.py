@@ -11,6 +11,7 @@ from dataclasses import asdict
 from functools import partial
 from typing import Any
 
+from ....module_utils._base import remedies
 from ....module_utils._base.errors import HostError
 from ..._ansible.ca_inventory import InventoryCa
 from ..._ansible.failures import Failure
@@ -110,7 +111,8 @@ def _is_used_crl_due(run: Run, due: Mapping[str, str], searches: Iterable[_Searc
         return True
     for ca_id, hosts in used.values["unknown_users"].items():
         if ca_id in remaining:
-            run.warn(presence.warn_of_unknown(hosts, f"Keys there need {due[ca_id]}, which is due and was not renewed"))
+            consequence = f"Keys there need {due[ca_id]}, which is due and was not renewed"
+            run.warn(remedies.format_line(*presence.explain_unknown(hosts, consequence)))
     return False
 
 

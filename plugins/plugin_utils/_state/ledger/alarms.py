@@ -15,6 +15,7 @@ from collections.abc import Callable, Collection, Iterable, Mapping
 
 from ....module_utils._base.formats import paths
 from ....module_utils._base.formats.names import escape_controls
+from ....module_utils._base.messages import Message
 from ....module_utils._pki.statements.event_statement import Event
 from ..vault import paging
 from ..vault.contract import Vault
@@ -130,10 +131,14 @@ def find_in_events(events: Iterable[Event]) -> dict[str, str]:
     return reasons
 
 
-def list_warnings(reasons: Mapping[str, str]) -> list[str]:
-    """Return a warning for each archived encryption key that appears to sign too; ``reasons`` is by key ID."""
+def describe(reasons: Mapping[str, str]) -> list[Message]:
+    """Return a message for each archived encryption key that appears to sign too; ``reasons`` is by key ID."""
     return [
-        f"ALARM: there is evidence that the archived key {key_id} signs ({reason}). Anyone who recovers it "
-        "could forge its owner's signatures"
+        Message(
+            "requested-key-may-sign",
+            f"ALARM: there is evidence that the archived key {key_id} signs ({reason}). Anyone who recovers it "
+            "could forge its owner's signatures",
+            key_id=key_id,
+        )
         for key_id, reason in sorted(reasons.items())
     ]

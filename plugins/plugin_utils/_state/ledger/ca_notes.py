@@ -13,8 +13,10 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Mapping
 
+from ....module_utils._base import messages
 from ....module_utils._base.errors import FormatError, VaultError
 from ....module_utils._base.formats import canonical
+from ....module_utils._base.messages import Message
 from ....module_utils._base.playbook_names import ROTATE
 from ....module_utils._pki.ca.ca_records import KEY_COMPROMISE
 from ....module_utils._pki.keys import identity
@@ -55,15 +57,13 @@ def record_banned(vault: Vault, certificates: Mapping[str, bytes]) -> None:
     record_stolen(vault, banned, of_banned, lambda: key_notes.iterate_certificates(vault))
 
 
-def record_reported(
-    vault: Vault | None, certificates: Iterable[bytes], digests: Collection[str], reason: str
-) -> list[str]:
+def record_reported(vault: Vault | None, certificates: Iterable[bytes], digests: Collection[str], reason: str) -> None:
     """Taint the keys of the CA certificates that an issuer has revoked for compromise; warn if that fails.
 
     ``digests`` selects the revoked ones among the DER ``certificates``.
     """
     if reason != KEY_COMPROMISE or vault is None or isinstance(vault, EmptyVault):
-        return []
+        return
     revoked = [certificate for certificate in certificates if canonical.hash_bytes(certificate) in digests]
     try:
         public_keys = _store_ca_keys(vault, revoked)
@@ -71,11 +71,8 @@ def record_reported(
             _record(vault, public_keys, key_notes.iterate_certificates(vault))
             revoked_cas.add_taints(vault, map(identity.key_id, public_keys))
     except VaultError as error:
-        return [
-            f"{ROTATE.name}, the status and the audit may not know that a revoked CA's certificates are invalid: "
-            f"{error}"
-        ]
-    return []
+        cause = f"{ROTATE.name}, the status and the audit may not know that a revoked CA's certificates are invalid"
+        messages.report(Message("ca-revocation-not-recorded", f"{cause}: {error.cause}", error.remedy))
 
 
 def _record(vault: Vault, public_keys: Collection[bytes], stored: Iterable[KnownCertificate]) -> None:

@@ -21,7 +21,7 @@ from ....module_utils._base.errors import FormatError, ObjectNotFound, RecoveryE
 from ....module_utils._base.formats import canonical, paths, times
 from ....module_utils._base.formats.canonical import check_digest
 from ....module_utils._base.formats.record import Record, RecordedGroup
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import offer
 from ....module_utils._pki.statements import decision_statement
 from ....module_utils._pki.statements.codec import check_reason
 from ....module_utils._pki.statements.decision_statement import Decision, Target
@@ -79,7 +79,7 @@ def read_envelope(vault: Vault, decision_id: str) -> bytes:
     if not objects:
         suggestion = suggest_stored(vault, paths.DECISIONS, decision_id)
         remedy = offer("compare the ID with what the requester was shown", "correct")
-        raise ObjectNotFound(f"the vault has no decision {decision_id}{suggestion}: {remedy}")
+        raise ObjectNotFound(f"the vault has no decision {decision_id}{suggestion}", remedy)
     return objects[path]
 
 

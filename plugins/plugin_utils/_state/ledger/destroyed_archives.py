@@ -16,7 +16,7 @@ from collections.abc import Iterable
 
 from ....module_utils._base.errors import DestroyedRefused, FormatError
 from ....module_utils._base.formats import canonical, paths, times
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import offer
 from ..vault.contract import Vault
 from . import records, stored_shares
 
@@ -24,10 +24,12 @@ _MARKER_FORMAT = "keyops-destroyed/1"
 _MARKER_FIELDS = {"key_id": str, "decision_id": str, "created": str}
 
 
-def explain(key_id: str) -> str:
-    """Return the reason for refusing a key whose archive was destroyed."""
-    remedy = offer("Generate a new key", "replace_key", key_id=key_id)
-    return f"its agents have decided to destroy its archive, so it cannot be recovered or archived again. {remedy}"
+def build_refusal(key_id: str) -> DestroyedRefused:
+    """Return the error for a key whose archive was destroyed."""
+    return DestroyedRefused(
+        "its agents have decided to destroy its archive, so it cannot be recovered or archived again",
+        offer("Generate a new key", "replace_key", key_id=key_id),
+    )
 
 
 def mark(vault: Vault, key_ids: Iterable[str], decision_id: str) -> None:
@@ -96,4 +98,5 @@ def require_none(destroyed: Iterable[str]) -> None:
     """Raise DestroyedRefused unless ``destroyed``, the IDs of keys whose archived copy was destroyed, is empty."""
     key_ids = sorted(destroyed)
     if key_ids:
-        raise DestroyedRefused(f"key {key_ids[0]}: {explain(key_ids[0])} ({len(key_ids)} such keys)")
+        refusal = build_refusal(key_ids[0])
+        raise DestroyedRefused(f"key {key_ids[0]}: {refusal.cause} ({len(key_ids)} such keys)", refusal.remedy)

@@ -22,7 +22,7 @@ from ....module_utils._base.formats import freeze as freeze_format
 from ....module_utils._base.formats import paths
 from ....module_utils._base.formats.freeze import Freeze
 from ....module_utils._base.formats.record import Record
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import Remedy, offer
 from ....module_utils._custody.release.revisions import can_reach_quorum
 from ....module_utils._pki.statements import lift_statement
 from ....module_utils._pki.statements.quorum import Poll, count_votes, has_voted
@@ -183,7 +183,7 @@ def find_unfrozen_revisions(valid: Sequence[Record], poll: Poll, superseded: Col
     return frozenset(unfrozen)
 
 
-def offer_unfreezing(key_id: str) -> str:
+def offer_unfreezing(key_id: str) -> Remedy:
     """Return the remedy for a frozen key, which completes "Have ..."."""
     text = (
         f"its agents unfreeze it (playbook agents with {format_assignment('keyops_unfreeze', key_id)} "

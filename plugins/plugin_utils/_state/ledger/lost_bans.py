@@ -12,9 +12,9 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping
 
-from ....module_utils._base.errors import OptionError
+from ....module_utils._base.errors import OptionError, VaultRolledBack
 from ....module_utils._base.formats.names import join_first
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import offer
 from ....module_utils._pki.statements.event_statement import Event
 from ..log import event_index
 from ..log.task_log import TaskLog
@@ -52,7 +52,7 @@ def require_known(vault: Vault, key_ids: Collection[str]) -> None:
     unknown = set(key_ids) - _read_states(vault).keys() if key_ids else set()
     if unknown:
         remedy = offer("Give the whole key IDs that the playbook status names", "correct")
-        raise OptionError(f"dismiss_bans: no merge has reported a lost ban of {min(unknown)[:64]!r}. {remedy}")
+        raise OptionError(f"dismiss_bans: no merge has reported a lost ban of {min(unknown)[:64]!r}", remedy)
 
 
 def dismiss(vault: Vault, log: TaskLog, key_ids: Collection[str]) -> list[str]:
@@ -70,17 +70,18 @@ def list_dismissed(vault: Vault) -> set[str]:
     return {key_id for key_id, state in _read_states(vault).items() if state == _DISMISSED}
 
 
-def explain(vault: Vault, events: Iterable[Event]) -> str | None:
-    """Return a message if these events name lost bans that are neither restored nor dismissed."""
+def find_error(vault: Vault, events: Iterable[Event]) -> VaultRolledBack | None:
+    """Return an error if these events name lost bans that are neither restored nor dismissed."""
     key_ids = sorted(_find_open(vault, _collect_states(events)))
     if not key_ids:
         return None
     text = "Run the playbook merge with both -e keyops_vault_copy=FILE and -e keyops_accept_rollback=REASON"
     restore = offer(text, "run", playbook="merge", keyops_vault_copy="FILE", keyops_accept_rollback="REASON")
-    return (
+    return VaultRolledBack(
         f"the vault was rolled back, and lacks {len(key_ids)} ban(s) that a merged copy has, so stolen keys may be in "
-        f"use: {join_first(key_ids, _MAX_NAMED_KEYS)}. {restore}, or report the keys to the playbook compromise again. "
-        "If a ban is not genuine, run merge with -e keyops_dismiss_bans=KEY_ID"
+        f"use: {join_first(key_ids, _MAX_NAMED_KEYS)}",
+        restore + ", or report the keys to the playbook compromise again. "
+        "If a ban is not genuine, run merge with -e keyops_dismiss_bans=KEY_ID",
     )
 
 

@@ -40,14 +40,15 @@ class CrlFile:
         return self.is_older or self.awaits_new_revocation
 
 
-def record(vault: Vault | None, host: str, crls_by_key: Mapping[str, Mapping[str, CrlDates]]) -> list[str]:
-    """Store what a host has reported for each of its keys with a ``crl_file``, and return warnings."""
+def record(vault: Vault | None, host: str, crls_by_key: Mapping[str, Mapping[str, CrlDates]]) -> None:
+    """Store what a host has reported for each of its keys with a ``crl_file``."""
 
     def change(keys: ObservedKeys) -> None:
         for key in keys.keys() & crls_by_key.keys():
             keys[key].crls = observed_keys.parse_crls(crls_by_key[key])
 
-    return observed_keys.update(vault, host, change) if crls_by_key else []
+    if crls_by_key:
+        observed_keys.update(vault, host, change)
 
 
 def find_affected(

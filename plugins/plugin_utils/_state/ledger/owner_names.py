@@ -18,7 +18,8 @@ from dataclasses import dataclass
 
 from ....module_utils._base.errors import OptionError
 from ....module_utils._base.formats.names import join_first
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.messages import Message
+from ....module_utils._base.remedies import Remedy, offer
 from ..vault.contract import Vault
 from . import owner_spellings, standing
 from .entries import person_names
@@ -36,21 +37,21 @@ class Owner:
         person: The person that it means, if any.
         former_owners: Those of the person's former owners that no other person has, normalized.
         related_ids: The IDs of the other people who have the given name.
-        warnings: They name these people, and the former owners that were left out.
-        problem: Why an address selects no key owner.
+        advice: It names these people, and the former owners that were left out.
+        ambiguity: Why an address selects no key owner.
     """
 
     name: str
     person: Names | None = None
     former_owners: frozenset[str] = frozenset()
     related_ids: tuple[str, ...] = ()
-    warnings: tuple[str, ...] = ()
-    problem: str = ""
+    advice: tuple[Message, ...] = ()
+    ambiguity: Message | None = None
 
     def require_unambiguous(self, option: str) -> None:
         """Raise OptionError if the name may mean several people."""
-        if self.problem:
-            raise OptionError(f"{option}: {self.problem}")
+        if self.ambiguity:
+            raise OptionError(f"{option}: {self.ambiguity.cause}", self.ambiguity.remedy)
 
     def is_former(self, key_owner: str) -> bool:
         """Return whether the keys of another owner belong to the person's history."""
@@ -75,7 +76,7 @@ def resolve(vault: Vault, name: str, owns_keys: Callable[[], bool], *, ignores_c
     if not candidates:  # 3
         candidates = [person for person in bearers.people if normalized in person.addresses]
         if len(candidates) > 1 or bearers.is_damaged:
-            return Owner(name, problem=_explain_ambiguity(name, bearers))
+            return Owner(name, ambiguity=_explain_ambiguity(name, bearers))
     return _describe(vault, name, candidates[0] if candidates else None, bearers.people)
 
 
@@ -110,28 +111,30 @@ def find_successors(vault: Vault, addresses: Collection[str]) -> dict[str, set[s
 
 def _describe(vault: Vault, name: str, person: Names | None, bearers: Iterable[Names]) -> Owner:
     related_ids = tuple(other.id for other in bearers if other != person)
-    warnings = []
+    advice = []
     if related_ids:
-        warnings.append(
-            f"{name!r} is also an address or a former owner of the ID {_quote(related_ids)} in keyops_people. "
-            "To select that person's keys, give the ID as the owner"
-        )
+        cause = f"{name!r} is also an address or a former owner of the ID {_quote(related_ids)} in keyops_people"
+        remedy = Remedy("To select that person's keys, give the ID as the owner")
+        advice.append(Message("owner-name-of-another-person", cause, remedy, place=name))
     if person is None:
-        return Owner(name, related_ids=related_ids, warnings=tuple(warnings))
+        return Owner(name, related_ids=related_ids, advice=tuple(advice))
 
     claimed = find_claimed(vault, person.former_owners, person)
     if claimed:
-        warnings.append(
+        cause = (
             f"the keys of {_quote(claimed)} are not covered, because another person than {person.id!r} has that "
-            "name too. Correct the column former_owners, and run people"
+            "name too"
         )
-    return Owner(person.id, person, person.former_owners - claimed, related_ids, tuple(warnings))
+        remedy = Remedy("Correct the column former_owners, and run people")
+        advice.append(Message("former-owner-of-two-people", cause, remedy, place=person.id))
+    return Owner(person.id, person, person.former_owners - claimed, related_ids, tuple(advice))
 
 
-def _explain_ambiguity(address: str, bearers: person_names.Bearers) -> str:
+def _explain_ambiguity(address: str, bearers: person_names.Bearers) -> Message:
     ids = _quote(person.id for person in bearers.people)
     doubt = ", and possibly to others, because a note about it is damaged" if bearers.is_damaged else ""
-    return f"{address!r} has belonged to the IDs {ids}{doubt}. {offer('Give the ID of the person', 'correct')}"
+    cause = f"{address!r} has belonged to the IDs {ids}{doubt}"
+    return Message("address-of-several-people", cause, offer("Give the ID of the person", "correct"), place=address)
 
 
 def _quote(names: Iterable[str]) -> str:

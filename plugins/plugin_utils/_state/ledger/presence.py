@@ -21,7 +21,7 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 
 from ....module_utils._base.formats.names import escape_controls, join_first
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import Remedy, list_steps, offer
 from ..vault.contract import Vault
 from . import standing
 from .entries import key_notes
@@ -91,17 +91,16 @@ def find_unknown_with_certificates(vault: Vault, run: RunHosts) -> frozenset[str
     return read(vault, others, run).unknown
 
 
-def warn_of_unknown(hosts: Collection[str], consequence: str) -> str:
-    """Return the warning for a decision that concerns unknown hosts. ``consequence`` is one or more sentences.
+def explain_unknown(hosts: Collection[str], consequence: str) -> tuple[str, Remedy]:
+    """Return the cause and the remedy of a message about unknown hosts, with their ``consequence``.
 
-    It has no complete command, because retiring a host of another slice would revoke certificates that are in use.
+    The remedy has no complete command, because retiring a host of another slice would revoke certificates that are in use.
     """
     names = sorted(hosts)
     listed = escape_controls(join_first(names, _MAX_NAMED_HOSTS))
     text = f"run retire_host for {listed} with the whole inventory and keyops_host_is_gone=true"
-    for name in names[:_MAX_NAMED_HOSTS]:
-        offer(text, "retire_if_gone", host=name)
+    steps = list_steps(offer(text, "retire_if_gone", host=name) for name in names[:_MAX_NAMED_HOSTS])
     return (
-        f"The inventory lacks {listed}, which may still be in service. {consequence}. {SLICING_ADVICE}. "
-        f"Only if no host has such a name any longer, {text}"
+        f"The inventory lacks {listed}, which may still be in service. {consequence}",
+        Remedy(f"{SLICING_ADVICE}. Only if no host has such a name any longer, {text}", tuple(steps)),
     )

@@ -21,7 +21,8 @@ from typing import Union
 from ....module_utils._base.errors import FormatError, ObjectNotFound, RecordMismatch
 from ....module_utils._base.formats import paths, record
 from ....module_utils._base.formats.record import Record, RecordedAgent
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.messages import Message
+from ....module_utils._base.remedies import offer
 from ....module_utils._custody.release import revisions
 from ....module_utils._pki.statements.deposit_statement import Manifest
 from ..vault import numbered, paging
@@ -45,10 +46,10 @@ class RecordProblem:
     path: str
     text: str
 
-    @property
-    def warning(self) -> str:
-        """The text of the warning that this invalid record of an archived key was skipped."""
-        return f"{self.path} was skipped, because it is not a valid record: {self.text}"
+    def describe(self) -> Message:
+        """Return the message that this invalid record of an archived key was skipped."""
+        cause = f"{self.path} was skipped, because it is not a valid record: {self.text}"
+        return Message("invalid-record-skipped", cause, place=self.path)
 
 
 RevisionOrProblem = Union[Record, RecordProblem]
@@ -149,7 +150,7 @@ def require_known(vault: Vault, revisions_by_key: Mapping[str, Iterable[Revision
         if not any(series):
             suggestion = suggest_stored(vault, paths.RECORDS, key_id)
             remedy = offer("look it up with the playbook status and keyops_find", "correct")
-            raise ObjectNotFound(f"{option}: the vault has no record of key {key_id}{suggestion}; {remedy}")
+            raise ObjectNotFound(f"{option}: the vault has no record of key {key_id}{suggestion}", remedy)
 
 
 def list_objects(vault: Vault, after: str | None = None) -> Iterator[tuple[str, list[str]]]:

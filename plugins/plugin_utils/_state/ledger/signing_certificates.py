@@ -14,6 +14,8 @@ from collections.abc import Collection, Iterable, Sequence
 
 from ....module_utils._base.formats import canonical
 from ....module_utils._base.formats.record import Record
+from ....module_utils._base.messages import Message
+from ....module_utils._base.remedies import Remedy
 from ....module_utils._pki.usage import certificate_reading, usages, vouched_certificates
 from ..log.task_log import TaskLog
 from ..vault.contract import Vault
@@ -73,15 +75,21 @@ def raise_alarms(vault: Vault, log: TaskLog, certificates: Sequence[Certificate]
         alarms.add(vault, new_alarms)
 
 
-def list_warnings(vault: Vault, certificates: Sequence[Certificate]) -> list[str]:
-    """Return a warning for each of these certificates that is not known to be revoked."""
+def describe_unrevoked(vault: Vault, certificates: Sequence[Certificate]) -> list[Message]:
+    """Return a message for each of these certificates that is not known to be revoked."""
     if not certificates:
         return []
     revoked = reported_revocations.find(vault, [certificate.digest for certificate in certificates])
     return [
-        f"ALARM: a CA has certified an archived key for signing, so that key is frozen and must be replaced. Revoke "
-        f"{certificate.summary}: run compromise with "
-        f"{format_assignment('keyops_compromised_keys', certificate.key_id)} and keyops_reason"
+        Message(
+            "archived-key-certified-for-signing",
+            "ALARM: a CA has certified an archived key for signing, so that key is frozen and must be replaced",
+            Remedy(
+                f"Revoke {certificate.summary}: run compromise with "
+                f"{format_assignment('keyops_compromised_keys', certificate.key_id)} and keyops_reason"
+            ),
+            key_id=certificate.key_id,
+        )
         for certificate in certificates
         if certificate.digest not in revoked
     ]

@@ -11,7 +11,7 @@ from collections.abc import Mapping, Sequence
 from ....module_utils._base.errors import SigningRegisterRefused
 from ....module_utils._base.formats import paths
 from ....module_utils._base.formats.record import Record
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import Remedy, list_steps, offer
 from ....module_utils._pki.keys import curve25519
 from ..log.task_log import TaskLog
 from ..vault.contract import Vault
@@ -61,14 +61,13 @@ def raise_alarm(vault: Vault, log: TaskLog, archived: Sequence[Record]) -> None:
         log.write("freeze", "alarm", [(key_id, reason) for key_id in key_ids])
         alarms.add(vault, dict.fromkeys(key_ids, reason))
 
-    remedy = "generate a new key"
-    for key_id in key_ids:
-        offer(remedy, "replace_key", key_id=key_id)
+    text = "generate a new key"
+    steps = list_steps(offer(text, "replace_key", key_id=key_id) for key_id in key_ids)
     conversion = ""
     if any(revision.algorithm == "x25519" for revision in archived):
         conversion = ". An X25519 key has the secret of the Ed25519 key from which it was converted: replace both"
     raise SigningRegisterRefused(
         f"ALARM: the vault holds an archive of {', '.join(key_ids)}, which is registered as a signing key. It is "
-        f"frozen if the key itself signed that registration. Revoke its certificates and {remedy}: its "
-        f"signatures can no longer be trusted{conversion}"
+        f"frozen if the key itself signed that registration. Its signatures can no longer be trusted{conversion}",
+        Remedy(f"Revoke its certificates and {text}", tuple(steps)),
     )

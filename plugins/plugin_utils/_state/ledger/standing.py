@@ -24,7 +24,7 @@ from ....module_utils._base.errors import BannedRefused, FormatError, HostRefuse
 from ....module_utils._base.formats import paths, times
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.playbook_names import choose
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import Remedy, offer
 from ..vault import paging
 from ..vault.contract import Vault
 from .commands import format_option
@@ -87,8 +87,8 @@ def require_not_banned(vault: Vault | None, keys: Mapping[str, str | None]) -> N
     if descriptions:
         remedy = offer(f"run {choose('the playbook keyops.lifecycle.rotate', 'this play')}", "run", playbook="rotate")
         raise BannedRefused(
-            f"{', '.join(descriptions)}: reported as compromised, and permanently banned. Replace it: for keys in "
-            f"keyops_keys, {remedy}"
+            f"{', '.join(descriptions)}: reported as compromised, and permanently banned",
+            "Replace it: for keys in keyops_keys, " + remedy,
         )
 
 
@@ -209,20 +209,21 @@ def require_in_service(vault: Vault | None, host: str) -> HostState:
         remedy = _explain_return_to_service(escape_controls(host), current.state)
         raise HostRefused(
             f"{escape_controls(host)} is {current.state} since {current.created[:10]} "
-            f"({escape_controls(current.reason)}). {remedy}"
+            f"({escape_controls(current.reason)})",
+            remedy,
         )
     return current
 
 
-def _explain_return_to_service(host: str, state: str) -> str:
+def _explain_return_to_service(host: str, state: str) -> Remedy:
     """Return the remedy for a host that is compromised or retired."""
     rebuilt = {"keyops_rebuilt": "true", "keyops_reason": "REASON"}
     if state == RETIRED:
         text = f"To use the name again, run retire_host with {format_option('keyops_host', host)} {_REBUILT_ARGUMENTS}"
         reuse = offer(text, "run", playbook="retire_host", keyops_host=host, **rebuilt)
-        return f"Once its retirement is finished, remove it from the inventory. {reuse}"
+        return "Once its retirement is finished, remove it from the inventory. " + reuse
 
     rebuild = offer("Once it is rebuilt", "rebuild_host", host=host)
     text = f"run compromise with {format_option('keyops_compromised_host', host)} {_REBUILT_ARGUMENTS}"
     report = offer(text, "run", playbook="compromise", keyops_compromised_host=host, **rebuilt)
-    return f"{rebuild}, {report}"
+    return rebuild + ", " + report

@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING
 
 from ....module_utils._base.errors import MissingLibrary, OptionError, RecoveryGroupError
 from ....module_utils._base.formats import paths, x509_loading
+from ....module_utils._base.messages import Message
 from ....module_utils._custody.sealing.sealed_keys import RecoveryGroup
 from ....module_utils._pki.keys import public_keys
 from ....module_utils._protocol.common import GroupOption
@@ -91,10 +92,10 @@ def _map_layered_to_plain(object_paths: Iterable[str]) -> dict[str, str]:
 
 def read_recipients(
     options: Sequence[GroupOption], groups: Sequence[RecoveryGroup], now: datetime.datetime | None
-) -> tuple[dict[str, KemRecipient], list[str]]:
-    """Parse each recovery agent's ML-KEM certificate, and return the recipients by agent ID, and warnings.
+) -> tuple[dict[str, KemRecipient], list[Message]]:
+    """Parse each recovery agent's ML-KEM certificate, and return the recipients by agent ID, and messages.
 
-    If the cryptography library on this machine is too old, there are no recipients, and a warning explains that. A play
+    If the cryptography library on this machine is too old, there are no recipients, and a message explains that. A play
     thus keeps working when an agent gets a post-quantum key. A policy can require the post-quantum layer.
 
     Args:
@@ -116,7 +117,7 @@ def read_recipients(
             try:
                 recipient = read_recipient(certificate, where, now, agent.signing_certificate)
             except OptionError as error:
-                raise RecoveryGroupError(str(error)) from error
+                raise RecoveryGroupError(error.cause, error.remedy) from error
 
             first_name = names_by_public_key.setdefault(recipient.public_key, agent.name)
             if first_name != agent.name:
@@ -125,8 +126,8 @@ def read_recipients(
     return _drop_unsupported_recipients(recipients)
 
 
-def _drop_unsupported_recipients(recipients: dict[str, KemRecipient]) -> tuple[dict[str, KemRecipient], list[str]]:
-    """Return the post-quantum recipients and no warnings; or none and a warning if the library lacks ML-KEM."""
+def _drop_unsupported_recipients(recipients: dict[str, KemRecipient]) -> tuple[dict[str, KemRecipient], list[Message]]:
+    """Return the post-quantum recipients and no message; or none and a message if the library lacks ML-KEM."""
     if not recipients:
         return recipients, []
     # Imported here, because the post-quantum modules take about 30 ms to load.
@@ -136,7 +137,9 @@ def _drop_unsupported_recipients(recipients: dict[str, KemRecipient]) -> tuple[d
         post_quantum_keys.import_library()
     except MissingLibrary as error:
         problem = f"the shares of {len(recipients)} agent(s) are stored without their post-quantum layer"
-        return {}, [f"{problem}, which the controller adds: {error}"]
+        return {}, [
+            Message("post-quantum-layer-missing", f"{problem}, which the controller adds: {error.cause}", error.remedy)
+        ]
     return recipients, []
 
 

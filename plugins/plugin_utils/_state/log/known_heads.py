@@ -26,7 +26,8 @@ from pathlib import Path
 from ....module_utils._base import portability
 from ....module_utils._base.errors import OptionError, StateError, VaultRolledBack
 from ....module_utils._base.formats import canonical, paths
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.messages import Message
+from ....module_utils._base.remedies import Remedy, offer
 from ....module_utils._pki.statements.codec import Head
 from ..vault.contract import Vault
 from ..vault.controller_state import get_state_directory
@@ -107,22 +108,22 @@ def has_evidence(vault: Vault) -> bool:
     return was_known(vault) or bool(vault.evidence.read_expected())
 
 
-def explain_rollback(vault: Vault, expected: Iterable[Head] = ()) -> str | None:
-    """Return a message for the user if the vault's log lacks an event that it is known to have had, or else None."""
+def find_rollback(vault: Vault, expected: Iterable[Head] = ()) -> VaultRolledBack | None:
+    """Return an error if the vault's log lacks an event that it is known to have had, or else None."""
     lost = find_unaccepted_heads(vault, expected)
     if not lost:
-        return _explain_lost_receipts(vault)
+        return _find_lost_receipts(vault)
     merge = offer("Run the playbook merge with a newer copy", "run", playbook="merge", keyops_vault_copy="FILE")
     accept = offer("with -e keyops_accept_rollback=REASON", "run", playbook="merge", keyops_accept_rollback="REASON")
-    return (
+    return VaultRolledBack(
         f"the vault was rolled back: its log lacks event {lost[-1].number} ({lost[-1].digest[:16]}), which it had "
-        f"before, so later bans, holds, destructions and keys may be missing. {merge} if there is one, and in "
-        f"any case {accept} (docs/how-to/restore-a-backup.md)"
+        "before, so later bans, holds, destructions and keys may be missing",
+        merge + " if there is one, and in any case " + accept + " (docs/how-to/restore-a-backup.md)",
     )
 
 
-def _explain_lost_receipts(vault: Vault) -> str | None:
-    """Return a message if the receipts of the task's host reveal a rollback, or else None.
+def _find_lost_receipts(vault: Vault) -> VaultRolledBack | None:
+    """Return an error if the receipts of the task's host reveal a rollback, or else None.
 
     Any acceptance covers them, because a merge contacts no host and cannot name their heads.
     """
@@ -132,24 +133,27 @@ def _explain_lost_receipts(vault: Vault) -> str | None:
     accept = offer("with -e keyops_accept_new_vault=REASON", "run", playbook="merge", keyops_accept_new_vault="REASON")
     text = "run the playbook merge with any newer copy and -e keyops_accept_rollback=REASON"
     merge = offer(text, "run", playbook="merge", keyops_vault_copy="FILE", keyops_accept_rollback="REASON")
-    return (
+    restored = "If a backup was restored, " + merge
+    return VaultRolledBack(
         f"a receipt of this host shows that the vault was rolled back: it lacks event {lost[-1].number} "
-        f"({lost[-1].digest[:16]}) and its archive, so later bans and holds may be missing too. If a backup was "
-        f"restored, {merge}. If that finds no rollback, or the key was archived in another vault, run it {accept} "
-        "(docs/how-to/restore-a-backup.md)"
+        f"({lost[-1].digest[:16]}) and its archive, so later bans and holds may be missing too",
+        restored
+        + ". If that finds no rollback, or the key was archived in another vault, run it "
+        + accept
+        + " (docs/how-to/restore-a-backup.md)",
     )
 
 
-def list_warnings(vault: Vault) -> list[str]:
-    """Return a warning if the vault was restored to an older state, or if the controller cannot check that.
+def list_doubts(vault: Vault) -> list[Message]:
+    """Return a message if the vault was restored to an older state, or if the controller cannot check that.
 
     The check needs a readable state directory and valid expected heads. Neither case stops the recovery of a key.
     """
     try:
-        message = explain_rollback(vault)
+        rollback = find_rollback(vault)
     except (StateError, OptionError) as error:
-        return [str(error)]
-    return [message] if message else []
+        return [Message("rollback-not-checked", error.cause, error.remedy, place=vault.address)]
+    return [Message("vault-rolled-back", rollback.cause, rollback.remedy, place=vault.address)] if rollback else []
 
 
 def require_current(vault: Vault, expected: Collection[Head] = (), refused: str = "destroyed") -> None:
@@ -161,17 +165,17 @@ def require_current(vault: Vault, expected: Collection[Head] = (), refused: str 
         expected: The heads that a task names before it destroys archives. No acceptance covers their loss, because
             anyone who can restore a backup can also forge that event.
     """
-    message = explain_rollback(vault, expected)
-    if message:
-        raise VaultRolledBack(f"nothing was {refused}, because {message}")
+    rollback = find_rollback(vault, expected)
+    if rollback:
+        raise VaultRolledBack(f"nothing was {refused}, because {rollback.cause}", rollback.remedy)
 
     lost = event_log.find_missing_heads(vault, expected) if expected else []
     if lost:
         digests = ", ".join(head.digest for head in lost)
         remedy = offer("add these digests to keyops_known_lost_heads, or take them out of expected_heads", "correct")
         raise VaultRolledBack(
-            f"nothing was {refused}, because the vault was rolled back: its log lacks the expected heads {digests}. "
-            f"If you have accepted that rollback, {remedy}"
+            f"nothing was {refused}, because the vault was rolled back: its log lacks the expected heads {digests}",
+            "If you have accepted that rollback, " + remedy,
         )
 
 
@@ -257,5 +261,6 @@ def _build_state_error(error: OSError) -> StateError:
     """Convert a failure to access the controller's state directory into an error with a remedy."""
     return StateError(
         f"the controller cannot keep the head of the event log in {get_state_directory()} ({error.strerror}), so it "
-        "would not detect a restored backup; set XDG_STATE_HOME to a writable directory that persists"
+        "would not detect a restored backup",
+        Remedy("set XDG_STATE_HOME to a writable directory that persists"),
     )

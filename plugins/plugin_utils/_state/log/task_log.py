@@ -6,14 +6,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from typing import Any
 
-from ....module_utils._base import errors
+from ....module_utils._base import errors, messages
 from ....module_utils._base.errors import KeyopsError, RecoveryError, Refusal, StateError
 from ....module_utils._base.formats.names import escape_controls
+from ....module_utils._base.messages import Message
 from ....module_utils._pki.statements.codec import Head
 from ..vault.contract import Vault
 from ..vault.required import require_vault
@@ -29,7 +30,6 @@ class TaskLog:
     host: str
     signing_key: Any = field(repr=False)
     check_mode: bool
-    warn: Callable[[str], None] = field(repr=False)
 
     def write(
         self,
@@ -80,7 +80,7 @@ class TaskLog:
         try:
             known_heads.remember(vault, head, binds_copies)
         except StateError as error:
-            self.warn(str(error))
+            messages.report(Message("rollback-not-checked", error.cause, error.remedy, place=vault.address))
 
     def accept_rollback(self, reason: str) -> bool:
         """Log that the operator accepts a rollback, except in check mode; return whether there is one to accept.

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Describe the plan of a merge: as data, as summary lines, and as warnings with remedies."""
+"""Describe the plan of a merge: as data, as summary lines, and as messages."""
 
 from __future__ import annotations
 
@@ -10,7 +10,8 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from ....module_utils._base.formats import paths
 from ....module_utils._base.formats.names import escape_controls, join_first
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.messages import Message
+from ....module_utils._base.remedies import Remedy, offer
 from ....module_utils._protocol.vault_merge import OmittedRow, RestoredRow
 from ..ledger.commands import format_assignment, format_option
 from ..ledger.merge import Plan
@@ -20,7 +21,7 @@ from ..ledger.merging.trust import Origin
 from ..log import acceptances
 from ..vault import carried
 
-#: The number of objects that a warning names. The result names all.
+#: The number of objects that a message names. The result names all.
 _MAX_NAMED = 5
 
 _EXPLANATIONS = {
@@ -68,97 +69,105 @@ def summarize(plan: Plan, is_trusted: bool, check_mode: bool) -> Iterator[str]:
         yield escape_controls(f"NOT restored: {noun} ({len(found)}), such as {found[0]}: {_EXPLANATIONS[reason]}")
 
 
-def list_remaining_steps(plan: Plan) -> list[str]:
-    """Return what to do about the objects that failed verification, if there are any."""
+def describe_rejected(plan: Plan) -> tuple[list[str], Remedy]:
+    """Return the result ``left`` for the objects that failed verification, and the remedy that it contains."""
     rejected = plan.list_omitted(Reason.REJECTED)
     if not rejected:
-        return []
+        return [], Remedy()
     problem = f"{len(rejected)} statement(s) in the copy were not merged, such as {rejected[0]}"
-    remedy = (
+    remedy = offer(
         "Add the successor to keyops_recovery_groups and run merge again; if there is none, find out who changed the "
-        "copy."
+        "copy.",
+        "investigate",
     )
-    return [f"{problem}: no known agent has signed them. {offer(remedy, 'investigate')}"]
+    return [f"{problem}: no known agent has signed them. {remedy}"], remedy
 
 
-def list_warnings(plan: Plan, origin: Origin) -> Iterator[str]:
-    """Yield a warning for each omission about which the operator must do something."""
-    yield from _warn_of_statements(plan)
-    yield from _warn_of_archives(plan)
+def describe_omissions(plan: Plan, origin: Origin) -> Iterator[Message]:
+    """Yield a message for each omission about which the operator must do something."""
+    yield from _describe_statements(plan)
+    yield from _describe_archives(plan)
     if unknown := plan.list_omitted(Reason.UNKNOWN):
-        yield f"this release cannot merge {_name(unknown)}. Keep the copy, and merge it with the release that wrote it"
+        yield Message("unknown-objects-not-merged", f"this release cannot merge {_name(unknown)}")
     if untrusted := plan.list_omitted(Reason.UNTRUSTED):
         yield _explain_distrust(untrusted, plan.incidents, origin)
 
 
-def warn_of_orders(people: Iterable[DivergedOrders]) -> list[str]:
-    """Return a warning for each order of the playbook people that must be repeated, or must not."""
-    warnings = []
+def describe_orders(people: Iterable[DivergedOrders]) -> Iterator[Message]:
+    """Yield a message for each order of the playbook people that must be repeated, or must not."""
     for person in people:
+        name = escape_controls(person.person_id)
         if person.incomplete:
-            warnings.append(
-                f"{person.person_id}: the copy has keys that the order for a lost device has NOT revoked. Run people "
-                f"at once with {format_assignment('keyops_people_lost_device', person.person_id)} "
-                "and the same keyops_reason, "
-                f"{person.incomplete.reason!r}"
+            cause = f"{name}: the copy has keys that the order for a lost device has NOT revoked"
+            remedy = (
+                f"Run people at once with {format_assignment('keyops_people_lost_device', name)} "
+                f"and the same keyops_reason, {person.incomplete.reason!r}"
             )
-        remedy = "Do not repeat it. If a device still lacks keys, order keyops_people_add_device with a new reason"
-        if person.was_revoking:
-            remedy = "Repeat it nevertheless, because the copy had not finished this person's revocations"
+            yield Message("merged-keys-not-revoked", cause, Remedy(remedy), place=name)
         for order in person.forgotten:
-            warnings.append(
-                f"{person.person_id}: the order keyops_people_{order.kind.value} with the reason {order.reason!r} is "
-                "only in the copy. A repetition counts as a new order, which also applies to the keys that were "
-                f"delivered since. {remedy}"
+            cause = (
+                f"{name}: the order keyops_people_{order.kind.value} with the reason {order.reason!r} is only in the "
+                "copy. A repetition counts as a new order, which also applies to the keys that were delivered since"
             )
-    return [escape_controls(warning) for warning in warnings]
+            if person.was_revoking:
+                remedy = "Repeat it nevertheless, because the copy had not finished this person's revocations"
+                yield Message("unfinished-order-not-merged", cause, Remedy(remedy), place=name)
+            else:
+                remedy = (
+                    "Do not repeat it. If a device still lacks keys, order keyops_people_add_device with a new reason"
+                )
+                yield Message("finished-order-not-merged", cause, Remedy(remedy), place=name)
 
 
-def _warn_of_statements(plan: Plan) -> Iterator[str]:
+def _describe_statements(plan: Plan) -> Iterator[Message]:
     if unsigned := _select(plan, Reason.REJECTED, carried.AGENTS_PREFIXES):
-        text = f"{len(unsigned)} statements were not merged, such as {unsigned[0]}: no known agent has signed them"
-        yield f"{text}. A successor must be listed in recovery_groups"
+        cause = f"{len(unsigned)} statements were not merged, such as {unsigned[0]}: no known agent has signed them"
+        yield Message("invalid-statements-not-merged", cause)
     if unverified := plan.list_omitted(Reason.UNKNOWN_SIGNER):
-        yield (
+        yield Message(
+            "unknown-signer-not-merged",
             f"{len(unverified)} statement(s) were not merged, such as {unverified[0]}: no record or recovery group has "
-            "the signer. Those of an abandoned change of agents are not needed. If the change is still pending, add "
-            "the successor to keyops_recovery_groups and repeat this command; if there was none, find out who wrote "
-            "them"
+            "the signer. Those of an abandoned change of agents are not needed",
         )
     if diverged := plan.list_omitted(Reason.DIVERGED):
-        remedy = offer("Run the playbook agents to repeat the change", "run", playbook="agents")
-        yield (
+        repeat = offer("Run the playbook agents to repeat the change", "run", playbook="agents")
+        yield Message(
+            "agent-change-not-merged",
             f"{len(diverged)} statement(s) of a change of agents were not merged, such as {min(diverged)}: they depend "
-            f"on revisions that the vault lacks. {remedy}, and keep the copy until it is complete"
+            "on revisions that the vault lacks",
+            repeat + ", and keep the copy until it is complete",
         )
     if destroyed := _select(plan, Reason.DESTROYED, carried.AGENTS_PREFIXES):
-        yield f"{len(destroyed)} statements were skipped: a decision has destroyed them in the vault"
+        cause = f"{len(destroyed)} statements were skipped: a decision has destroyed them in the vault"
+        yield Message("destroyed-statements-not-merged", cause)
 
 
-def _warn_of_archives(plan: Plan) -> Iterator[str]:
+def _describe_archives(plan: Plan) -> Iterator[Message]:
     if collisions := _select(plan, Reason.COLLISION, paths.RECORDS):
-        yield (
+        yield Message(
+            "colliding-revisions-not-merged",
             f"{len(collisions)} revision(s) were not restored, because the vault has used their numbers again: "
-            f"{_name(collisions)}. Keep the copy: it may have certificates and shares that the vault lacks"
+            f"{_name(collisions)}",
         )
     if deposited := _select(plan, Reason.DEPOSIT, paths.RECORDS):
-        yield (
+        yield Message(
+            "deposited-revisions-not-merged",
             f"{len(deposited)} revision(s) are only in the deposit, which has the shares of only one group: "
-            f"{_name(deposited)}. Keep the copy, and run the playbook archive"
+            f"{_name(deposited)}",
         )
     if signing := _select(plan, Reason.SIGNING_KEY, paths.RECORDS):
-        yield (
-            f"ALARM: the copy has archives of registered signing keys, which were not restored: {_name(signing)}. "
-            "Revoke their certificates, and replace the keys"
-        )
+        cause = f"ALARM: the copy has archives of registered signing keys, which were not restored: {_name(signing)}"
+        yield Message("copy-has-signing-keys", cause)
     if revived := plan.list_omitted(Reason.REVIVED):
-        yield (
+        yield Message(
+            "destruction-not-merged",
             f"{len(revived)} sealed key(s) or share(s) are destroyed in the copy, but are in the vault, such as "
-            f"{revived[0]}. A merge destroys nothing: repeat the decisions, with the playbooks decide and agents"
+            f"{revived[0]}. A merge destroys nothing",
+            Remedy("repeat the decisions, with the playbooks decide and agents"),
         )
 
 
-def _explain_distrust(untrusted: Sequence[str], incidents: Sequence[str], origin: Origin) -> str:
+def _explain_distrust(untrusted: Sequence[str], incidents: Sequence[str], origin: Origin) -> Message:
     problem = f"{len(untrusted)} object(s) are only in the copy, and were not restored, such as {untrusted[0]}"
     if incidents:
         problem = (
@@ -167,19 +176,20 @@ def _explain_distrust(untrusted: Sequence[str], incidents: Sequence[str], origin
         )
 
     variable = f"keyops_{origin.option}"
-    restore = f"repeat this command with {format_option(variable, 'REASON')}"
+    text = f"repeat this command with {format_option(variable, 'REASON')}"
     if origin.option == acceptances.ROLLBACK and not origin.is_rollback_known:
-        restore += (
-            " on a controller that has seen its events, or with XDG_STATE_HOME set to an empty directory: this "
+        restore = Remedy(
+            f"{text} on a controller that has seen its events, or with XDG_STATE_HOME set to an empty directory: this "
             "controller knows of no rollback"
         )
     else:
-        offer(restore, "repeat", **{variable: "REASON"})
+        restore = offer(text, "repeat", **{variable: "REASON"})
     source = "this vault's newer file" if origin.option == acceptances.ROLLBACK else "the vault that this one replaces"
-    return (
-        f"{problem}. They cannot be verified, and a ban is permanent. If the copy is {source} and has stayed in your "
-        f"custody, {restore}. Otherwise find out who changed the copy, and repeat only the runs that your own records "
-        "confirm."
+    otherwise = "Otherwise find out who changed the copy, and repeat only the runs that your own records confirm."
+    return Message(
+        "untrusted-copy-not-merged",
+        f"{problem}. They cannot be verified, and a ban is permanent",
+        f"If the copy is {source} and has stayed in your custody, " + restore + f". {otherwise}",
     )
 
 

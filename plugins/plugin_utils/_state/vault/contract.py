@@ -26,7 +26,7 @@ from __future__ import annotations
 
 import re
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from functools import cached_property
 from itertools import groupby
@@ -34,6 +34,7 @@ from types import TracebackType
 
 from ....module_utils._base import sync_points
 from ....module_utils._base.errors import ObjectNameError, VaultForbidden
+from ....module_utils._base.messages import Message
 from . import backends
 from .evidence import RollbackEvidence
 from .read_cache import ReadCache
@@ -268,16 +269,16 @@ class Vault(ABC):
         if self._cache:
             self._cache.clear()
 
-    def warnings(self) -> Paths:
-        """Return warnings about the vault's storage, such as an old server version, for every task to report.
+    def list_messages(self) -> Sequence[Message]:
+        """Return the messages about the vault's storage, such as an old server version, for every task to report.
 
         This sends no HTTP request, and works after ``close``.
         """
         return []
 
-    def credential_warnings(self) -> list[str]:  # type: ignore[valid-type]  # ``list`` is the method here
-        """Return warnings about the credential in use, such as its approaching expiry, one sentence each."""
-        return []
+    def report_expiring_credential(self) -> None:
+        """Report a credential that is about to expire. Only a vault server has one."""
+        return
 
     def require_duty(self, duty: str) -> None:
         """Raise VaultForbidden if the credential lacks a right of this duty. A vault without policies refuses none."""

@@ -10,11 +10,13 @@ Backends always call the option ``vault`` in their messages. If it has another n
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
+from dataclasses import replace
 
-from ....module_utils._base import option_specs
+from ....module_utils._base import option_specs, remedies
 from ....module_utils._base.errors import KeyopsError
+from ....module_utils._base.messages import Message
 from . import backends
 from .contract import Paths, Vault
 
@@ -33,10 +35,10 @@ def rename_option_in_errors(name: str, always: bool = False) -> Iterator[None]:
     try:
         yield
     except KeyopsError as error:
-        message = _OPTION_NAME.sub(name, str(error))
-        if always and not message.startswith(name):
-            message = f"{name}: {message}"
-        error.args = (message, *error.args[1:])
+        error.cause = _OPTION_NAME.sub(name, error.cause)
+        if always and not error.cause.startswith(name):
+            error.cause = f"{name}: {error.cause}"
+        error.args = (remedies.format_line(error.cause, error.remedy), *error.args[1:])
         raise
 
 
@@ -51,10 +53,10 @@ def describe_address(options: Mapping[str, object]) -> str:
 
 
 class NamedVault(Vault):
-    """A wrapper that names the vault's option, such as ``source``, in all errors and warnings."""
+    """A wrapper that names the vault's option, such as ``source``, in all errors and messages."""
 
     def __init__(self, vault: Vault, name: str, address: str) -> None:
-        """Wrap a vault so that its errors and warnings name the module option ``name``, such as ``source``.
+        """Wrap a vault so that its errors and messages name the module option ``name``, such as ``source``.
 
         ``address`` describes the vault's backend and location.
         """
@@ -71,9 +73,10 @@ class NamedVault(Vault):
         with rename_option_in_errors(self.name, always=True):
             self._vault.require_writable()
 
-    def warnings(self) -> Paths:
-        """Return the wrapped vault's storage warnings, reworded to name its module option, such as ``source``."""
-        return [_OPTION_NAME.sub(self.name, text) for text in self._vault.warnings()]
+    def list_messages(self) -> Sequence[Message]:
+        """Return the wrapped vault's messages, reworded to name its module option, such as ``source``."""
+        found = self._vault.list_messages()
+        return [replace(message, cause=_OPTION_NAME.sub(self.name, message.cause)) for message in found]
 
     def _create(self, objects: Mapping[str, bytes]) -> frozenset[str]:
         """Store the objects in the wrapped vault, and return the paths that were newly created."""

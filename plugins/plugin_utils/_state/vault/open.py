@@ -12,7 +12,7 @@ from collections.abc import Mapping
 
 from ....module_utils._base import messages, portability
 from ....module_utils._base.errors import OptionError, VaultReadOnly, VaultUnavailable, VaultUnsafe
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import offer
 from . import backends, sqlite_file
 from .contract import Paths, Vault
 from .named import describe_address
@@ -132,14 +132,14 @@ def describe_missing(path: str) -> messages.Message:
     return messages.Message(
         "missing-vault",
         f"vault.path: there is no vault at {path}. A new vault cannot recover the keys that an old one has archived",
-        f"{correct}. {create} (docs/reference/vault.md#the-right-vault)",
+        correct + ". " + create + " (docs/reference/vault.md#the-right-vault)",
         place=path,
     )
 
 
 def explain_missing(path: str) -> VaultUnavailable:
     """Return the error for a SQLite vault that does not exist."""
-    return VaultUnavailable(describe_missing(path).format())
+    return describe_missing(path).build_error(VaultUnavailable)
 
 
 class EmptyVault(Vault):

@@ -35,7 +35,7 @@ from ....module_utils._base.errors import (
     VaultReadOnly,
     VaultUnavailable,
 )
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import offer
 from . import readme
 from .contract import Paths, Vault
 
@@ -87,7 +87,6 @@ _SCHEMA = (
 #: Each row has a part of a SQLite error message, the error class to raise for it, and the remedy.
 _REMEDIES = (
     ("lock", VaultUnavailable, f"other processes have kept it busy for {LOCK_TIMEOUT:.0f} seconds; try again later"),
-    ("full", VaultFull, "the disk is full; free some space and run again, nothing is lost"),
     ("not a database", NotAVault, "the file is not a SQLite database; name the vault file, or a new one"),
     ("malformed", NotAVault, "the file is damaged; restore a backup and verify its event log"),
     ("readonly", VaultReadOnly, "the file or its directory is read-only; check owner, mode and mount"),
@@ -337,9 +336,10 @@ class SqliteVault(Vault):
         """Convert a SQLite error to the matching VaultError, with a remedy in its message."""
         for fragment, error_class, remedy in _REMEDIES:
             if fragment in str(error):
-                if error_class is VaultFull:
-                    offer("free some space and run again", "free_space")
                 return error_class(f"vault.path: {self._path}: {remedy} ({error})")
+        if "full" in str(error):
+            cause = f"vault.path: {self._path}: the disk is full, but nothing is lost ({error})"
+            return VaultFull(cause, offer("free some space and run again", "free_space"))
         return VaultError(f"vault.path: {self._path}: {error}; check the disk, and that it is a local file system")
 
 

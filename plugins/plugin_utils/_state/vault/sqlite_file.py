@@ -17,7 +17,7 @@ import stat
 
 from ....module_utils._base.errors import NotAVault, OptionError, VaultForbidden, VaultFull, VaultUnsafe
 from ....module_utils._base.messages import Message
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import offer
 
 _MOUNTS = "/proc/self/mountinfo"
 _NETWORK_TYPES = frozenset(

@@ -12,6 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping
 
+from ....module_utils._base import remedies
 from ....module_utils._base.errors import AlgorithmUnavailable
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.locations.location import KeyLocation
@@ -82,7 +83,7 @@ def _list_unknown(evidence: KeyEvidence, inventory: Collection[str], consequence
     copies = _find_unknown_copies(evidence, {*inventory, "localhost"})
     if not copies:
         return []
-    warning = presence.warn_of_unknown({host for host, _key_id in copies}, consequence)
+    warning = remedies.format_line(*presence.explain_unknown({host for host, _key_id in copies}, consequence))
     return [Obligation(Kind.CHECK_UNSEARCHED_HOST, host, key_id, remedy=f"{warning}.") for host, key_id in copies]
 
 

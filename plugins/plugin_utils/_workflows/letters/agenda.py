@@ -119,7 +119,7 @@ def read_agenda(
     """
     builder = _AgendaBuilder(vault, groups)
     agenda = builder.agenda
-    agenda.problems.extend(known_heads.list_warnings(vault))
+    agenda.problems.extend(message.format() for message in known_heads.list_doubts(vault))
     agenda.problems.extend(builder.describe_lost_agents())
 
     is_changing = builder.add_agent_changes(find_policy)

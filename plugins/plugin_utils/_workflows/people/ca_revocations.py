@@ -44,7 +44,7 @@ def record(host: ManagedHost, settings: Settings, people: People, warnings: list
         if certificate.digest == digests[certificate.key_id] and (serial, certificate.key_id) in revoked:
             found.add(certificate.key_id)
     if not host.check_mode:
-        warnings += reported_revocations.record(host.vault, [digests[key_id] for key_id in found])
+        reported_revocations.record(host.vault, [digests[key_id] for key_id in found])
     return replace(people, revoked=people.revoked | found)
 
 

@@ -37,7 +37,7 @@ def check(option: object, samples: Mapping[str, Sample]) -> list[str]:
     violations: policy_enforcement.LocatedViolations = []
     for label, sample in samples.items():
         violations += [(label, violation) for violation in _evaluate(policy, sample)]
-    return policy_enforcement.refuse_violations(violations)
+    return [message.format() for message in policy_enforcement.refuse_violations(violations)]
 
 
 def _evaluate(policy: Policy, sample: Sample) -> Iterator[Violation]:

@@ -136,7 +136,7 @@ def _forget_missing_keys(run: PeopleRun) -> None:
     if not missing or run.host.check_mode:
         return
     host = run.host
-    run.warnings += observed_keys.forget(host.vault, host.name, missing, missing)
+    observed_keys.forget(host.vault, host.name, missing, missing)
     expected = location_notes.find_expected(host.required_vault, host.name)
     location_notes.record_changes(host.required_vault, host.name, dict.fromkeys(missing, ""), expected)
     run.changed = True

@@ -12,6 +12,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
+from ....module_utils._base import messages
 from ....module_utils._base.errors import CertificateRefused
 from ....module_utils._base.formats import times
 from ....module_utils._base.formats.names import join_first
@@ -65,7 +66,7 @@ def respond(run: PeopleRun) -> None:
     """Freeze the archived keys that can sign, record the issuers for the status, and report on the plan."""
     host = run.host
     signing_certificates.raise_alarms(host.required_vault, host.log, run.observed.signing_certificates)
-    run.warnings += signing_certificates.list_warnings(host.required_vault, run.observed.signing_certificates)
+    messages.report(*signing_certificates.describe_unrevoked(host.required_vault, run.observed.signing_certificates))
     if not host.check_mode:
         entry_issuers.record(host.required_vault, host.name, run.observed.facts.issuers)
     _stop_refused_deliveries(run)

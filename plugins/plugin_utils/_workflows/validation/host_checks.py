@@ -253,9 +253,8 @@ def _check_groups(groups: object, minimum: object, policy: object, usages: list[
         # Its warnings concern this machine's libraries, which need not be the controller's.
         parsed, _recipients, _warnings = archiving.read_groups(cast(RecoveryGroupOptions, params))
         if policy is not None:
-            findings.warnings += policy_enforcement.check_recovery_groups(
-                policy, params["recovery_groups"], usages, parsed
-            )
+            advice = policy_enforcement.check_recovery_groups(policy, params["recovery_groups"], usages, parsed)
+            findings.warnings += [message.format() for message in advice]
     return findings
 
 

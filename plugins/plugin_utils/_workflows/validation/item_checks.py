@@ -151,7 +151,7 @@ def _check_generation(item: Any, policy: object, label: str, findings: Findings)
     if policy is None:
         return
     with findings.collect(label):
-        findings.warnings += policy_enforcement.check_private_key(policy, [item])
+        findings.warnings += [message.format() for message in policy_enforcement.check_private_key(policy, [item])]
     if item["state"] == "present" and not item["algorithm"]:
         default = DEFAULT_BY_USAGE[item["usage"]]
         findings.unchecked.append(f"{label}: the policy's algorithms, because an existing key need not be {default}")

@@ -14,9 +14,11 @@ import re
 from dataclasses import asdict, dataclass
 from typing import Any
 
+from .....module_utils._base import messages
 from .....module_utils._base.errors import FormatError, VaultError, record_missing_library
 from .....module_utils._base.formats import canonical, paths, times, x509_loading
 from .....module_utils._base.locations.location import KeyLocation
+from .....module_utils._base.messages import Message
 from .....module_utils._base.playbook_names import ROTATE
 from .....module_utils._pki.keys import certificate_signature
 from .....module_utils._protocol.revoked_certificates import FormerCrl
@@ -90,10 +92,10 @@ def read(vault: Vault | None, host: str | None, key: str) -> CaCopy | None:
     return next((copy for copy in read_all(vault) if (copy.host, copy.key) == address), None)
 
 
-def record(vault: Vault | None, copy: CaCopy) -> list[str]:
-    """Store a copy if it has changed. Return a warning if that fails."""
+def record(vault: Vault | None, copy: CaCopy) -> None:
+    """Store a copy if it has changed. Warn if that fails."""
     if vault is None or isinstance(vault, EmptyVault):
-        return []
+        return
     name = f"{copy.host}:{copy.key}"
 
     def revise(table: journal.Table) -> journal.Entries:
@@ -105,8 +107,8 @@ def record(vault: Vault | None, copy: CaCopy) -> list[str]:
     try:
         journal.update(vault, paths.observed_ca, _JOURNAL, revise)
     except VaultError as error:
-        return [f"the vault's copy of the CA {copy.path} is out of date until {ROTATE.playbook} reaches it: {error}"]
-    return []
+        cause = f"the vault's copy of the CA {copy.path} is out of date until {ROTATE.playbook} reaches it"
+        messages.report(Message("ca-copy-not-recorded", f"{cause}: {error.cause}", error.remedy, place=copy.path))
 
 
 def parse(members: dict[str, Any]) -> CaCopy:

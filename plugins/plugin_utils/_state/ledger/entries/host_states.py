@@ -63,6 +63,7 @@ def add(vault: Vault, host: str, state: str, reason: str) -> None:
         numbered.add(vault, paths.host_state, {notes.hash_host(host): lambda _number: content})
     except VaultForbidden as error:
         raise VaultForbidden(
-            f"{host} was not recorded as {state}: {error}. On a vault server, this requires the duty migrator: list "
-            "it in keyops_vault_duties, and put its login in keyops_officer_vault"
+            f"{host} was not recorded as {state}: {error.cause}. On a vault server, this requires the duty migrator: "
+            "list it in keyops_vault_duties, and put its login in keyops_officer_vault",
+            error.remedy,
         ) from error

@@ -12,8 +12,10 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import cast
 
+from .....module_utils._base import messages
 from .....module_utils._base.errors import FormatError, VaultError
 from .....module_utils._base.formats import canonical, paths, times
+from .....module_utils._base.messages import Message
 from .....module_utils._base.playbook_names import ROTATE
 from .....module_utils._protocol.revoked_certificates import CaDates
 from ...vault import journal
@@ -34,13 +36,15 @@ def read_all(vault: Vault, ca_ids: Iterable[str]) -> dict[str, CaDates]:
     return found
 
 
-def record(vault: Vault | None, reported: object) -> list[str]:
-    """Store the dates that a CA has reported, if they have changed. Return a warning if that fails."""
+def record(vault: Vault | None, reported: object) -> None:
+    """Store the dates that a CA has reported, if they have changed. Warn if that fails."""
     if vault is None or isinstance(vault, EmptyVault) or reported is None:
-        return []
+        return
     dates = _parse(reported)
     if dates is None:
-        return ["the status may be out of date for a CA, which has reported malformed dates"]
+        cause = "the status may be out of date for a CA, which has reported malformed dates"
+        messages.report(Message("ca-dates-not-recorded", cause))
+        return
 
     def revise(table: journal.Table) -> journal.Entries:
         merged = dates.copy()
@@ -53,8 +57,8 @@ def record(vault: Vault | None, reported: object) -> list[str]:
     try:
         journal.update(vault, paths.observed_ca, _hash(dates["id"]), revise)
     except VaultError as error:
-        return [f"the status may be out of date for a CA until {ROTATE.playbook} records its dates: {error}"]
-    return []
+        cause = f"the status may be out of date for a CA until {ROTATE.playbook} records its dates: {error.cause}"
+        messages.report(Message("ca-dates-not-recorded", cause, error.remedy))
 
 
 def _hash(ca_id: str) -> str:

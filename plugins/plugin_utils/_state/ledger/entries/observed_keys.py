@@ -16,11 +16,13 @@ from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import asdict, dataclass, field
 from typing import Any, get_type_hints
 
+from .....module_utils._base import messages
 from .....module_utils._base.errors import FormatError, VaultError, VaultReadOnly
 from .....module_utils._base.formats import canonical, paths, periods, times
 from .....module_utils._base.formats.canonical import check_digest
 from .....module_utils._base.locations import spellings
 from .....module_utils._base.locations.location import KeyLocation
+from .....module_utils._base.messages import Message
 from .....module_utils._base.playbook_names import ROTATE
 from .....module_utils._protocol.key_services import CrlDates
 from ...log import event_log
@@ -169,10 +171,10 @@ def list_last_certified(keys: Mapping[str, ObservedKey]) -> dict[str, str]:
     return missed | list_certified(keys)
 
 
-def update(vault: Vault | None, host: str, change: Callable[[ObservedKeys], None]) -> list[str]:
-    """Have ``change`` edit a host's recorded keys, and store the difference. Return a warning if that fails."""
+def update(vault: Vault | None, host: str, change: Callable[[ObservedKeys], None]) -> None:
+    """Have ``change`` edit a host's recorded keys, and store the difference. Warn if that fails."""
     if vault is None or isinstance(vault, EmptyVault):
-        return []
+        return
 
     def revise(table: journal.Table) -> journal.Entries:
         keys = _parse_table(table)
@@ -188,12 +190,11 @@ def update(vault: Vault | None, host: str, change: Callable[[ObservedKeys], None
     try:
         journal.update(vault, paths.observed_keys, notes.hash_host(host), revise)
     except VaultReadOnly as error:
-        return [_explain_failure(host, error)]
+        _report_failure(host, error)
     except vault.tolerated_refusal:  # the restorer may not write these notes; the next run of the archiver does
-        return []
+        return
     except VaultError as error:
-        return [_explain_failure(host, error)]
-    return []
+        _report_failure(host, error)
 
 
 def _date_missing_keys(vault: Vault, keys: ObservedKeys) -> None:
@@ -206,8 +207,9 @@ def _date_missing_keys(vault: Vault, keys: ObservedKeys) -> None:
         observed.missing_after = number
 
 
-def _explain_failure(host: str, error: VaultError) -> str:
-    return f"the status may be out of date for {host} until {ROTATE.playbook} records its certificates: {error}"
+def _report_failure(host: str, error: VaultError) -> None:
+    cause = f"the status may be out of date for {host} until {ROTATE.playbook} records its certificates: {error.cause}"
+    messages.report(Message("certificates-not-recorded", cause, error.remedy))
 
 
 def respell(keys: ObservedKeys, declared: Iterable[str]) -> None:
@@ -223,19 +225,20 @@ def drop_certificate(keys: ObservedKeys, key: str) -> None:
         del keys[key]
 
 
-def forget(vault: Vault | None, host: str, removed: Collection[str], declared: Collection[str] = ()) -> list[str]:
-    """Record that some of the ``declared`` keys were removed on purpose, and return warnings."""
+def forget(vault: Vault | None, host: str, removed: Collection[str], declared: Collection[str] = ()) -> None:
+    """Record that some of the ``declared`` keys were removed on purpose."""
 
     def change(keys: ObservedKeys) -> None:
         respell(keys, declared)
         for key in removed:
             keys.pop(key, None)
 
-    return update(vault, host, change) if removed else []
+    if removed:
+        update(vault, host, change)
 
 
-def record_recovered(vault: Vault | None, host: str, certificates: Mapping[str, Certificate | None]) -> list[str]:
-    """Record recovered keys that an earlier run has found missing, with their certificates, and return warnings."""
+def record_recovered(vault: Vault | None, host: str, certificates: Mapping[str, Certificate | None]) -> None:
+    """Record recovered keys that an earlier run has found missing, with their certificates."""
 
     def change(keys: ObservedKeys) -> None:
         respell(keys, certificates)
@@ -246,7 +249,8 @@ def record_recovered(vault: Vault | None, host: str, certificates: Mapping[str, 
                 keys[key].seen_key = ""
                 keys[key].is_pending = keys[key].has_services
 
-    return update(vault, host, change) if certificates else []
+    if certificates:
+        update(vault, host, change)
 
 
 def _dump(observed: ObservedKey) -> dict[str, Any]:

@@ -13,8 +13,10 @@ from collections.abc import Iterable, Sequence
 from dataclasses import asdict, dataclass, replace
 from typing import get_type_hints
 
+from .....module_utils._base import messages
 from .....module_utils._base.errors import FormatError, VaultError
 from .....module_utils._base.formats import canonical, paths
+from .....module_utils._base.messages import Message
 from ...vault import journal
 from ...vault.contract import Vault
 from ...vault.open import EmptyVault
@@ -66,10 +68,10 @@ def read(vault: Vault, hosts: Iterable[str]) -> list[OpenRequest]:
     return sorted(requests, key=lambda request: (request.host, request.certificate, request.reference))
 
 
-def record(vault: Vault | None, host: str, findings: Sequence[Finding]) -> list[str]:
-    """Store what a run has found. Return a warning if that fails, because the host must still get its own note."""
+def record(vault: Vault | None, host: str, findings: Sequence[Finding]) -> None:
+    """Store what a run has found. Warn if that fails, because the host must still get its own note."""
     if not findings or vault is None or isinstance(vault, EmptyVault):
-        return []
+        return
     certificates = {finding.certificate for finding in findings}
 
     def revise(table: journal.Table) -> journal.Entries:
@@ -88,8 +90,8 @@ def record(vault: Vault | None, host: str, findings: Sequence[Finding]) -> list[
     try:
         journal.update(vault, paths.open_requests, notes.hash_host(host), revise)
     except VaultError as error:
-        return [f"the vault's list of the requests that CAs hold for {host} may be out of date: {error}"]
-    return []
+        cause = f"the vault's list of the requests that CAs hold for {host} may be out of date: {error.cause}"
+        messages.report(Message("held-requests-not-recorded", cause, error.remedy))
 
 
 def _parse_table(table: journal.Table) -> dict[str, OpenRequest]:

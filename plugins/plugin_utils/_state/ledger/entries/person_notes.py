@@ -21,7 +21,7 @@ from typing import Any
 
 from .....module_utils._base.errors import FormatError, StateError
 from .....module_utils._base.formats import canonical, paths, times
-from .....module_utils._base.remedy_rows import offer
+from .....module_utils._base.remedies import offer
 from ...vault import paging
 from ...vault.contract import Vault
 from ..person import DeliveredKey, Delivery, Order, Person, Revocation
@@ -101,7 +101,7 @@ def add(vault: Vault, people: Sequence[Person]) -> list[Person]:
 
     if len(vault.create(objects)) < len(objects):
         remedy = offer("Wait until it has ended, and run this again", "repeat")
-        raise StateError(f"another run of people has changed the same people meanwhile, so this one stops. {remedy}")
+        raise StateError("another run of people has changed the same people meanwhile, so this one stops", remedy)
     return stored
 
 

@@ -15,8 +15,10 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable
 
+from .....module_utils._base import messages
 from .....module_utils._base.errors import VaultError
 from .....module_utils._base.formats import canonical, paths, times
+from .....module_utils._base.messages import Message
 from .....module_utils._pki.keys import certificate_parts
 from .....module_utils._protocol.issuer_types import RevocationRow
 from ...vault import journal
@@ -37,23 +39,22 @@ def find(vault: Vault, digests: Iterable[str]) -> set[str]:
     return {digests_by_path[path] for path in vault.exists(digests_by_path)}
 
 
-def record(vault: Vault | None, digests: Collection[str]) -> list[str]:
-    """Note that these certificates are revoked. Return a warning if that fails, since they are revoked anyway."""
+def record(vault: Vault | None, digests: Collection[str]) -> None:
+    """Note that these certificates are revoked. Warn if that fails, since they are revoked anyway."""
     if not digests or vault is None or isinstance(vault, EmptyVault):
-        return []
+        return
     try:
         new = set(digests) - find(vault, digests)
         if new:
             vault.create({paths.reported_revocation(digest): notes.dump(_FORMAT) for digest in new})
     except VaultError as error:
-        return [_explain_failure(digests, error)]
-    return []
+        _report_failure(digests, error)
 
 
 def record_answer(
     vault: Vault | None, rows: Collection[RevocationRow], certificates: Iterable[bytes], serials: Iterable[str] = ()
-) -> list[str]:
-    """Note an issuer's answer, with the revocations that it withholds or has now published. Return warnings.
+) -> None:
+    """Note an issuer's answer, with the revocations that it withholds or has now published.
 
     Args:
         certificates: The DER of the certificates that the issuer was asked to revoke.
@@ -61,7 +62,7 @@ def record_answer(
     """
     digests = list_digests(rows)
     if not digests or vault is None or isinstance(vault, EmptyVault):
-        return []
+        return
     confirmed = {row["digest"] for row in rows if row["state"] == "revoked"}
     known = filter(None, (key_notes.parse_certificate("", der) for der in certificates))
     revoked = [certificate for certificate in known if canonical.hash_bytes(certificate.der) in digests]
@@ -71,8 +72,9 @@ def record_answer(
         update_withheld(vault, withheld=set(digests) - confirmed, confirmed=confirmed)
         related = _find_related(vault, revoked, serials)
     except VaultError as error:
-        return [_explain_failure(digests, error)]
-    return record(vault, [*digests, *related])
+        _report_failure(digests, error)
+    else:
+        record(vault, [*digests, *related])
 
 
 def _find_related(vault: Vault, revoked: Collection[key_notes.KnownCertificate], serials: Iterable[str]) -> set[str]:
@@ -112,11 +114,12 @@ def read_withheld(vault: Vault) -> set[str]:
     return set(journal.read(vault, paths.withheld_revocations, [_WITHHELD])[_WITHHELD].entries)
 
 
-def _explain_failure(digests: Collection[str], error: VaultError) -> str:
-    return (
+def _report_failure(digests: Collection[str], error: VaultError) -> None:
+    cause = (
         f"the status and the audit may not show that {len(digests)} certificate(s) are revoked, and a CA that loses "
-        f"its records would forget it: {error}"
+        f"its records would forget it: {error.cause}"
     )
+    messages.report(Message("revocation-not-recorded", cause, error.remedy))
 
 
 def list_digests(rows: Iterable[RevocationRow]) -> list[str]:

@@ -12,6 +12,7 @@ from itertools import groupby
 
 from .....module_utils._base.errors import SigningRegisterRefused
 from .....module_utils._base.formats import paths
+from .....module_utils._base.messages import Message
 from ...log.task_log import TaskLog
 from .. import records, signing_conflicts, signing_register, stored_shares
 from ..kinds import Kind
@@ -67,13 +68,13 @@ def merge_deposit_index(both: Comparison, kind: Kind, differing: Sequence[str]) 
         yield from note_rules.add(both, kind, differing)
 
 
-def raise_alarms(both: Comparison, log: TaskLog) -> list[str]:
+def raise_alarms(both: Comparison, log: TaskLog) -> list[Message]:
     """Freeze the keys that the vault has archived while it lacked their entries in the signing register.
 
     Returns:
         The alarms, as messages.
     """
-    messages = []
+    alarms = []
     for key_id, revisions in groupby(records.iterate_all_valid(both.vault), key=lambda revision: revision.key_id):
         revision = next(revisions)
         entry_ids = signing_register.list_covering_ids(key_id, revision.public_key)
@@ -85,5 +86,5 @@ def raise_alarms(both: Comparison, log: TaskLog) -> list[str]:
         try:
             signing_conflicts.raise_alarm(both.vault, log, [revision])
         except SigningRegisterRefused as alarm:
-            messages.append(str(alarm))
-    return messages
+            alarms.append(Message("merged-signing-key-archived", alarm.cause, alarm.remedy, key_id=key_id))
+    return alarms

@@ -13,7 +13,7 @@ from itertools import chain, islice
 
 from .....module_utils._base.errors import VaultUnavailable
 from .....module_utils._base.formats import paths
-from .....module_utils._base.remedy_rows import offer
+from .....module_utils._base.remedies import offer
 from ...vault import paging
 from ...vault.contract import Vault
 from .. import kinds
@@ -132,7 +132,8 @@ class Comparison:
                 repeat = offer("Stop other plays, and repeat this command", "repeat")
                 raise VaultUnavailable(
                     f"vault: {path} was written by another run during the merge, or the server has deleted it "
-                    f"(docs/reference/vault.md). {repeat}"
+                    "(docs/reference/vault.md)",
+                    repeat,
                 )
 
 

@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 from .....module_utils._base.errors import KeyopsError, OptionError, VaultForbidden
-from .....module_utils._base.remedy_rows import offer
+from .....module_utils._base.remedies import offer
 from .server_connection import ServerResponse
 from .server_options import ServerOptions, describe_missing_option
 
@@ -78,6 +78,8 @@ def build_policy_error(action: str, path: str) -> VaultForbidden:
     """Return the error for an operation that the server's policy refuses. ``action`` is a verb, such as "read"."""
     remedy = offer("have the server's administrator run the playbook vault", "run", playbook="vault")
     return VaultForbidden(
-        f"the vault's policy does not let this credential {action} {path}. Use the login of this task's duty "
-        f"(docs/reference/vault.md). If this is that login, {remedy}, which updates the policies"
+        f"the vault's policy does not let this credential {action} {path}",
+        "Use the login of this task's duty (docs/reference/vault.md). If this is that login, "
+        + remedy
+        + ", which updates the policies",
     )

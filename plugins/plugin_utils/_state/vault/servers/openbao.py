@@ -24,11 +24,12 @@ import json
 import re
 import secrets
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from typing import Any
 
 from .....module_utils._base.errors import ArchiveExpires, NotAVault, VaultError, VaultForbidden, VaultReadOnly
+from .....module_utils._base.messages import Message
 from ..contract import Paths, Vault
 from . import duty_rights, outages, scan, server_expiry, token_cache, turns
 from .content_cache import Entry
@@ -116,21 +117,22 @@ class OpenBaoVault(Vault):
         options = self._server.options
         return json.dumps([options.url, options.namespace, options.mount, name])
 
-    def warnings(self) -> Paths:
-        """Return the warnings about the server's version and a shortened log, without sending an HTTP request."""
-        warnings = self._server.warnings()
+    def list_messages(self) -> Sequence[Message]:
+        """Return the messages about the server's version and a shortened log, without sending an HTTP request."""
+        found = self._server.list_messages()
         if self.evidence.vanished_event:
-            warnings.append(
+            cause = (
                 f"the vault was restored or replaced during this run: its log lacks event "
-                f"{self.evidence.vanished_event}, so archives may be missing too. See docs/how-to/restore-a-backup.md"
+                f"{self.evidence.vanished_event}, so archives may be missing too"
             )
-        return warnings
+            found.append(Message("vault-restored-during-run", cause, place=self.address))
+        return found
 
-    def credential_warnings(self) -> Paths:
-        """Return a warning if less than a quarter of the AppRole secret ID's lifetime is left."""
+    def report_expiring_credential(self) -> None:
+        """Warn if less than a quarter of the AppRole secret ID's lifetime is left."""
         options = self._server.options
         if "secret_id" not in options.login:
-            return []
+            return
 
         token_info = _get_response_data(self._server.request("get", "auth/token/lookup-self"))
         token_metadata = token_info.get("meta") or {}
@@ -138,7 +140,7 @@ class OpenBaoVault(Vault):
 
         body = {"secret_id": options.login["secret_id"]}
         response = self._server.request("post", f"{approle}/secret-id/lookup", body)
-        return server_expiry.list_secret_id_warnings(_get_response_data(response), approle)
+        server_expiry.report_expiring_secret_id(_get_response_data(response), approle)
 
     def require_duty(self, duty: str) -> None:
         """Raise VaultForbidden if the credential lacks a right that the role vault gives this duty in the engine."""

@@ -25,6 +25,8 @@ from dataclasses import asdict
 from typing import Any, TypeVar
 
 from .....module_utils._base.errors import NotAVault, OptionError, VaultForbidden, VaultFull
+from .....module_utils._base.messages import Message
+from .....module_utils._base.remedies import Remedy
 from . import outages, token_cache
 from .login_errors import build_login_error, build_token_error
 from .server_connection import Connection, ServerResponse, build_retry_response
@@ -90,10 +92,10 @@ class Server:
         for connection in self._idle_connections:
             connection.close()
 
-    def warnings(self) -> list[str]:
-        """Return the warnings about the server's version. This sends no HTTP request, and works after ``close``."""
-        if self._product and self._product.warning:
-            return [self._product.warning]
+    def list_messages(self) -> list[Message]:
+        """Return the messages about the server's version. This sends no HTTP request, and works after ``close``."""
+        if self._product and self._product.shortcoming:
+            return [Message("old-vault-server", self._product.shortcoming, Remedy("upgrade to 2.7 or later"))]
         return []
 
     def get_product(self) -> Product:

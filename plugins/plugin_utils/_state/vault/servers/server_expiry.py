@@ -10,6 +10,10 @@ from collections.abc import Mapping
 from datetime import datetime, timedelta, timezone
 from typing import Any
 
+from .....module_utils._base import messages
+from .....module_utils._base.messages import Message
+from .....module_utils._base.remedies import Remedy
+
 
 def has_passed(deletion_time: object) -> bool:
     """Return whether the time at which a vault server deletes a stored value is set and has passed.
@@ -19,8 +23,8 @@ def has_passed(deletion_time: object) -> bool:
     return bool(deletion_time) and _parse_timestamp(deletion_time) <= datetime.now(timezone.utc)
 
 
-def list_secret_id_warnings(secret_id_info: Mapping[str, Any], approle: str) -> list[str]:
-    """Return a warning if less than a quarter of an AppRole secret ID's lifetime is left, or else an empty list.
+def report_expiring_secret_id(secret_id_info: Mapping[str, Any], approle: str) -> None:
+    """Warn if less than a quarter of an AppRole secret ID's lifetime is left.
 
     Args:
         secret_id_info: The server's look-up result for the secret ID; empty if the look-up is not permitted.
@@ -29,17 +33,15 @@ def list_secret_id_warnings(secret_id_info: Mapping[str, Any], approle: str) -> 
     ttl_seconds = secret_id_info.get("secret_id_ttl")
     expiration_time = secret_id_info.get("expiration_time")
     if not ttl_seconds or not expiration_time:
-        return []
+        return
 
     remaining = _parse_timestamp(expiration_time) - datetime.now(timezone.utc)
     if remaining > timedelta(seconds=ttl_seconds / 4):
-        return []
+        return
 
-    return [
-        f"vault.secret_id: it expires at {str(expiration_time)[:19]}Z. "
-        "Ask an administrator of the vault server for a new one: "
-        f"bao write -f -wrap-ttl=1h {approle}/secret-id"
-    ]
+    cause = f"vault.secret_id: it expires at {str(expiration_time)[:19]}Z"
+    remedy = f"Ask an administrator of the vault server for a new one: bao write -f -wrap-ttl=1h {approle}/secret-id"
+    messages.report(Message("secret-id-expires", cause, Remedy(remedy)))
 
 
 def _parse_timestamp(timestamp: object) -> datetime:

@@ -34,13 +34,13 @@ class Product:
     Attributes:
         headers: The headers to send with every HTTP request.
         needs_active_node: Whether the client must connect to the active node, because standbys may not forward reads.
-        warning: A warning for the user, or an empty string.
+        shortcoming: Why the server should be upgraded, or an empty string.
         supports_scan: Whether the server is known to be OpenBao 2.7 or later, so that policies may grant ``scan``.
     """
 
     headers: Mapping[str, str] = field(default_factory=dict)
     needs_active_node: bool = False
-    warning: str = ""
+    shortcoming: str = ""
     supports_scan: bool = False
 
 
@@ -57,12 +57,12 @@ def identify_product(health: Mapping[str, Any]) -> Product | None:
         may_be_enterprise = health.get("enterprise") is not False
         return Product(needs_active_node=may_be_enterprise)
     if version and version < (2, 5):
-        return Product(warning=f"vault.url: OpenBao {version[0]}.{version[1]} is untested; upgrade to 2.7 or later")
+        return Product(shortcoming=f"vault.url: OpenBao {version[0]}.{version[1]} is untested")
     if version and version < (2, 7):
         return Product(
             needs_active_node=True,
-            warning=f"vault.url: standbys of OpenBao {version[0]}.{version[1]} may serve stale reads, so only the "
-            "active node is used; upgrade to 2.7 or later to use any node",
+            shortcoming=f"vault.url: standbys of OpenBao {version[0]}.{version[1]} may serve stale reads, so only the "
+            "active node is used",
         )
 
     if not health.get("cluster_id"):

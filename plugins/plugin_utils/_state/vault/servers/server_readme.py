@@ -14,8 +14,11 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
+from .....module_utils._base import messages
 from .....module_utils._base.errors import VaultError
 from .....module_utils._base.formats import canonical
+from .....module_utils._base.messages import Message
+from .....module_utils._base.remedies import Remedy
 from .....module_utils._protocol.common import Diff
 from .....module_utils._protocol.vault_settings import Row
 from .. import readme
@@ -25,11 +28,10 @@ from .server_connection import ServerResponse
 
 @dataclass(frozen=True)
 class ReadmeOutcome:
-    """The README's part of the result of vault_settings: a row and a diff, or a warning about missing permissions."""
+    """The README's part of the result of vault_settings: a row and a diff, unless a permission is missing."""
 
     rows: list[Row] = field(default_factory=list)
     diff: list[Diff] = field(default_factory=list)
-    warnings: list[str] = field(default_factory=list)
 
 
 def update_readme(server: Server, check_mode: bool) -> ReadmeOutcome:
@@ -44,7 +46,7 @@ def update_readme(server: Server, check_mode: bool) -> ReadmeOutcome:
     path = f"{server.options.mount}/data/README"
     response = server.request("get", path)
     if response.status == 403:
-        return _build_forbidden_outcome(path)
+        return _skip_forbidden(path)
     if response.status not in (200, 404):
         raise _build_response_error(path, response)
 
@@ -60,7 +62,7 @@ def update_readme(server: Server, check_mode: bool) -> ReadmeOutcome:
     if not check_mode:
         response = server.request("post", path, {"options": {"cas": version}, "data": desired_pages})
         if response.status == 403:
-            return _build_forbidden_outcome(path)
+            return _skip_forbidden(path)
         if response.status != 200:
             raise _build_response_error(path, response)
 
@@ -82,14 +84,15 @@ def _hash_pages(pages: Mapping[str, Any]) -> dict[str, str]:
     return {name: f"sha256 {canonical.hash_bytes(str(text).encode())}" for name, text in pages.items()}
 
 
-def _build_forbidden_outcome(path: str) -> ReadmeOutcome:
-    """Return a result that only warns that the credential may not store the key recovery instructions at ``path``."""
-    return ReadmeOutcome(
-        warnings=[
-            f"readme: this credential may not write {path}, so the vault does not tell how to open its keys without "
-            f'this software; add to its policy: path "{path}" {{ capabilities = ["create", "read", "update"] }}'
-        ]
+def _skip_forbidden(path: str) -> ReadmeOutcome:
+    """Warn that the credential may not store the key recovery instructions at ``path``, and return an empty result."""
+    cause = (
+        f"readme: this credential may not write {path}, so the vault does not tell how to open its keys without this "
+        "software"
     )
+    remedy = Remedy(f'add to its policy: path "{path}" {{ capabilities = ["create", "read", "update"] }}')
+    messages.report(Message("vault-readme-not-written", cause, remedy, place=path))
+    return ReadmeOutcome()
 
 
 def _build_response_error(path: str, response: ServerResponse) -> VaultError:

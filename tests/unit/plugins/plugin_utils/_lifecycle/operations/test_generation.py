@@ -121,7 +121,7 @@ class Site:
             all_names=["web1", "web2"],
             connection=self,
             vault=self.vault,
-            log=TaskLog(self.vault, "ops", name, None, self.check_mode, self.warnings.append),
+            log=TaskLog(self.vault, "ops", name, None, self.check_mode),
             policy=self.policy,
             check_mode=self.check_mode,
             inventory=(),

@@ -619,7 +619,7 @@ def test_how_each_product_reaches_the_active_node(health, header, direct, warns)
             assert vault.exists(["events/1"])
         (request,) = (active if direct else standby).requests
         assert ("X-Vault-Inconsistent" in request.headers) is header
-        assert bool(vault.warnings()) is warns
+        assert bool(vault.list_messages()) is warns
 
 
 @pytest.mark.parametrize("ask", [lambda vault: vault.exists(["events/1"]), lambda vault: vault.list("events/")])
