@@ -29,10 +29,12 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, cast
 
+from .._base import messages
 from .._base.errors import FormatError, KeyopsError, OptionError, RecoveryError, Refusal, RequestMismatch, StateError
 from .._base.formats import times
 from .._base.formats.record import check_id
 from .._base.host_task import AnyFlowResult, FlowResult, HostTask
+from .._base.messages import Message
 from .._custody.release import approved_keys, archived_certificates, pending_requests
 from .._lifecycle.certification.certificate_option import read_certificate
 from .._lifecycle.key_access.key_files import choose_lock_directory, read_private_key
@@ -67,14 +69,14 @@ class _DecryptionKeys:
 
     Attributes:
         used: The summary's row for each available key.
-        warnings: A warning for each requested key that was not recovered.
+        advice: A message for each requested key that was not recovered.
         missing: The summary's row for each requested key that was not recovered.
         pending_request: The pending recovery request, or None if the keys come from the option ``keys``.
     """
 
     decryptors: list[Decryptor]
     used: list[UsedKeyRow]
-    warnings: list[str] = field(default_factory=list)
+    advice: list[Message] = field(default_factory=list)
     missing: list[protocol.MissingKeyRow] = field(default_factory=list)
     pending_request: pending_requests.PendingRecovery | None = None
 
@@ -137,7 +139,8 @@ def _decrypt_and_seal(
                 "Reason": request.reason,
                 "Request": keys.pending_request.request_id,
             }
-        result = work.finish()
+        with messages.hold() as advice:  # it refers to a result, which a failure below would not return
+            result = work.finish()
         work.require_no_host_failure()
         case = _collect_summary_facts(task, result, keys, seal)
 
@@ -149,9 +152,9 @@ def _decrypt_and_seal(
         _remove_state_records(task_paths)
 
     relay = protocol.DecryptReply(unclosed=pending is not None, summary=digest, keys=keys.used, failed=case.failed)
-    warnings = [*result.warnings, *keys.warnings]
+    messages.report(*advice, *keys.advice)
     extra = {**result.extra, "summary": digest or None}
-    return FlowResult(True, result.results, result.diff, relay, warnings, extra)
+    return FlowResult(True, result.results, result.diff, relay, extra=extra)
 
 
 def _load_keys(
@@ -310,7 +313,8 @@ def _recover_keys(task: HostTask[protocol.Options], state_dir: str, request_id: 
         except (RecoveryError, Refusal, FormatError) as error:
             failures.append(error)
             keys.missing.append({"key_id": key_id, "reason": type(error).__name__, "detail": str(error)})
-            keys.warnings.append(f"key {key_id[:16]}... was not recovered: {error}")
+            cause = f"key {key_id[:16]}... was not recovered: {error.cause}"
+            keys.advice.append(Message("decryption-key-not-recovered", cause, error.remedy, key_id=key_id))
             continue
 
         keys.decryptors.append(_build_decryptor(key_id, recovered, relay["keys"][key_id]["records"]))

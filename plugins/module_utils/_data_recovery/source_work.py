@@ -13,9 +13,10 @@ from __future__ import annotations
 import functools
 from collections.abc import Iterator, Mapping, Sequence
 
-from .._base import process_pool
+from .._base import messages, process_pool
 from .._base.errors import FileError, HostError, KeyopsError
 from .._base.host_task import FlowResult, HostTask
+from .._base.messages import Message
 from .._protocol.data_recovery import Options, Row
 from . import data_sources, single_outputs
 from .data_paths import TaskPaths
@@ -162,15 +163,15 @@ class DecryptionRun:
     def finish(self) -> FlowResult[None, Row]:
         """Write the requested JSON and text reports, and return the module's result with one entry per input."""
         rows = [self._build_row(number) for number in range(len(self._sources))]
-        warnings = []
         for row in rows:
             if row["failed"]:
-                warnings.append(f"{row['src']}: {row['failed']} of {row['items']} were not decrypted; see failures")
+                cause = f"{row['src']}: {row['failed']} of {row['items']} were not decrypted; see failures"
+                messages.report(Message("items-not-decrypted", cause, place=row["src"]))
 
         report_changed = self._write_report()
         overview_changed = self._write_overview(rows)
         changed = report_changed or overview_changed or bool(self._changed)
-        return FlowResult(changed, rows, warnings=warnings)
+        return FlowResult(changed, rows)
 
     def list_outputs(self) -> list[SourceOutputs]:
         """Return the decrypted files written for each input, so that the caller can detect files of other origin."""

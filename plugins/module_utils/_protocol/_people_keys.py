@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from typing import Any, TypedDict
 
+from .._base.messages import MessageRow
 from .common import ErrorRow, PolicyOptions, RecoveryGroupOptions, StateDirOptions
 from .step import Step
 
@@ -128,7 +129,7 @@ class Options(RecoveryGroupOptions, StateDirOptions, PolicyOptions):
     revoked_by_hand: list[str]
     obstacle: str | None
     previous: Progress | None
-    issuer_problems: dict[str, str] | None
+    issuer_problems: dict[str, ErrorRow] | None
     history_results: list[HistoryResult] | None
     revoked: list[dict[str, Any]] | None
 
@@ -238,7 +239,7 @@ class PackRow(TypedDict):
     digest: str
     error: ErrorRow | None
     #: What the file lacks, such as the chain of a certificate.
-    warnings: list[str]
+    advice: list[MessageRow]
 
 
 class Release(TypedDict):

@@ -19,13 +19,12 @@ from .._base.errors import KeyopsError, StateError
 from .._base.formats import canonical, times
 from .._base.fs import safe_files
 from .._base.host_task import AnyFlowResult, FlowResult, HostTask
-from .._base.remedy_rows import offer
+from .._base.remedies import offer
 from .._lifecycle.certification import refused_certificates
 from .._lifecycle.people import address_book, delivery_receipts, releases, table_files
 from .._lifecycle.people.layout import Layout, is_work_name, list_names
 from .._lifecycle.people.work_directories import WorkDirectory
 from .._protocol import _people_keys as protocol
-from .._protocol.common import ErrorRow
 
 #: Seconds to wait for a step of another run.
 _LOCK_TIMEOUT = 120.0
@@ -91,10 +90,11 @@ def _pack(layout: Layout, request: protocol.PackRequest, check_mode: bool) -> Fl
             try:
                 outcome = packing.pack(package, recipient, WorkDirectory(layout.locate_work(token)), layout.state_dir)
             except KeyopsError as error:
-                rows.append(protocol.PackRow(token=token, digest="", error=_describe_error(error), warnings=[]))
+                rows.append(protocol.PackRow(token=token, digest="", error=error.build_row(), advice=[]))
                 continue
             changed |= outcome.was_written
-            rows.append(protocol.PackRow(token=token, digest=outcome.digest, error=None, warnings=outcome.warnings))
+            advice = [message.dump() for message in outcome.advice]
+            rows.append(protocol.PackRow(token=token, digest=outcome.digest, error=None, advice=advice))
     return FlowResult(changed, rows)
 
 
@@ -112,7 +112,7 @@ def _change(
             try:
                 changed |= change()
             except KeyopsError as error:
-                reply["errors"].setdefault(subject, _describe_error(error))
+                reply["errors"].setdefault(subject, error.build_row())
     return FlowResult(changed, [], relay=reply)
 
 
@@ -148,8 +148,4 @@ def _lock(layout: Layout) -> contextlib.AbstractContextManager[None]:
 
 
 def _explain_busy(directory: str, holder: str) -> StateError:
-    return StateError(f"{directory}: another run is working there ({holder}); {offer('run again', 'repeat')} later")
-
-
-def _describe_error(error: KeyopsError) -> ErrorRow:
-    return {"class": type(error).__name__, "message": str(error)}
+    return StateError(f"{directory}: another run is working there ({holder})", offer("run again", "repeat") + " later")

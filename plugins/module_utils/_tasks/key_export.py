@@ -33,7 +33,7 @@ from .._base.fs import safe_files
 from .._base.fs.safe_files import ExistingFile, NewFile
 from .._base.host_task import AnyFlowResult, FlowResult, HostTask
 from .._base.model import PrivateKey
-from .._base.remedy_rows import offer
+from .._base.remedies import offer
 from .._lifecycle.export import export_options, export_plan, export_recipients, export_sources
 from .._lifecycle.export.export_failures import ExportFailures
 from .._lifecycle.export.export_options import ExportSpec
@@ -64,7 +64,7 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
         request = task.read_relay(protocol.EXPORT)  # FACTS has the same relay
     failures = ExportFailures(task.params["exports"], request.get("skipped", ()))
     specs = export_options.read_specs(task.params["exports"], failures)
-    exports, warnings = export_sources.read_exports(specs, request, state_dir, task.presumes_keys, failures)
+    exports, advice = export_sources.read_exports(specs, request, state_dir, task.presumes_keys, failures)
     if task.step == protocol.FACTS.name:
         return FlowResult(False, _list_facts(exports), relay=failures.report())
 
@@ -75,12 +75,12 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
     finished.sort(key=lambda pair: pair[0].spec.position)
     plans = [plan for plan, _row in finished]
     rows = [row for _plan, row in finished]
-    for plan in plans:
-        warnings.extend(plan.warnings)
+    warnings = [warning for plan in plans for warning in plan.warnings]
 
     unrecorded = [] if task.check_mode else _find_unrecorded([plan.spec for plan in plans], state_dir)
     changed = any(row["changed"] for row in rows)
     reply: protocol.ExportReply = {"untold": unrecorded, **failures.report()}
+    messages.report(*advice, *(message for plan in plans for message in plan.advice))
     return FlowResult(changed, rows, diff=_build_diffs(plans), relay=reply, warnings=warnings)
 
 
@@ -230,7 +230,7 @@ def _load_key(source: SourceKey) -> PrivateKey:
     path = reference.parse_path(source.item["key"]).path
     key, _library_key = load_validated(path, source.item["passphrase"])
     if key.facts.key_id != source.key_id:
-        raise WrongKeyRecovered(f"{path}: another process replaced the key meanwhile; {offer('run again', 'repeat')}")
+        raise WrongKeyRecovered(f"{path}: another process replaced the key meanwhile", offer("run again", "repeat"))
     return key
 
 
@@ -286,7 +286,7 @@ def _write(spec: ExportSpec, path: str, content: bytes, existing: ExistingFile |
 
     was_created = safe_files.write_new([file])[0]
     if not was_created:
-        raise KeyExists(f"{path}: another process created a file there meanwhile; {offer('run again', 'repeat')}")
+        raise KeyExists(f"{path}: another process created a file there meanwhile", offer("run again", "repeat"))
 
 
 # --- Reporting ---------------------------------------------------------------------------------------------------

@@ -23,11 +23,13 @@ from __future__ import annotations
 from functools import partial
 from typing import Any, TypedDict
 
+from ...module_utils._base import messages
 from ...module_utils._base.algorithms import SIGNING
 from ...module_utils._base.errors import BannedRefused, OptionError
 from ...module_utils._base.formats import times
 from ...module_utils._base.formats.names import join_first
-from ...module_utils._base.remedy_rows import offer
+from ...module_utils._base.messages import Message
+from ...module_utils._base.remedies import offer
 from ...module_utils._pki.keys.identity import key_id_of_certificate
 from ...module_utils._pki.statements.codec import check_reason
 from ...module_utils._protocol import _people_keys as protocol
@@ -118,7 +120,7 @@ def run(task: _Task) -> TaskResult:
     notes = observation.PeopleNotes(task.vault, task.host, is_first=task.params["previous"] is None)
     people_run = _prepare(task, notes)  # 1
     if task.params["previous"] is None:
-        _warn_of_repeated_orders(people_run)
+        _report_repeated_orders(people_run)
     histories.read_results(people_run, task.params["history_results"] or ())
     requests = _carry_out(people_run, task)
 
@@ -146,7 +148,7 @@ def _carry_out(people_run: PeopleRun, task: _Task) -> Requests:
     obstacles = Obstacles()
     with obstacles:
         if people_run.observed.is_station_known:
-            forgotten_keys.warn(people_run)
+            forgotten_keys.report(people_run)
             leftovers.remove(people_run)  # 3
             requests["needs_roots"] = address_book.update(people_run, can_read_roots=params["previous"] is None)
         if people_run.wanted.can_deliver:
@@ -167,8 +169,8 @@ def _deliver(people_run: PeopleRun, task: _Task, requests: Requests) -> None:
     params = task.params
     recipient = people_run.settings.recipient
     if recipient:
-        people_run.warnings += help_desk.warn_of_expiry(recipient, people_run.observed.now)
-        people_run.warnings += help_desk.warn_of_former_key(recipient, people_run.list_deliveries())
+        messages.report(*help_desk.check_expiry(recipient, people_run.observed.now))
+        messages.report(*help_desk.check_waiting_pages(recipient, people_run.list_deliveries()))
 
     if task.check_mode:
         to_recover = deliveries.predict(people_run)
@@ -201,7 +203,7 @@ def _prepare(task: _Task, notes: observation.PeopleNotes) -> PeopleRun:
     with obstacles:
         staff = staff_list.read(params["people"], params["columns"], domains)
     settings, warnings = _read_settings(task, obstacles)
-    warnings += staff.warnings
+    messages.report(*staff.advice)
 
     people = notes.read_people([row.normalized_id for row in staff.rows])
     if obstacles.errors and not people.by_id:
@@ -234,9 +236,9 @@ def _prepare(task: _Task, notes: observation.PeopleNotes) -> PeopleRun:
     people = ca_revocations.record(host, settings, people, warnings)
     observed = observation.observe(host, now, inspected, people, wanted)
     if params["previous"] is None:  # the first task stores the orders
-        observed = observation.add_earlier_keys(host, observed, wanted, warnings)
+        observed = observation.add_earlier_keys(host, observed, wanted)
     adoptable = list(settings.entries.values()) if params["keep_valid"] else []
-    observed = observation.add_archived_keys(host, observed, wanted, adoptable, warnings)
+    observed = observation.add_archived_keys(host, observed, wanted, adoptable)
     observed = unfit_keys.add_facts(host, settings, observed)
 
     progress = params["previous"] or protocol.Progress(events={}, problems={}, instructions=[])
@@ -257,7 +259,7 @@ def _read_orders(params: protocol.Options) -> dict[Cause, list[str]]:
     if any(names.values()):
         if not params["reason"]:
             remedy = offer("add -e keyops_reason=REASON, such as a ticket's number", "repeat", keyops_reason="REASON")
-            raise OptionError(f"keyops_reason: is required for named people, and identifies the order; {remedy}")
+            raise OptionError("keyops_reason: is required for named people, and identifies the order", remedy)
         check_reason(params["reason"])
     return names
 
@@ -302,62 +304,65 @@ def _require_safe_delivery(task: _Task, settings: Settings) -> None:
     if any(entry.usage not in SIGNING for entry in settings.entries.values()):
         if not settings.archiving["recovery_groups"]:
             remedy = offer("set keyops_recovery_groups", "correct")
-            raise OptionError(f"recovery_groups: a person's decryption key is always archived; {remedy}")
+            raise OptionError("recovery_groups: a person's decryption key is always archived", remedy)
         archiving.require_usable(task.describe_host(), settings.archiving)
     if settings.recipient and standing.find_banned(task.vault, [key_id_of_certificate(settings.recipient)]):
         remedy = offer("give the help desk a new key, and name its certificate", "correct")
-        raise BannedRefused(f"keyops_people_passwords_to: this certificate's key is banned as compromised; {remedy}")
+        raise BannedRefused("keyops_people_passwords_to: this certificate's key is banned as compromised", remedy)
 
 
-def _warn_of_repeated_orders(people_run: PeopleRun) -> None:
+def _report_repeated_orders(people_run: PeopleRun) -> None:
     for person_id, kind in people_run.wanted.orders.items():
         planned = people_run.plan.people.get(person_id)
         if planned is None:
             continue
         observed = people_run.observed
         has_left = bool(planned.after.left) or (person_id in observed.people.departed and not planned.is_served)
-        warning = orders.explain_repetition(planned.before, kind, people_run.wanted.reason, observed.now, has_left)
-        if warning:
-            people_run.warnings.append(warning)
-            people_run.progress["instructions"].append(warning)
+        message = orders.explain_repetition(planned.before, kind, people_run.wanted.reason, observed.now, has_left)
+        if message:
+            messages.report(message)
+            people_run.progress["instructions"].append(message.format())
 
 
 def _report_plan(people_run: PeopleRun) -> None:
-    """Record the plan's mistakes, warnings and observations."""
+    """Record the plan's mistakes, advice and observations."""
     plan = people_run.plan
-    for label, message in plan.mistakes.items():
-        people_run.record_problem(label, {"class": OptionError.__name__, "message": message})
-    people_run.warnings += row_changes.list_warnings(plan.changes.values())
+    for label, failure in plan.mistakes.items():
+        people_run.record_problem(label, failure.build_row())
+    messages.report(*row_changes.list_advice(plan.changes.values()))
     for planned in plan.people.values():
-        people_run.warnings += planned.warnings
+        messages.report(*planned.advice)
         if planned.problem:
-            people_run.record_problem(planned.after.id, {"class": OptionError.__name__, "message": planned.problem})
+            people_run.record_problem(planned.after.id, planned.problem.build_row())
         for delivery in planned.after.deliveries:
             if delivery.cause is Cause.ADOPTED and delivery not in planned.before.deliveries:
                 people_run.record_event(summary.describe_delivery(delivery), [planned.after.id])
 
     unknown = sorted(set(people_run.wanted.confirmed_rows) - plan.changes.keys())
     if unknown:
-        people_run.warnings.append(f"keyops_people_confirm: no row has the id {join_first(unknown, _MAX_NAMED_PEOPLE)}")
+        cause = f"keyops_people_confirm: no row has the id {join_first(unknown, _MAX_NAMED_PEOPLE)}"
+        messages.report(Message("unknown-confirmed-id", cause))
     if plan.vanished:
-        people_run.warnings.append(
+        cause = (
             f"the list no longer has {join_first(plan.vanished, len(plan.vanished))}. That alone revokes nothing, "
-            "but they get no more keys. For a departure, restore the row with a date in the column left"
+            "but they get no more keys"
         )
+        messages.report(Message("person-no-longer-listed", cause))
     present = plan.people.keys() - people_run.observed.people.departed
     outsiders = [person_id for person_id in people_run.wanted.staff.outsiders if normalize(person_id) in present]
     if outsiders:
-        people_run.warnings.append(
+        cause = (
             f"{join_first(outsiders, len(outsiders))}: no address is in {mail_domains.VARIABLE}. That alone revokes "
-            "nothing, but they get no more keys. Correct the address or the domains, or give the row a departure"
+            "nothing, but they get no more keys"
         )
+        messages.report(Message("person-outside-mail-domains", cause))
     for path in people_run.observed.people.damaged:
         if path in people_run.observed.people.newer:
-            people_run.warnings.append(f"the note {path} in the vault has a newer format; upgrade this controller")
+            cause = f"the note {path} in the vault has a newer format"
+            messages.report(Message("newer-note-of-person", cause, place=path))
         else:
-            people_run.warnings.append(
-                f"the note {path} in the vault is damaged, so the person's earlier state applies"
-            )
+            cause = f"the note {path} in the vault is damaged, so the person's earlier state applies"
+            messages.report(Message("damaged-note-of-person", cause, place=path))
 
 
 def _report(people_run: PeopleRun, requests: Requests) -> TaskResult:
@@ -376,6 +381,8 @@ def _report(people_run: PeopleRun, requests: Requests) -> TaskResult:
         problem=failure.dump() if failure else None,
     )
     result: TaskResult = {"changed": people_run.changed, "warnings": list(dict.fromkeys(people_run.warnings)), **values}
+    if failure and failure.remedies:
+        result["remedies"] = list(failure.remedies)
     events = people_run.progress["events"]
     if people_run.changed and events:
         changes = [f"{event}: {', '.join(subjects)}\n" for event, subjects in events.items()]

@@ -21,7 +21,8 @@ from ...module_utils._base import messages
 from ...module_utils._base.errors import DataError, FormatError, OptionError, StateError
 from ...module_utils._base.formats import canonical, paths
 from ...module_utils._base.formats.canonical import check_digest
-from ...module_utils._base.remedy_rows import offer
+from ...module_utils._base.messages import Message
+from ...module_utils._base.remedies import offer
 from ...module_utils._pki.statements import event_statement
 from ...module_utils._protocol import data_recovery as protocol
 from ...module_utils._protocol.approvals import CLOSE, KeysRequest
@@ -106,18 +107,18 @@ def _decrypt_with_recovery_request(task: ControllerTask[protocol.Options], reque
         contents = vault_contents.read(task.vault, request_id, key_ids, for_agent=None)
         if disk_requests.find_disk_keys(contents.revisions):
             remedy = offer("use the playbook recover for it", "correct")
-            raise OptionError(f"request_id: this request has a disk key, which decrypts no mail or files; {remedy}")
+            raise OptionError("request_id: this request has a disk key, which decrypts no mail or files", remedy)
         relayed_keys = key_recovery.remove_post_quantum_layers(task, contents.keys)
         with other_owners.suggest_on_failure(task.vault, request_id, contents.revisions):
             reply = task.call(protocol.DECRYPT, KeysRequest(keys=relayed_keys))
         outcome = _validate_reply(task, reply.relay)
-        warnings = _compare_with_log(task.vault, request_id, outcome)
+        _compare_with_log(task.vault, request_id, outcome)
 
         event_keys = []
         if outcome["unclosed"]:
             event_keys = approving_agents.list_event_keys(outcome["keys"], contents)
         validated_rows = outcome["keys"] if event_keys else []
-        warnings += approving_agents.list_former_quorum_warnings(task.vault, validated_rows, contents)
+        warnings = approving_agents.list_former_quorum_warnings(task.vault, validated_rows, contents)
 
         recovered_ids = {key_id for key_id, _text in event_keys}
         for key_id in key_ids:
@@ -135,17 +136,17 @@ def _decrypt_with_recovery_request(task: ControllerTask[protocol.Options], reque
     return add_warnings(reply.raw, [*warnings, *contents.problems, *unreadable_files])
 
 
-def _compare_with_log(vault: Vault, request_id: str, outcome: protocol.DecryptReply) -> list[str]:
+def _compare_with_log(vault: Vault, request_id: str, outcome: protocol.DecryptReply) -> None:
     """Check the digest of the host's signed report of decrypted data (summary.json) against the event log.
 
-    Return a warning if the recovery request is closed, but the log has no event for that summary.
+    Warn if the recovery request is closed, but the log has no event for that summary.
 
     Raises:
         StateError: The newest event of this recovery request names another summary, or the log has no event for a
             summary that was signed with another key than the requester's.
     """
     if not outcome["summary"]:  # check mode, before anything is sealed
-        return []
+        return
 
     logged_digest = _find_summary_in_log(vault, request_id)
     if logged_digest is None:
@@ -154,16 +155,16 @@ def _compare_with_log(vault: Vault, request_id: str, outcome: protocol.DecryptRe
                 f"the summary is signed by another requester's key ({outcome['other_signer'][:16]}...), and the event "
                 "log does not record it; specify that key and its certificate, or create a new request"
             )
-        if outcome["unclosed"]:
-            return []
-        return [f"the event log has no event for summary {outcome['summary']}"]
+        if not outcome["unclosed"]:
+            cause = f"the event log has no event for summary {outcome['summary']}"
+            messages.report(Message("summary-not-in-log", cause, place=request_id))
+        return
 
     if logged_digest != outcome["summary"]:
         raise StateError(
             f"the directory's summary does not match the event log: it was sealed as {logged_digest}, but "
             f"summary.json is {outcome['summary']}, so it has been replaced. To decrypt again, create a new request"
         )
-    return []
 
 
 def _find_summary_in_log(vault: Vault, request_id: str) -> str | None:

@@ -22,6 +22,7 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING
 
+from ...module_utils._base import messages, remedies
 from ...module_utils._base.errors import (
     FormatError,
     FrozenRefused,
@@ -32,8 +33,9 @@ from ...module_utils._base.errors import (
 )
 from ...module_utils._base.formats import canonical, paths, times
 from ...module_utils._base.formats.canonical import check_digest
+from ...module_utils._base.messages import Message
 from ...module_utils._base.option_specs import USAGES
-from ...module_utils._base.remedy_rows import offer
+from ...module_utils._base.remedies import offer
 from ...module_utils._lifecycle.certification import certificate_files
 from ...module_utils._lifecycle.export.export_failures import ExportFailures
 from ...module_utils._pki.keys import pem
@@ -44,7 +46,7 @@ from ...module_utils._protocol.common import TaskResult
 from .._ansible import controller_paths, stray_secrets
 from .._ansible.controller_task import ControllerTask
 from .._ansible.failures import Failure
-from .._ansible.host_reply import HostFailed, HostReply, add_warnings, explain_malformed_reply
+from .._ansible.host_reply import HostFailed, HostReply, explain_malformed_reply
 from .._custody.owners import declared_owners, export_owners, exported_addresses, failed_exports
 from .._state.ledger import (
     certificates_in_use,
@@ -86,7 +88,7 @@ def run(task: _Task) -> TaskResult:
     """Check that the keys may be exported, have the host export them, and record the exports in the vault."""
     owners = export_owners.read(task.params)
     if not owners:
-        task.warn(f"{task.host}: exports (keyops_exports) is empty, so no key is delivered")
+        messages.report(Message("no-exports", "exports (keyops_exports) is empty, so no key is delivered"))
     withheld = export_owners.find_withheld(task.vault, owners)
     if withheld:
         params = task.params.copy()
@@ -94,7 +96,7 @@ def run(task: _Task) -> TaskResult:
         task = replace(task, params=params, send=partial(task.send, exports=params["exports"]))
     result = _export(task, owners)
     result["withheld"] = list(withheld)
-    result = add_warnings(result, list(withheld.values()))
+    messages.report(*withheld.values())
     if result.get("failed"):
         raise HostFailed(result)
     return result
@@ -133,7 +135,7 @@ def _export(task: _Task, owners: Mapping[str, str]) -> TaskResult:
 
     with task.log.refusals_recorded("export", []):
         keys = _list_keys(task, request, failures) if rules or addresses or task.vault is not None else []
-        warnings = _apply_export_rules(rules, keys, failures)  # 1
+        advice = _apply_export_rules(rules, keys, failures)  # 1
         exported_addresses.check(addresses, keys, failures)
         if task.vault is not None:
             _check_standing(task, owners, keys, request["signing"], failures)  # 2
@@ -147,7 +149,8 @@ def _export(task: _Task, owners: Mapping[str, str]) -> TaskResult:
             failed_exports.add_reported(failures, reply.relay, len(items))
 
     finished = [item for position, item in enumerate(items) if position not in failures]
-    result = add_warnings(_add_owners(reply, finished, owners), warnings)
+    result = _add_owners(reply, finished, owners)
+    messages.report(*advice)
     if task.vault is not None and not task.check_mode:
         _record_exports(task, _read_unrecorded_exports(reply), result, kem_recipients)  # 4
     if failures.errors:
@@ -162,7 +165,8 @@ def _read_requested_addresses(task: _Task) -> dict[str, frozenset[str]]:
     try:
         return exported_addresses.read_requested(task.list_declared_keys(declared_owners.OPTIONS))
     except OptionError as error:
-        task.warn(f"the addresses in the exported certificates are not checked: {error}")
+        cause = f"the addresses in the exported certificates are not checked: {error.cause}"
+        messages.report(Message("export-addresses-not-checked", cause, error.remedy))
         return {}
 
 
@@ -186,7 +190,8 @@ def _log_failures(task: _Task, failures: ExportFailures) -> Failure:
     errors = failed_exports.join_by_class(task.params["exports"], failures)
     for error in errors:
         task.log.record_refusal("export", [], error)
-    return Failure(". ".join(map(str, errors)), Failure.of_error(errors[0]).error_class)
+    steps = remedies.list_steps(error.remedy for error in errors)
+    return Failure(". ".join(map(str, errors)), Failure.of_error(errors[0]).error_class, remedies=steps)
 
 
 def _read_export_rules(task: _Task) -> dict[str, Rule]:
@@ -227,13 +232,13 @@ def _list_keys(task: _Task, request: protocol.ExportRequest, failures: ExportFai
 
 def _apply_export_rules(
     rules: Mapping[str, Rule], keys: Sequence[protocol.FactsRow], failures: ExportFailures
-) -> list[str]:
-    """Fail the exports that the policy forbids, and return its warnings."""
-    warnings = []
+) -> list[Message]:
+    """Fail the exports that the policy forbids, and return the violations of rules that it does not enforce."""
+    advice = []
     for key in keys:
         with failures.catch(key["position"]):
-            warnings += _apply_export_rule(rules.get(key["usage"] or ""), key)
-    return warnings
+            advice += _apply_export_rule(rules.get(key["usage"] or ""), key)
+    return advice
 
 
 def _check_standing(
@@ -260,7 +265,7 @@ def _check_standing(
                 remedy = offer(
                     f"To replace it, run rotate with {format_rotation_option(key_id)}", "replace_key", key_id=key_id
                 )
-                raise FrozenRefused(f"key {key_id[:16]}... is frozen: {frozen[key_id].reason}. {remedy}")
+                raise FrozenRefused(f"key {key_id[:16]}... is frozen: {frozen[key_id].reason}", remedy)
             if usage not in signing_usages:
                 check_against_vault(key_id, key_id in registered_usages, None)
             elif key_id in registered_usages and registered_usages[key_id] != usage:
@@ -297,12 +302,13 @@ def _read_issuers(task: _Task) -> list[bytes]:
             if file:
                 issuers += [certificate.der for certificate in file.certificates]
     except KeyopsError as error:
-        task.warn(f"an exported certificate may lack its chain: {error}")
+        cause = f"an exported certificate may lack its chain: {error.cause}"
+        messages.report(Message("export-chain-not-read", cause, error.remedy))
     return issuers
 
 
-def _apply_export_rule(rule: Rule | None, row: protocol.FactsRow) -> list[str]:
-    """Return a warning if a key's export violates the policy's rule; raise PolicyRefused if the rule is enforced."""
+def _apply_export_rule(rule: Rule | None, row: protocol.FactsRow) -> list[Message]:
+    """Return advice if a key's export violates the policy's rule; raise PolicyRefused if the rule is enforced."""
     if rule is None or rule.value == "allowed":
         return []
     # The option ``format`` names this kind of store.
@@ -313,7 +319,7 @@ def _apply_export_rule(rule: Rule | None, row: protocol.FactsRow) -> list[str]:
     message = f"{row['dest']}: a key of this usage {restriction} ({rule.cite()})"
     if rule.enforced:
         raise PolicyRefused(f"refused by the policy: {message}")
-    return [message]
+    return [Message("export-against-policy", message, place=row["dest"], key_id=row["key_id"])]
 
 
 def _read_facts(reply: HostReply[protocol.Failures, protocol.FactsRow], export_count: int) -> list[protocol.FactsRow]:

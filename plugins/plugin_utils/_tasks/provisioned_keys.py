@@ -19,6 +19,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
+from ...module_utils._base import messages
 from ...module_utils._base.errors import OptionError, PolicyRefused
 from ...module_utils._base.formats import times
 from ...module_utils._base.formats.names import escape_controls
@@ -264,7 +265,7 @@ def _skip_departed(task: _Task, owned: Sequence[declared_owners.OwnedItem]) -> _
     """Return the task without the keys of owners who have left, and warn of each."""
     departed = declared_owners.find_departed(task.vault, owned)
     for item, person in departed.items():
-        task.warn(declared_owners.explain_departure(item, person))
+        messages.report(declared_owners.explain_departure(item, person))
     return _without_keys(task, [item.location for item in departed])
 
 

@@ -19,6 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats imp
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys import file as key_file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import _people_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import task_messages
 from key_files.made_keys import generate_rsa_key
 
 _BITS = {
@@ -59,7 +60,8 @@ class Station:
         encoded = canonical.encode_base64(recipient) if recipient else None
         result = self.run("pack", {"recipient": encoded, "packages": list(packages)})
         for row in result.results:
-            row["warnings"] = drop_unreadable_ssh_files(row["warnings"])
+            published = task_messages.publish({}, task_messages.read_from_host(row["advice"]), host="")
+            row["warnings"] = drop_unreadable_ssh_files(published.get("warnings", []))
         return result
 
     def certify(self, key: object, usage: str, name: str = "Anna Berg") -> str:

@@ -8,7 +8,9 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Collection, Iterator, Mapping, Sequence
 
+from ..._base import remedies
 from ..._base.errors import KeyopsError
+from ..._base.remedies import Remedy
 from ..._protocol.key_export import ExportItem, FailedExport, Failures
 
 
@@ -42,10 +44,11 @@ class ExportFailures:
             raise self.errors[0]
         if len(self.errors) == len(self._items):
             messages = {position: str(error) for position, error in self.errors.items()}
-            raise type(self.errors[0])(join_messages(self._items, messages))
+            steps = remedies.list_steps(error.remedy for error in self.errors.values())
+            raise type(self.errors[0])(join_messages(self._items, messages), Remedy(steps=tuple(steps)))
         failed = []
         for position, error in self.errors.items():
-            failed.append(FailedExport(position=position, error={"class": type(error).__name__, "message": str(error)}))
+            failed.append(FailedExport(position=position, error=error.build_row()))
         return {"failed": failed}
 
 

@@ -32,7 +32,7 @@ from ..._base.formats import canonical
 from ..._base.fs import safe_files
 from ..._base.fs.safe_files import ExistingFile
 from ..._base.messages import Message
-from ..._base.remedy_rows import offer
+from ..._base.remedies import Remedy, offer
 from ..._pki.keys import der, pem
 from ..._pki.keys import file as key_file
 from ..pkcs12 import export_profiles, key_certificates, pkcs12_summary
@@ -69,6 +69,7 @@ class Plan:
     existing: ExistingFile | None = field(default=None, repr=False)
     existing_password_file: ExistingFile | None = field(default=None, repr=False)
     history: tuple[ExportVersion, ...] = ()
+    advice: tuple[Message, ...] = ()
     warnings: tuple[str, ...] = ()
 
     @property
@@ -91,8 +92,8 @@ def build_plan(spec: ExportSpec, sources: Sequence[SourceKey], history: tuple[Ex
     """
     _require_post_quantum_password(spec, sources)
     facts = describe_export(spec, sources)
-    warnings = _warn_of_missing_certificates(spec, sources) + _warn_of_ml_kem_profile(spec, sources)
-    planned = Plan(spec, sources, "created", facts, history=history, warnings=warnings)
+    advice = _check_certificates(spec, sources) + _check_ml_kem_profile(spec, sources)
+    planned = Plan(spec, sources, "created", facts, history=history, advice=advice)
     if spec.format == "token":
         return replace(planned, **tokens.plan(spec, sources[0], history))
 
@@ -123,8 +124,9 @@ def build_plan(spec: ExportSpec, sources: Sequence[SourceKey], history: tuple[Ex
     except (FileError, OptionError) as error:
         if before is None or not _lacks_only_certificates(before, facts):
             raise
-        warning = f"{spec.dest}: it lacks certificates of its keys or their CAs, and cannot be written again: {error}"
-        return replace(planned, action="kept", before=before, existing=existing, facts=before, warnings=(warning,))
+        cause = f"{spec.dest}: it lacks certificates of its keys or their CAs, and cannot be written again"
+        advice = (Message("export-not-completed", f"{cause}: {error.cause}", error.remedy, place=spec.dest),)
+        return replace(planned, action="kept", before=before, existing=existing, facts=before, advice=advice)
     message = _read_existing_password_file(spec, history)
     return replace(planned, action="replaced", before=before, existing=existing, existing_password_file=message)
 
@@ -144,41 +146,44 @@ def _is_recorded(key: ExportedKeyFacts, recorded: ExportFacts) -> bool:
     return key in recorded["keys"] or key["key_id"] in uncertified_ids
 
 
-def _warn_of_missing_certificates(spec: ExportSpec, sources: Sequence[SourceKey]) -> tuple[str, ...]:
-    """Return warnings if an export would have keys without a certificate, or certificates without their issuers."""
+def _check_certificates(spec: ExportSpec, sources: Sequence[SourceKey]) -> tuple[Message, ...]:
+    """Return advice if an export would have keys without a certificate, or certificates without their issuers."""
     if spec.format == "pkcs8":
         return ()
-    warnings = []
+    advice = []
     paths = [source.item["key"] for source in sources if source.facts and source.certificate is None]
     if paths and spec.format == "pkcs12":
-        warnings.append(
+        cause = (
             f"{spec.dest}: {', '.join(paths)} is exported without a certificate, and most programs cannot import such "
             "a key"
         )
+        advice.append(Message("export-without-certificate", cause, place=spec.dest))
     cas = list(itertools.chain.from_iterable(source.chain for source in sources))
     for source in sources:
         without_issuer = key_certificates.list_without_issuer(source.without_issuer, cas)
         if without_issuer:
             listed = "; ".join(map(key_certificates.describe_certificate, without_issuer))
-            warnings.append(
-                f"{spec.dest}: it lacks the certificate of the CA that has issued {listed}; name that in the option "
-                f"chain of {source.item['key']}, or give it to the owner separately"
+            cause = f"{spec.dest}: it lacks the certificate of the CA that has issued {listed}"
+            remedy = Remedy(
+                f"name that in the option chain of {source.item['key']}, or give it to the owner separately"
             )
-    return tuple(warnings)
+            advice.append(Message("export-without-chain", cause, remedy, place=spec.dest))
+    return tuple(advice)
 
 
 def _has_ml_kem_key(sources: Sequence[SourceKey]) -> bool:
     return any(source.facts and is_kem(source.facts.algorithm) for source in sources)
 
 
-def _warn_of_ml_kem_profile(spec: ExportSpec, sources: Sequence[SourceKey]) -> tuple[str, ...]:
-    """Return a warning if an ML-KEM key is exported for programs that may not know it."""
+def _check_ml_kem_profile(spec: ExportSpec, sources: Sequence[SourceKey]) -> tuple[Message, ...]:
+    """Return advice if an ML-KEM key is exported for programs that may not know it."""
     if spec.profile.name == "modern" or not _has_ml_kem_key(sources):
         return ()
-    return (
+    cause = (
         f"{spec.dest}: it has an ML-KEM key, which programs that need profile: {spec.profile.name} may be unable "
-        "to import; export their keys to a separate file",
+        "to import"
     )
+    return (Message("ml-kem-in-older-profile", cause, place=spec.dest),)
 
 
 def _require_post_quantum_password(spec: ExportSpec, sources: Sequence[SourceKey]) -> None:
@@ -191,7 +196,7 @@ def _require_post_quantum_password(spec: ExportSpec, sources: Sequence[SourceKey
             "quantum computer could break",
             offer("Give password_to.post_quantum_certificate with vault: true, or give password", "correct"),
         )
-        raise PostQuantumLayerRefused(message.format())
+        raise message.build_error(PostQuantumLayerRefused)
 
 
 def _plan_delivered(planned: Plan, removed_sources: Sequence[SourceKey]) -> Plan:
@@ -218,16 +223,16 @@ def _plan_delivered(planned: Plan, removed_sources: Sequence[SourceKey]) -> Plan
     ):
         raise KeyNotFound(
             f"{removed_sources[0].item['key']}: the key was exported to {planned.spec.dest} earlier and is no longer "
-            f"on this host; the requested export differs ({', '.join(differences) or 'keys'}), so recover the key, or "
-            f"{offer('leave the export as it was', 'correct')}"
+            f"on this host; the requested export differs ({', '.join(differences) or 'keys'})",
+            "recover the key, or " + offer("leave the export as it was", "correct"),
         )
 
-    warnings: tuple[str, ...] = ()
+    advice: tuple[Message, ...] = ()
     if planned.existing is None or canonical.hash_bytes(planned.existing.content) != newest.digest:
-        warnings = (
-            f"{planned.spec.dest}: it was removed or changed after its key was exported and deleted from this host",
-        )
-    return replace(planned, action="delivered", facts=recorded, warnings=warnings)
+        cause = f"{planned.spec.dest}: it was removed or changed after its key was exported and deleted from this host"
+        advice = (Message("delivered-export-changed", cause, place=planned.spec.dest),)
+
+    return replace(planned, action="delivered", facts=recorded, advice=advice)
 
 
 def _list_differing_settings(recorded: ExportFacts, desired: ExportFacts) -> list[str]:
@@ -416,5 +421,5 @@ def _require_nothing_lost(spec: ExportSpec, sources: Sequence[SourceKey], before
             key_id = str(key["key_id"])
             remedy = offer("name it too, choose another file, or give force: true", "correct")
             raise KeyExists(
-                f"{spec.dest}: it holds the key {key_id[:16]}..., which is not among keys and would be lost; {remedy}"
+                f"{spec.dest}: it holds the key {key_id[:16]}..., which is not among keys and would be lost", remedy
             )

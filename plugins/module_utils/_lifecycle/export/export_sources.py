@@ -30,8 +30,9 @@ from ..._base.errors import (
     record_missing_library,
 )
 from ..._base.formats import x509_loading
+from ..._base.messages import Message
 from ..._base.model import KeyFacts
-from ..._base.remedy_rows import offer
+from ..._base.remedies import offer
 from ..._pki.keys import certificate_parts, reference
 from ..._pki.usage import eligibility, signing_evidence, usages
 from ..._pki.usage import evidence_gathering as evidences
@@ -119,7 +120,7 @@ class Export:
 
 def read_exports(
     specs: Sequence[ExportSpec], request: ExportRequest, state_dir: str, missing_ok: bool, failures: ExportFailures
-) -> tuple[list[Export], list[str]]:
+) -> tuple[list[Export], list[Message]]:
     """Read the private keys of all exports, and check that they may be exported.
 
     Only encryption keys may be exported to a file. A key's certificates, CSRs and SSH files show whether it signs.
@@ -130,7 +131,7 @@ def read_exports(
         failures: Receives the error of each other export. A refusal has the class that archiving would raise.
 
     Returns:
-        The exports without an error, and warnings about files that could not be examined for signs of a key's usage.
+        The exports without an error, and advice about files that could not be examined for signs of a key's usage.
     """
     facts: dict[tuple[str, str | None], KeyFacts | None] = {}
     subjects: dict[tuple[int, int], evidences.KeyToExamine] = {}
@@ -148,8 +149,8 @@ def read_exports(
         if spec.position not in failures:
             with failures.catch(spec.position):
                 exports.append(_read_export(spec, evidence, request, state_dir, missing_ok))
-    warnings = [f"not examined for usage evidence: {text}" for text in gathered.not_looked_at]
-    return exports, warnings
+    causes = [f"not examined for usage evidence: {text}" for text in gathered.not_looked_at]
+    return exports, [Message("export-evidence-not-examined", cause) for cause in causes]
 
 
 def _read_export(
@@ -194,7 +195,7 @@ def _build_evidence_subject(
     except FileMissing as error:
         correct = offer("correct the path", "correct")
         provision = offer("have the key certified with the playbook provision", "run", playbook="provision")
-        raise FileMissing(f"{error}; {correct}, or {provision}") from error
+        raise FileMissing(str(error), correct + ", or " + provision) from error
     return evidences.KeyToExamine(facts, path, item["usage"], certificates, item["accept_declared_usage"])
 
 
@@ -219,8 +220,9 @@ def _validate_key(spec: ExportSpec, item: KeyItem, evidence: Evidence, request: 
         signing_usage = _find_signing_usage(spec, item, evidence, request["signing"])
         if signing_usage is None:
             raise type(refusal)(
-                f"{item['key']}: it is not exported. {refusal} (A key that cannot be archived cannot be exported; a "
-                "signing key can only be moved into a token, if the policy sets export: token.)"
+                f"{item['key']}: it is not exported. {refusal.cause.removesuffix('.')} (a key that cannot be archived "
+                "cannot be exported; a signing key can only be moved into a token, if the policy sets export: token)",
+                refusal.remedy,
             ) from refusal
         usage = signing_usage
 
@@ -283,7 +285,8 @@ def _describe_missing_key(
         correct = offer("correct the path", "correct")
         provision = offer("generate the key with the playbook provision", "run", playbook="provision")
         raise KeyNotFound(
-            f"there is no key at {item['key']}, and it was not exported from there before; {correct}, or {provision}"
+            f"there is no key at {item['key']}, and it was not exported from there before",
+            correct + ", or " + provision,
         )
     return SourceKey(item, None, None)
 

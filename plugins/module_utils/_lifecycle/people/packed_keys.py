@@ -26,6 +26,7 @@ from ..._base.errors import (
     UsageConflictRefused,
     WrongKeyRecovered,
 )
+from ..._base.messages import Message
 from ..._base.model import PrivateKey
 from ..._pki.keys import certificate_parts, pem
 from ..._pki.usage import eligibility, evidence_gathering, signing_evidence, usages
@@ -70,8 +71,8 @@ class CheckedKey:
         return purposes is None or usages.EXTENDED_KEY_USAGES["emailProtection"] in purposes
 
 
-def read(package: Package, directory: str, state_dir: str) -> tuple[list[CheckedKey], list[str]]:
-    """Return the keys of a package with this working directory, and warnings.
+def read(package: Package, directory: str, state_dir: str) -> tuple[list[CheckedKey], list[Message]]:
+    """Return the keys of a package with this working directory, and advice.
 
     Raises:
         ArchiveRefusal: A key may not be delivered.
@@ -91,7 +92,10 @@ def read(package: Package, directory: str, state_dir: str) -> tuple[list[Checked
     gathered = evidence_gathering.gather(subjects, state_dir)
 
     checked_keys = []
-    warnings = [f"not examined for usage evidence: {text}" for text in gathered.not_looked_at]
+    advice = [
+        Message("export-evidence-not-examined", f"not examined for usage evidence: {text}")
+        for text in gathered.not_looked_at
+    ]
     for item, key, evidence in zip(items, keys, gathered.evidence):
         checked_keys.append(_check(item, key, evidence, is_history))
 
@@ -102,23 +106,26 @@ def read(package: Package, directory: str, state_dir: str) -> tuple[list[Checked
     authentic += [facts.der for facts in replies if facts.is_authority]
     others = [ca for checked in checked_keys for ca in checked.chain]
     checked_keys = [_complete_chain(checked, authentic, others) for checked in checked_keys]
-    warnings += _warn_of_missing_certificates(checked_keys)
+    advice += _list_missing_certificates(checked_keys)
 
     vouched = {*root_paths.list_vouched_cas(authentic, others), *(facts.der for facts in replies)}
-    warnings += _warn_of_unvouched_cas(checked_keys, vouched)
-    return [_restrict_chain(checked, vouched) for checked in checked_keys], warnings
+    advice += _list_unvouched_cas(checked_keys, vouched)
+    return [_restrict_chain(checked, vouched) for checked in checked_keys], advice
 
 
 def _restrict_chain(key: CheckedKey, vouched: set[bytes]) -> CheckedKey:
     return replace(key, chain=tuple(ca for ca in key.chain if ca in vouched))
 
 
-def _warn_of_unvouched_cas(keys: Sequence[CheckedKey], vouched: set[bytes]) -> list[str]:
-    """Return a warning for each certificate in the chains that only the vault has supplied."""
+def _list_unvouched_cas(keys: Sequence[CheckedKey], vouched: set[bytes]) -> list[Message]:
+    """Return advice for each certificate in the chains that only the vault has supplied."""
     cas = dict.fromkeys(itertools.chain.from_iterable(key.chain for key in keys))
     return [
-        f"the file leaves out the CA certificate {key_certificates.describe_certificate(ca)}, for which no issuer or "
-        "trusted root vouches. If you trust it, list its root in keyops_trusted_roots for later files"
+        Message(
+            "file-omits-unvouched-ca",
+            f"the file leaves out the CA certificate {key_certificates.describe_certificate(ca)}, for which no issuer "
+            "or trusted root vouches",
+        )
         for ca in cas
         if ca not in vouched
     ]
@@ -135,18 +142,20 @@ def _complete_chain(key: CheckedKey, authentic: Sequence[bytes], others: Sequenc
     return replace(key, chain=tuple(dict.fromkeys(chain)), root=root)
 
 
-def _warn_of_missing_certificates(keys: Sequence[CheckedKey]) -> list[str]:
-    """Return a warning for each certificate that the file lacks. A CA's may come with any of its keys."""
+def _list_missing_certificates(keys: Sequence[CheckedKey]) -> list[Message]:
+    """Return advice for each certificate that the file lacks. A CA's may come with any of its keys."""
     cas = list(itertools.chain.from_iterable(checked.chain for checked in keys))
-    warnings = []
+    advice = []
     for checked in keys:
         if not checked.certificates:
-            key_id = checked.key.facts.key_id[:16]
-            warnings.append(f"no certificate of key {key_id} is known, and most programs cannot import such a key")
+            key_id = checked.key.facts.key_id
+            cause = f"no certificate of key {key_id[:16]} is known, and most programs cannot import such a key"
+            advice.append(Message("file-without-certificate", cause, key_id=key_id))
         for certificate in key_certificates.list_without_issuer(checked.without_issuer, cas):
             description = key_certificates.describe_certificate(certificate)
-            warnings.append(f"the file lacks the certificate of the CA that has issued {description}")
-    return warnings
+            cause = f"the file lacks the certificate of the CA that has issued {description}"
+            advice.append(Message("file-without-chain", cause, key_id=checked.key.facts.key_id))
+    return advice
 
 
 def _load(item: PackedKey, directory: str) -> PrivateKey:

@@ -13,7 +13,8 @@ from dataclasses import dataclass, field
 
 from ..._base.errors import FileError, FormatError, OptionError, StateError
 from ..._base.formats import canonical
-from ..._base.remedy_rows import offer
+from ..._base.messages import Message
+from ..._base.remedies import offer
 from ..._custody.sealing import cms_seal
 from ..._pki.discovery import describe
 from ..._pki.usage import usages
@@ -26,9 +27,9 @@ from .work_directories import RESEND, Record, WorkDirectory
 
 #: The provider that Windows chooses by default for an RSA key cannot sign with SHA-256.
 _WINDOWS_PROVIDER = "Microsoft Software Key Storage Provider"
-_UNKNOWN_ROOT = (
-    "the page has no fingerprint of the root, so the help desk must supply it unless devices already trust that root. "
-    "For later pages, list its certificate file in keyops_trusted_roots"
+_UNKNOWN_ROOT = Message(
+    "page-without-root",
+    "the page has no fingerprint of the root, so the help desk must supply it unless devices already trust that root",
 )
 _MAX_NAME_LENGTH = 64
 
@@ -39,7 +40,7 @@ class Outcome:
 
     digest: str
     was_written: bool = False
-    warnings: list[str] = field(default_factory=list)
+    advice: list[Message] = field(default_factory=list)
 
 
 def pack(package: Package, recipient: bytes | None, work: WorkDirectory, state_dir: str) -> Outcome:
@@ -52,8 +53,8 @@ def pack(package: Package, recipient: bytes | None, work: WorkDirectory, state_d
     if record and record.is_released:
         repeat = offer("If another run has just done that, run this again", "repeat")
         raise StateError(
-            f"{work.path}: its keys have been handed over, and are not written to another file. {repeat}; "
-            f"otherwise {RESEND}"
+            f"{work.path}: its keys have been handed over, and are not written to another file",
+            repeat + f"; otherwise {RESEND}",
         )
     request = _hash_request(package, recipient)
     if record and record.request == request and work.read_package(record):
@@ -62,10 +63,10 @@ def pack(package: Package, recipient: bytes | None, work: WorkDirectory, state_d
     profile = PROFILES.get(package["profile"])
     if profile is None:
         raise OptionError(f"profile: {package['profile']!r} is unknown; give one of {', '.join(PROFILES)}")
-    keys, warnings = packed_keys.read(package, work.path, state_dir)
+    keys, advice = packed_keys.read(package, work.path, state_dir)
     without_root = pages.list_without_root(package["page"], keys)
     if any(not key_certificates.is_self_issued(key.certificates[0].der) for key in without_root):
-        warnings.append(_UNKNOWN_ROOT)
+        advice.append(_UNKNOWN_ROOT)
     password = passwords.generate()
     groups = [[key] for key in keys] if len(package["page"]["file_names"]) > 1 else [keys]
     files = [_encode_file(group, package["page"]["name"], password, profile) for group in groups]
@@ -81,7 +82,7 @@ def pack(package: Package, recipient: bytes | None, work: WorkDirectory, state_d
     file_paths, page_path = (record.files, record.page) if record else ([], "")
     record = Record(request, digests, canonical.hash_bytes(page), file_paths, page_path)
     work.write_record(record)
-    return Outcome(record.digest, was_written=True, warnings=warnings)
+    return Outcome(record.digest, was_written=True, advice=advice)
 
 
 def _hash_request(package: Package, recipient: bytes | None) -> str:
@@ -133,4 +134,4 @@ def _protect_page(page: bytes, recipient: bytes | None) -> bytes:
     try:
         return cms_seal.seal_to_certificate(page, recipient)
     except FormatError as error:
-        raise OptionError(f"keyops_people_passwords_to: {error}") from error
+        raise OptionError(f"keyops_people_passwords_to: {error.cause}", error.remedy) from error

@@ -11,9 +11,10 @@ from dataclasses import dataclass
 
 from ....module_utils._base.errors import OptionError
 from ....module_utils._base.formats.names import escape_controls
+from ....module_utils._base.messages import Message
 from ....module_utils._base.option_specs import SIGNING_CSR_CONTENT, USAGES
 from ....module_utils._base.playbook_names import PROVISION
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import Remedy, offer
 from ..._ansible import validation
 from ..._items.declarations import Declaration
 from ..._state.ledger import owner_names, owner_spellings, standing
@@ -133,17 +134,17 @@ def find_departed(vault: Vault | None, items: Sequence[OwnedItem]) -> dict[Owned
     return departed_items
 
 
-def explain_departure(item: OwnedItem, person: str) -> str:
+def explain_departure(item: OwnedItem, person: str) -> Message:
     """Return the message for an item that gets no key and no certificate."""
-    problem = escape_controls(f"{item.host}: {item.location} is skipped, because {person} has left")
-    message = f"{problem}. {offer_removal(item.location)}"
+    cause = escape_controls(f"{item.location} is skipped, because {person} has left")
+    remedy = offer_removal(item.location)
     if item.is_server:
-        message += f". To keep its server in use, {offer('give the item another key_owner', 'correct')} instead"
-    return message
+        remedy += ". To keep its server in use, " + offer("give the item another key_owner", "correct") + " instead"
+    return Message("item-of-leaver-skipped", cause, remedy, place=item.location)
 
 
-def offer_removal(location: str) -> str:
+def offer_removal(location: str) -> Remedy:
     """Return the remedy for a key whose owner has left."""
     setting = offer("Set state: absent in its item", "set_option", key=location, option="state", value="absent")
     removal = offer(f"run {PROVISION.name}", "run", playbook="provision")
-    return f"{setting} and {removal}; the archive remains. If the key is not on the host, remove the item"
+    return setting + " and " + removal + "; the archive remains. If the key is not on the host, remove the item"

@@ -11,7 +11,7 @@ from dataclasses import replace
 
 from ....module_utils._base.errors import OwnerRefused
 from ....module_utils._base.playbook_names import ROTATE
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import Remedy, offer
 from ..._certificates.certificate_plans import CertificatePlan
 from ..._state.ledger import owner_names, standing
 from ..._state.ledger.commands import format_rotation_option
@@ -37,14 +37,14 @@ def refuse(vault: Vault | None, plans: Sequence[CertificatePlan]) -> list[Certif
         named = sorted(departed_people.intersection(people_by_key_id.get(key_id, ())))
         if named:
             remedy = offer("Take the address out of request, or remove the item", "correct")
-            checked.append(_fail(plan, f"the CSR names {named[0]!r}, who has left. {remedy}"))
+            checked.append(_fail(plan, f"the CSR names {named[0]!r}, who has left", remedy))
         elif key_id in departed_keys:
             remedy = offer(f"run {ROTATE.name} with {format_rotation_option(key_id)}", "replace_key", key_id=key_id)
-            checked.append(_fail(plan, f"the key's owner has left. To give the next owner a new key, {remedy}"))
+            checked.append(_fail(plan, "the key's owner has left", "To give the next owner a new key, " + remedy))
         else:
             checked.append(plan)
     return checked
 
 
-def _fail(plan: CertificatePlan, problem: str) -> CertificatePlan:
-    return replace(plan, error={"class": OwnerRefused.__name__, "message": f"{plan.item['certificate']}: {problem}"})
+def _fail(plan: CertificatePlan, cause: str, remedy: Remedy) -> CertificatePlan:
+    return replace(plan, error=OwnerRefused(f"{plan.item['certificate']}: {cause}", remedy).build_row())

@@ -11,7 +11,8 @@ from collections.abc import Mapping, Sequence
 from ....module_utils._base.errors import BannedRefused, OptionError
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.formats.record import Record
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.messages import Message
+from ....module_utils._base.remedies import offer
 from ....module_utils._pki.usage import usages
 from ....module_utils._protocol.key_export import ExportItem, FactsRow, Options
 from ..._state.ledger import owner_spellings, standing
@@ -32,7 +33,7 @@ def require_one_owner(options: Options, export: ExportItem) -> None:
     names = _list_key_owners(options, export)
     if len(names) > 1:
         remedy = offer("Give each owner an export of their own", "correct")
-        raise OptionError(f"{export['dest']}: its keys belong to {' and '.join(names)}. {remedy}")
+        raise OptionError(f"{export['dest']}: its keys belong to {' and '.join(names)}", remedy)
 
 
 def _list_key_owners(options: Options, export: ExportItem) -> list[str]:
@@ -46,25 +47,22 @@ def check_banned_key(export: ExportItem, key: FactsRow, owner: str, revisions: S
     problem = f"{subject}: reported as compromised, and permanently banned"
     rotate = offer("run the playbook keyops.lifecycle.rotate", "run", playbook="rotate")
     if key["usage"] not in usages.NONSIGNING:
-        raise BannedRefused(f"{problem}. Replace it: for keys in keyops_keys, {rotate}")
+        raise BannedRefused(problem, "Replace it: for keys in keyops_keys, " + rotate)
     if not export["allow_banned"]:
         allow = offer("add allow_banned: true to this export", "correct")
-        raise BannedRefused(
-            f"{problem}. To return it to its owner for reading old mail, {allow}. Otherwise replace it: for keys in "
-            f"keyops_keys, {rotate}"
-        )
+        replacement = ". Otherwise replace it: for keys in keyops_keys, " + rotate
+        raise BannedRefused(problem, "To return it to its owner for reading old mail, " + allow + replacement)
     if revisions and owner_spellings.normalize(revisions[-1].key_owner) != owner_spellings.normalize(owner):
         remedy = offer("If the export is for that owner, name them as key_owner (keyops_key_owner)", "correct")
-        raise BannedRefused(f"{problem}. It goes back only to {escape_controls(revisions[-1].key_owner)}. {remedy}")
+        raise BannedRefused(f"{problem}. It goes back only to {escape_controls(revisions[-1].key_owner)}", remedy)
 
 
-def find_withheld(vault: Vault | None, owners: Mapping[str, str]) -> dict[str, str]:
-    """Return a warning by the destination of each export whose owner has left."""
+def find_withheld(vault: Vault | None, owners: Mapping[str, str]) -> dict[str, Message]:
+    """Return a message by the destination of each export whose owner has left."""
     departed = standing.find_departed_owners(vault, filter(None, owners.values()))
-    warnings = {}
+    withheld = {}
     for dest, owner in owners.items():
         if owner_spellings.normalize(owner) in departed:
-            warnings[dest] = escape_controls(
-                f"{dest} is skipped, because {owner} has left. Remove the export, or name its recipient as key_owner"
-            )
-    return warnings
+            cause = escape_controls(f"{dest} is skipped, because {owner} has left")
+            withheld[dest] = Message("export-for-leaver", cause, place=dest)
+    return withheld

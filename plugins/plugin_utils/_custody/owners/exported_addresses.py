@@ -11,7 +11,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from ....module_utils._base import messages
 from ....module_utils._base.errors import CertificateRefused
 from ....module_utils._base.formats import canonical
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import offer
 from ....module_utils._lifecycle.export.export_failures import ExportFailures
 from ....module_utils._lifecycle.pkcs12 import key_certificates
 from ....module_utils._protocol.key_export import FactsRow

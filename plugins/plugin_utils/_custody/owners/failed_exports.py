@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from ....module_utils._base import remedies
 from ....module_utils._base.errors import FormatError, KeyopsError
 from ....module_utils._base.formats import canonical
 from ....module_utils._lifecycle.export import export_failures
@@ -25,11 +26,11 @@ def add_reported(failures: ExportFailures, reply: Failures, export_count: int) -
             raise FormatError("they are not a list")
         for export in failed:
             canonical.check_fields(export, {"position": int, "error": dict}, "a failed export")
-            canonical.check_fields(export["error"], {"class": str, "message": str}, "an error")
+            fields = {"class": str, "message": str, "remedies": list}
+            canonical.check_fields({"remedies": [], **export["error"]}, fields, "an error")
             if not 0 <= export["position"] < export_count:
                 raise FormatError("an error belongs to no export")
-            result = {"failed": True, "msg": export["error"]["message"], "error_class": export["error"]["class"]}
-            failures.errors[export["position"]] = HostFailed(result)
+            failures.errors[export["position"]] = HostFailed(Failure.of_row(export["error"]).build_result())
 
 
 def join_by_class(items: Sequence[ExportItem], failures: ExportFailures) -> list[KeyopsError]:
@@ -39,7 +40,9 @@ def join_by_class(items: Sequence[ExportItem], failures: ExportFailures) -> list
         messages_by_class.setdefault(Failure.of_error(error).error_class, {})[position] = str(error)
     errors: list[KeyopsError] = []
     for error_class, messages in messages_by_class.items():
-        errors.append(HostFailed(Failure(export_failures.join_messages(items, messages), error_class).build_result()))
+        steps = remedies.list_steps(failures.errors[position].remedy for position in messages)
+        failure = Failure(export_failures.join_messages(items, messages), error_class, remedies=steps)
+        errors.append(HostFailed(failure.build_result()))
     return errors
 
 

@@ -19,7 +19,7 @@ from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._base.messages import Message
 from ....module_utils._base.playbook_names import ROTATE
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import Remedy, offer
 from ....module_utils._pki.disks.locations import is_disk
 from ....module_utils._protocol.key_archive import FactsRow, KeyItem
 from ..._state.ledger import held_owners, owner_spellings, standing
@@ -44,22 +44,22 @@ class Takeover:
         """Return the message, for a step that has continued with the key's real owner."""
         cause = f"{self.location} is the key of {self.owner}, so it does not pass to {self.new_owner}"
         rotation = f"run {ROTATE.name} with {format_rotation_option(self.key_id)}"
-        rotation = offer(rotation, "run", playbook="rotate", keyops_rotate_key_ids=self.key_id)
         remedy = (
-            f"To generate a key for {self.new_owner}, {rotation}. "
-            f"If both are the same person or service, set former_owner to {self.owner} in the item"
+            escape_controls(f"To generate a key for {self.new_owner}, ")
+            + offer(rotation, "run", playbook="rotate", keyops_rotate_key_ids=self.key_id)
+            + escape_controls(f". If both are the same person or service, set former_owner to {self.owner} in the item")
         )
-        return Message("key-of-another-owner", escape_controls(cause), escape_controls(remedy), place=self.location)
+        return Message("key-of-another-owner", escape_controls(cause), remedy, place=self.location)
 
     def explain(self) -> KeyExists:
         """Return the error for a step that does not happen."""
-        return KeyExists(self.describe().format())
+        return self.describe().build_error(KeyExists)
 
     def explain_successor(self) -> KeyExists:
         """Return the error for a rotation whose successor is this key."""
         cause = f"The successor of {self.location} is the key of {self.owner}, so it does not pass to {self.new_owner}"
         remedy = offer("Restore the item's former key_owner and names until this rotation has finished", "correct")
-        return KeyExists(Message("key-of-another-owner", escape_controls(cause), remedy, place=self.location).format())
+        return Message("key-of-another-owner", escape_controls(cause), remedy, self.location).build_error(KeyExists)
 
 
 @dataclass(frozen=True)
@@ -67,12 +67,12 @@ class OwnedKeys:
     """The items of key_archive, each with the owner that its archive must name.
 
     Attributes:
-        warnings: One for each key that stays with a person who has left.
+        advice: A message for each key that stays with a person who has left.
         takeovers: The keys in use that stay with another person.
     """
 
     items: list[KeyItem]
-    warnings: list[str]
+    advice: list[Message]
     takeovers: list[Takeover] = field(default_factory=list)
 
 
@@ -102,7 +102,7 @@ def keep(
     for index, owner in recorded_owners.items():
         if rows[index]["key_id"] in departed_keys or owner_spellings.normalize(owner) in departed_owners:
             kept.items[index] = {**items[index], "key_owner": owner}
-            kept.warnings.append(_explain(rows[index], owner))
+            kept.advice.append(_explain(rows[index], owner))
             continue
         item = items[index]
         location = rows[index]["key"]
@@ -199,10 +199,9 @@ def _find_other_owner(row: FactsRow, vault_facts: KeysInVault, declared_owner: s
     return (with_receipt or revisions)[-1].key_owner
 
 
-def _explain(row: FactsRow, owner: str) -> str:
+def _explain(row: FactsRow, owner: str) -> Message:
     remedy = "To remove it from the host, give it an item of its own with state: absent"
     if KeyLocation.parse(row["key"]).without_rotation_suffix == row["key"]:
         remedy = f"If it is still in use, run {ROTATE.name} with {format_rotation_option(row['key_id'] or 'KEY_ID')}"
-    return escape_controls(
-        f"{row['key']} is the key of a person who has left, and stays archived for {owner}. {remedy}"
-    )
+    cause = escape_controls(f"{row['key']} is the key of a person who has left, and stays archived for {owner}")
+    return Message("key-stays-with-leaver", cause, Remedy(remedy), row["key"], row["key_id"] or "")

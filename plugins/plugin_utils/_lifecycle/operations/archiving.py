@@ -308,7 +308,7 @@ def _decide(job: Archiving, facts: _Facts) -> _Decided:
     else:
         owned = former_owners.keep(host.required_vault, host.name, items, rows, in_vault, job.settings["key_owner"])
         items = owned.items
-        warnings += owned.warnings
+        messages.report(*owned.advice)
         if job.reports_takeovers:
             for takeover in owned.takeovers:
                 messages.report(takeover.describe())

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping
 
+from ....module_utils._base import messages
 from ....module_utils._base.algorithms import NONSIGNING
 from ....module_utils._base.errors import IssuerRefused, OwnerRefused, RotationRefused
 from ....module_utils._base.formats import times
@@ -101,9 +102,9 @@ def _stop_departed(state: RotationState) -> None:
         message = declared_owners.explain_departure(item, person)
         is_needed = item.has_services or (item.is_server and _needs_certificate(state, item.location))
         if state.params["only"] or state.criteria.compromised or is_needed:
-            state.progress.fail(item.location, OwnerRefused(message))
+            state.progress.fail(item.location, OwnerRefused(message.cause, message.remedy))
         else:
-            state.warnings.append(message)
+            messages.report(message)
         _exclude(state, item.location)
 
 

@@ -11,6 +11,7 @@ from . import (
     archives,
     authorities,
     certificates,
+    exports,
     incidents,
     inventory,
     keys,
@@ -19,6 +20,7 @@ from . import (
     recovery,
     rotation,
     runs,
+    staff_lists,
     stores,
     vault,
 )
@@ -36,6 +38,8 @@ ENTRIES = (
     *certificates.ENTRIES,
     *authorities.ENTRIES,
     *people.ENTRIES,
+    *staff_lists.ENTRIES,
+    *exports.ENTRIES,
     *incidents.ENTRIES,
     *oversight.ENTRIES,
 )

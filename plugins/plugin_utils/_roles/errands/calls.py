@@ -12,6 +12,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any, TypedDict
 
+from ....module_utils._protocol.common import ErrorRow
 from ..._ansible.module_calls import Call
 
 if TYPE_CHECKING:  # a run loads only the modules that it calls
@@ -146,7 +147,7 @@ class PeopleOptions(TypedDict, total=False):
     issuer: Any
     trusted_roots: list[object]
     previous: _people_keys.Progress
-    issuer_problems: dict[str, str]
+    issuer_problems: dict[str, ErrorRow]
     history_results: list[_people_keys.HistoryResult]
     revoked: list[RevocationRow]
 

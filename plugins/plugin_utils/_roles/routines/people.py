@@ -7,11 +7,13 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
 from typing import TYPE_CHECKING, TypedDict, cast
 
+from ....module_utils._base import remedies
 from ....module_utils._base.errors import OptionError
+from ....module_utils._base.remedies import Remedy
 from ....module_utils._protocol._people_keys import OpenRevocations
+from ....module_utils._protocol.common import ErrorRow
 from ....module_utils._protocol.issuer_types import RevocationRow
 from ..._ansible import declared_cas
 from ..._ansible.failures import Failure
@@ -70,6 +72,8 @@ class People(Routine[Inputs]):
         self._delivery_options = _evaluate_delivery_options(run)
         self._crl_failures: Sequence[Failure] = ()
         self._request_ids: list[str] = []
+        #: The remedies for the histories that still wait for approvals.
+        self._awaited: list[Remedy] = []
 
     def proceed(self) -> None:
         self._call({})
@@ -86,6 +90,7 @@ class People(Routine[Inputs]):
         if self._requests["to_recover"]:
             histories = history_recovery.request_or_recover(self.run, self._requests["to_recover"])
             self._request_ids = [history["request_id"] for history in histories if history["request_id"]]
+            self._awaited = [remedies.read(history["error"] or {}) for history in histories if history["awaits_agents"]]
             self._call_again({"history_results": histories})
 
     def build_result(self) -> PeopleResult:
@@ -101,11 +106,13 @@ class People(Routine[Inputs]):
         }
         found = list(self._crl_failures)
         if values["problem"]:
-            found.insert(0, replace(Failure.read(values["problem"]), remedies=self._result.raw.get("remedies", ())))
+            found.insert(0, Failure.read(values["problem"]))
         joined = Failure.join(found)
         if joined:
             result["problem"] = {"msg": joined.message, "error_class": joined.error_class}
-            result["remedies"] = list(joined.remedies)
+        steps = remedies.list_steps([Remedy(steps=tuple(joined.remedies if joined else ())), *self._awaited])
+        if steps:
+            result["remedies"] = steps
         return result
 
     @property
@@ -150,7 +157,7 @@ class People(Routine[Inputs]):
     def _call_again(self, answers: calls.PeopleOptions) -> None:
         self._call({**answers, "previous": self._result.values["progress"]})
 
-    def _certify(self, to_certify: Sequence[WaitingKey]) -> dict[str, str]:
+    def _certify(self, to_certify: Sequence[WaitingKey]) -> dict[str, ErrorRow]:
         """Obtain the certificates that need errands, and return by key why one has failed."""
         entries = self._entries
         csrs = []
@@ -160,7 +167,7 @@ class People(Routine[Inputs]):
             csrs.append(WaitingCsr(waiting["row"], {**waiting["item"], **own_issuer}, waiting["position"]))
         certification = Certification(self.run, self._options["issuer"])
         certification.obtain(csrs)
-        return certification.list_causes()
+        return {key: failure.build_row() for key, failure in certification.failures.items()}
 
     def _revoke(self, pending: OpenRevocations) -> list[RevocationRow]:
         compromised = set(pending["compromised"])

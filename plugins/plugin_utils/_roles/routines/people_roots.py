@@ -9,7 +9,9 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict
 
+from ....module_utils._base import messages
 from ....module_utils._base.errors import KeyopsError
+from ....module_utils._base.messages import Message
 from ..._ansible import ca_inventory
 from ..._ansible.variable_scope import VariableScope
 from ..._lifecycle.trust import trust_lists
@@ -25,7 +27,7 @@ def evaluate(run: Run) -> list[object]:
         scope = VariableScope(run.play.templar, variables)
         value = scope.evaluate_fully(variables.get(trust_lists.ROOTS), trust_lists.ROOTS)
     except KeyopsError as error:
-        run.warn(f"People's pages may lack their root: {error}")
+        _report(error)
         return []
     return list(trust_lists.to_list(value or []))
 
@@ -38,7 +40,7 @@ def read_declared(run: Run, entries: Sequence[object]) -> list[object]:
         cas = ca_inventory.CaInventory(run.play.templar, run.play.variables, is_local=False).list_all(run.scope)
         names = trust_lists.read(declared, None, cas).root_names
     except KeyopsError as error:
-        run.warn(f"People's pages may lack their root: {error}")
+        _report(error)
         return roots
 
     tickets = []
@@ -54,3 +56,8 @@ def read_declared(run: Run, entries: Sequence[object]) -> list[object]:
         if report and not report["is_stored"]:  # the station warns of each page that lacks its root
             roots += report["chains"]
     return roots
+
+
+def _report(error: KeyopsError) -> None:
+    cause = f"People's pages may lack their root: {error.cause}"
+    messages.report(Message("people-root-not-read", cause, error.remedy, place=trust_lists.ROOTS))

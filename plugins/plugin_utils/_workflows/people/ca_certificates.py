@@ -11,7 +11,9 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from ....module_utils._base import messages
 from ....module_utils._base.errors import KeyopsError
+from ....module_utils._base.messages import Message
 from ....module_utils._pki.ca import trusted_cas
 from ..._certificates.issuer_kinds import registry
 from ..._certificates.issuer_kinds.issuer import IssuerContext
@@ -42,7 +44,8 @@ def _read_listed(run: PeopleRun) -> list[str]:
         try:
             roots += trust_lists.read_roots(entry)
         except KeyopsError as error:
-            run.warnings.append(f"{trust_lists.ROOTS}: people's files and pages lack one of its entries: {error}")
+            cause = f"{trust_lists.ROOTS}: people's files and pages lack one of its entries: {error.cause}"
+            messages.report(Message("people-root-not-read", cause, error.remedy, place=trust_lists.ROOTS))
     return roots
 
 
@@ -59,5 +62,6 @@ def _ask_issuers(run: PeopleRun) -> list[str]:
         try:
             certificates += trusted_cas.load(registry.load(issuer).fetch_ca_certificates(context))
         except KeyopsError as error:
-            run.warnings.append(f"{entry.name}: the issuer has not supplied its root for people's pages: {error}")
+            cause = f"{entry.name}: the issuer has not supplied its root for people's pages: {error.cause}"
+            messages.report(Message("people-root-not-read", cause, error.remedy, place=entry.name))
     return [trusted_cas.encode(certificate) for certificate in certificates]

@@ -12,7 +12,9 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from ....module_utils._base import messages
 from ....module_utils._base.errors import KeyopsError
+from ....module_utils._base.messages import Message
 from ..._ansible.managed_host import ManagedHost
 from ..._certificates.issuer_kinds import registry
 from ..._certificates.issuer_kinds.issuer import Issuer
@@ -29,7 +31,8 @@ def record(host: ManagedHost, settings: Settings, people: People, warnings: list
         try:
             revoked.update(issuer.read_revoked_keys(host.playbook_dir).items())
         except KeyopsError as error:
-            warnings.append(f"the address book was not compared with a CA's revocations: {error}")
+            cause = f"the address book was not compared with a CA's revocations: {error.cause}"
+            messages.report(Message("address-book-not-compared", cause, error.remedy))
 
     digests = _list_unrevoked(people)
     key_ids = {key_id for _serial, key_id in revoked if key_id in digests}

@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping
 
 from ....module_utils._base.errors import CertificateRefused
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import offer
 from ....module_utils._pki.discovery import describe
 from ....module_utils._protocol.common import ErrorRow
 from ..._certificates import email_addresses, issued
@@ -40,12 +40,12 @@ def list_errors(
         found = describe.escape_for_display(", ".join(sorted(certified))) or "no address"
         path = paths.certificate
         remedy = offer(f"remove {path} on the station to order another", "remove_file", path=path)
-        message = (
-            f"{entry}: the CA has certified {found} instead of {', '.join(addresses)}, so no file is delivered. "
+        cause = f"{entry}: the CA has certified {found} instead of {', '.join(addresses)}, so no file is delivered"
+        correction = (
             f"Revoke that certificate (serial number {certificate.description['serial']}), have the CA's profile "
-            f"copy the addresses from the CSR, and then {remedy}"
+            "copy the addresses from the CSR, and then "
         )
-        errors.append({"class": CertificateRefused.__name__, "message": message})
+        errors.append(CertificateRefused(cause, correction + remedy).build_row())
     return errors
 
 

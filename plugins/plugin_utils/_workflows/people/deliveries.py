@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
+from ....module_utils._base import messages
 from ....module_utils._base.algorithms import SIGNING
 from ....module_utils._base.errors import IssuerRefused, PolicyRefused
 from ....module_utils._protocol import _people_keys as protocol
@@ -16,7 +17,7 @@ from ..._lifecycle.operations import archiving
 from ..._lifecycle.provisioning import first_certificates
 from ..._state.ledger.owner_spellings import normalize
 from ..._state.ledger.person import FOR_DEVICES, Delivery, Person, Stage
-from . import issuer_warnings, new_keys, packing, revocation_sources, summary
+from . import issuer_lifetimes, new_keys, packing, revocation_sources, summary
 from .histories import Histories
 from .new_keys import WaitingCsrs
 from .people_run import PeopleRun
@@ -26,7 +27,7 @@ _BATCH_SIZE = 100
 _MIN_PEOPLE_FOR_PROGRESS = 20
 
 
-def deliver_new_keys(run: PeopleRun, issuer_problems: Mapping[str, str] | None) -> WaitingCsrs:
+def deliver_new_keys(run: PeopleRun, issuer_problems: Mapping[str, ErrorRow] | None) -> WaitingCsrs:
     """Finish the files that are written, and then the deliveries of new keys. Return the CSRs that wait for a task."""
     unfinished = run.list_unfinished()
     packing.release(run, _list_written(run, unfinished))
@@ -86,14 +87,14 @@ def predict(run: PeopleRun) -> list[protocol.HistoryRequest]:
         has_new_keys = not (delivery.is_history or delivery.held) and _is_served(run, person)
         if any(request.is_denied for request in delivery.held):
             message = "the last run found a request denied by the CA; run this without --check for its present state"
-            run.record_problem(person.id, {"class": IssuerRefused.__name__, "message": message})
+            run.record_problem(person.id, IssuerRefused(message).build_row())
         if has_new_keys and not delivery.has_file:
             for entry in sorted(refusals.keys() & delivery.entries):
                 run.record_problem(person.id, refusals[entry])
             revocation_sources.check_settings(run, person, delivery)
             for entry in delivery.entries:
                 issuer = run.settings.entries[entry].get_issuer(run.settings.issuer)
-                run.warnings += issuer_warnings.predict(issuer)
+                messages.report(*issuer_lifetimes.predict(issuer))
         if has_new_keys or delivery.stage is Stage.WRITTEN:
             run.changed = True
             run.record_event(summary.describe_delivery(delivery), [person.id])
@@ -122,7 +123,7 @@ def _find_policy_refusals(run: PeopleRun) -> dict[str, ErrorRow]:
             try:
                 archiving.require_allowed_groups(run.host, run.settings.archiving, entry.usage)
             except PolicyRefused as error:
-                refusal = {"class": PolicyRefused.__name__, "message": f"{name}: {error}"}
+                refusal = PolicyRefused(f"{name}: {error.cause}", error.remedy).build_row()
         if refusal:
             refusals[name] = refusal
     return refusals

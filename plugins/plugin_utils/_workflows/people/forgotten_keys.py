@@ -12,6 +12,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from ....module_utils._base import messages
+from ....module_utils._base.messages import Message
+from ....module_utils._base.remedies import Remedy
 from ....module_utils._protocol._people_keys import Station
 from ..._state.ledger import known_keys, standing
 from ..._state.ledger.people import People
@@ -34,7 +37,7 @@ def find(vault: Vault, station: Station, people: People, rows: Iterable[Row]) ->
     return file_names.group_by_person({key_id: station["delivered"][key_id] for key_id in forgotten}, everyone)
 
 
-def warn(run: PeopleRun) -> None:
+def report(run: PeopleRun) -> None:
     """Name each person who has such keys, until those are banned."""
     for person_id, key_ids in sorted(run.observed.forgotten_keys.items()):
         unbanned = set(key_ids) - standing.find_banned(run.host.vault, key_ids)
@@ -42,9 +45,13 @@ def warn(run: PeopleRun) -> None:
         if not paths:
             continue
         name = run.people[person_id].id if person_id in run.people else person_id
-        run.warnings.append(
+        cause = (
             f"{name}: the vault lacks keys that were delivered to this person, so they cannot be recovered, and no "
-            "departure revokes them. If a newer copy of the vault exists, merge it. Otherwise repeat any order for a "
+            "departure revokes them"
+        )
+        remedy = Remedy(
+            "If a newer copy of the vault exists, merge it. Otherwise repeat any order for a "
             f"lost device since the backup, copy {' and '.join(paths)} from {run.host.name}, and run compromise with "
             "each as keyops_compromised_certificate. The person must keep the keys for old mail"
         )
+        messages.report(Message("delivered-keys-not-in-vault", cause, remedy, place=name))

@@ -12,6 +12,8 @@ from collections.abc import Iterable
 from ....module_utils._base.errors import FileError, OptionError
 from ....module_utils._base.formats import times, x509_loading
 from ....module_utils._base.fs import safe_files
+from ....module_utils._base.messages import Message
+from ....module_utils._base.remedies import Remedy
 from ....module_utils._custody.sealing import agent_certificate
 from ....module_utils._pki.keys.identity import key_id_of_certificate
 from ..._ansible import controller_paths
@@ -57,37 +59,36 @@ def read_page_text(value: object) -> str:
     return str(value or "")
 
 
-def warn_of_expiry(recipient: bytes, now: datetime.datetime) -> list[str]:
-    """Return a warning if the help desk's DER certificate expires soon."""
+def check_expiry(recipient: bytes, now: datetime.datetime) -> list[Message]:
+    """Return advice if the help desk's DER certificate expires soon."""
     expiry = agent_certificate.get_validity_time(x509_loading.load_certificate(recipient), "not_valid_after")
     if expiry - now > _EXPIRY_NOTICE:
         return []
-    return [
-        f"{_VARIABLE}: the help desk's certificate expires on {expiry:%Y-%m-%d}, and no file is delivered after that. "
-        "Renew it, and keep the former key until all its pages are printed"
-    ]
+    cause = (
+        f"{_VARIABLE}: the help desk's certificate expires on {expiry:%Y-%m-%d}, and no file is delivered after that"
+    )
+    return [Message("help-desk-certificate-expires", cause, place=_VARIABLE)]
 
 
-def warn_of_former_key(recipient: bytes, deliveries: Iterable[tuple[Person, Delivery]]) -> list[str]:
-    """Return a warning for each waiting page that the key of the help desk's DER certificate cannot decrypt."""
+def check_waiting_pages(recipient: bytes, deliveries: Iterable[tuple[Person, Delivery]]) -> list[Message]:
+    """Return advice for each waiting page that the key of the help desk's DER certificate cannot decrypt."""
     key_id = key_id_of_certificate(recipient)
-    warnings = []
+    advice = []
     for person, delivery in deliveries:
         is_waiting = delivery.page in delivery.waiting and not delivery.is_withdrawn
         if is_waiting and delivery.page_key_id not in ("", key_id):
             variable = "keyops_people_add_device" if delivery.is_history else "keyops_people_resend"
-            warnings.append(
-                f"{person.id}: only the help desk's former key decrypts {delivery.page}. If that key is lost, name "
-                f"the person in {variable}"
-            )
-    return warnings
+            cause = f"{person.id}: only the help desk's former key decrypts {delivery.page}"
+            remedy = Remedy(f"If that key is lost, name the person in {variable}")
+            advice.append(Message("page-for-former-key", cause, remedy, place=person.id))
+    return advice
 
 
 def _read_file(path: str) -> bytes:
     try:
         existing = safe_files.read_existing(path, follow_links=True)
     except FileError as error:
-        raise OptionError(f"{_VARIABLE}: {error}") from error
+        raise OptionError(f"{_VARIABLE}: {error.cause}", error.remedy) from error
     if existing is None:
         raise OptionError(
             f"{_VARIABLE}: {path} does not exist on the controller; a relative path starts where Ansible was started"

@@ -16,10 +16,12 @@ from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 
+from ....module_utils._base import messages
 from ....module_utils._base.algorithms import can_only_agree, is_kem
 from ....module_utils._base.formats import spoken_code
 from ....module_utils._base.formats.names import join_first
 from ....module_utils._base.formats.record import Record
+from ....module_utils._base.messages import Message
 from ....module_utils._protocol import _people_keys as protocol
 from ..._custody.archive import certificate_addresses
 from ..._custody.owners import certified_names
@@ -83,11 +85,13 @@ class Histories:
         run = self.run
         keys = self._drop_unavailable(person, self._complete_keys(person, delivery))
         if not keys:
-            run.warnings.append(f"{person.id} has no decryption key that can be recovered, so there is no second file")
+            cause = f"{person.id} has no decryption key that can be recovered, so there is no second file"
+            messages.report(Message("history-without-keys", cause, place=person.id))
             run.save([person.with_delivery(replace(delivery, is_withdrawn=True, updated=run.observed.timestamp))])
             return
         if delivery.keys and not set(keys).issubset(delivery.keys):
-            run.warnings.append(f"{person.id} has further keys by now, so the agents must approve a new request")
+            cause = f"{person.id} has further keys by now, so the agents must approve a new request"
+            messages.report(Message("history-needs-new-request", cause, place=person.id))
         delivery = replace(delivery, keys=tuple(keys))
         run.save([person.with_delivery(delivery)])
 
@@ -118,10 +122,11 @@ class Histories:
             if key_id in person.unused_key_ids or self._is_being_generated(person, record.place):
                 continue
             if can_only_agree(record.algorithm) or is_kem(record.algorithm):
-                self.run.warnings.append(
+                cause = (
                     f"{person.id}: the history leaves out key {key_id}, because mail programs cannot import "
-                    f"{record.algorithm}. Recover it with the playbook request"
+                    f"{record.algorithm}"
                 )
+                messages.report(Message("history-omits-unimportable-key", cause, place=person.id, key_id=key_id))
                 continue
             keys.append(DeliveredKey(key_id, usage=record.usage, key_owner=owner))
         return keys
@@ -145,7 +150,8 @@ class Histories:
         causes.update(dict.fromkeys(freeze_standing.find_frozen(vault, key_ids), "it is frozen"))
         causes.update(dict.fromkeys(destroyed_archives.find_marked(vault, key_ids), "its agents have destroyed it"))
         for key_id, cause in sorted(causes.items()):
-            self.run.warnings.append(f"{person.id}: the history leaves out key {key_id}, because {cause}")
+            text = f"{person.id}: the history leaves out key {key_id}, because {cause}"
+            messages.report(Message("history-omits-unavailable-key", text, place=person.id, key_id=key_id))
         return [key for key in keys if key.key_id not in causes]
 
     def _locate(self, delivery: Delivery, key: DeliveredKey, suffix: str = "key") -> str:
@@ -169,7 +175,7 @@ class Histories:
         keys = [key for key in delivery.keys if key.key_owner == owner]
         caution = self._find_caution(person, delivery, keys)
         if caution:
-            self.run.warnings.append(f"{person.id}: {caution}. The agents should approve only if it was theirs then")
+            messages.report(Message("history-key-in-doubt", f"{person.id}: {caution}", place=person.id))
             reason = f"CAUTION, {caution[:_MAX_CAUTION_LENGTH]}. {reason}"
         return protocol.HistoryRequest(
             person=person.id,

@@ -12,7 +12,9 @@ from __future__ import annotations
 import datetime
 from collections.abc import Collection, Iterator, Sequence
 
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.errors import OptionError
+from ....module_utils._base.remedies import offer
+from ..._ansible.failures import Failure
 from ..._state.ledger.owner_spellings import normalize
 from ..._state.ledger.people import People
 from .staff_list import Row
@@ -23,14 +25,16 @@ def has_left(row: Row, today: datetime.date) -> bool:
     return row.left is not None and row.left < today
 
 
-def find_conflicts(rows: Sequence[Row], people: People, hosts: Collection[str], today: datetime.date) -> dict[str, str]:
+def find_conflicts(
+    rows: Sequence[Row], people: People, hosts: Collection[str], today: datetime.date
+) -> dict[str, Failure]:
     """Return, by normalized ID, why a row cannot be applied. Without a vault, ``people`` is empty."""
     claims = _Claims(rows, people, hosts, today)
     conflicts = {}
     for row in rows:
-        messages = list(claims.explain_conflicts(row))
-        if messages:
-            conflicts[row.normalized_id] = ". ".join(messages)
+        failure = Failure.join([Failure.of_error(error) for error in claims.explain_conflicts(row)])
+        if failure:
+            conflicts[row.normalized_id] = failure
     return conflicts
 
 
@@ -62,16 +66,17 @@ class _Claims:
             if person_id not in self._rows:
                 _add(self._namesakes, person.former_owners, person_id)
 
-    def explain_conflicts(self, row: Row) -> Iterator[str]:
+    def explain_conflicts(self, row: Row) -> Iterator[OptionError]:
         """Yield each problem of a row, with its remedy."""
         if row.normalized_id in self._hosts:
-            yield f"the id is the name of a host, which owns that host's keys; {offer('choose another', 'correct')}"
+            remedy = offer("choose another", "correct")
+            yield OptionError("the id is the name of a host, which owns that host's keys", remedy)
         if row.normalized_id in self._current:
             yield from self._explain_addresses(row)
             yield from self._explain_upn(row)
         yield from self._explain_former_owners(row)
 
-    def _explain_addresses(self, row: Row) -> Iterator[str]:
+    def _explain_addresses(self, row: Row) -> Iterator[OptionError]:
         person = self._people.get(row.normalized_id)
         for address in row.addresses:
             others = self._addressees[address] - {row.normalized_id}
@@ -83,9 +88,9 @@ class _Claims:
                     "a row of its own, and its address in no other",
                     "correct",
                 )
-                yield f"{address} is also the address of the id {self._format_ids(others)}. {remedy}"
+                yield OptionError(f"{address} is also the address of the id {self._format_ids(others)}", remedy)
 
-    def _explain_upn(self, row: Row) -> Iterator[str]:
+    def _explain_upn(self, row: Row) -> Iterator[OptionError]:
         upn = normalize(row.upn)
         person = self._people.get(row.normalized_id)
         is_known = person is not None and upn == normalize(person.upn) and not person.left
@@ -94,9 +99,9 @@ class _Claims:
         others = self._logins[upn] - {row.normalized_id}
         if others:
             remedy = offer("Give each person their own, or leave the cell empty", "correct")
-            yield f"{row.upn} is also the upn of the id {self._format_ids(others)}. {remedy}"
+            yield OptionError(f"{row.upn} is also the upn of the id {self._format_ids(others)}", remedy)
 
-    def _explain_former_owners(self, row: Row) -> Iterator[str]:
+    def _explain_former_owners(self, row: Row) -> Iterator[OptionError]:
         person = self._people.get(row.normalized_id)
         known = set(map(normalize, person.former_owners)) if person else set()
         claimed = set(map(normalize, row.former_owners))
@@ -105,11 +110,11 @@ class _Claims:
             # A person who was hired again under a new ID names the former ID too.
             others = self._namesakes[owner] - claimed - {row.normalized_id}
             if owner in self._hosts:
-                yield f"the former owner {owner} is a host, whose keys may be anyone's. {remedy}"
+                yield OptionError(f"the former owner {owner} is a host, whose keys may be anyone's", remedy)
             elif owner in self._current:
-                yield f"the former owner {owner} is the id of a person who has not left. {remedy}"
+                yield OptionError(f"the former owner {owner} is the id of a person who has not left", remedy)
             elif others:
-                yield f"the former owner {owner} may be the id {self._format_ids(others)}. {remedy}"
+                yield OptionError(f"the former owner {owner} may be the id {self._format_ids(others)}", remedy)
 
     def _format_ids(self, person_ids: Collection[str]) -> str:
         return ", ".join(sorted((self._rows.get(name) or self._people[name]).id for name in person_ids))

@@ -16,11 +16,12 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from ....module_utils._base import algorithms, option_specs
+from ....module_utils._base import algorithms, option_specs, remedies
 from ....module_utils._base.algorithms import SIGNING
 from ....module_utils._base.errors import OptionError, PolicyRefused
 from ....module_utils._base.formats import canonical
 from ....module_utils._base.masking import format_option_name
+from ....module_utils._base.remedies import Remedy
 from ....module_utils._pki.usage import subjects, usages
 from ....module_utils._pki.usage.purpose_profiles import PROFILES
 from ..._ansible import validation
@@ -119,7 +120,7 @@ def read(entries: object, issuer: object, policy: object) -> tuple[list[KeyEntry
 
     valid: list[KeyEntry] = []
     samples: dict[str, Sample] = {}
-    mistakes: list[str] = []
+    mistakes: list[OptionError] = []
     warnings: list[str] = []
     for position, written in enumerate(entries):
         label = f"{_VARIABLE}[{position}]"
@@ -129,9 +130,11 @@ def read(entries: object, issuer: object, policy: object) -> tuple[list[KeyEntry
             entry, sample = result
             samples[label] = sample
             if any(entry.name == other.name for other in valid):
-                check.mistakes.append(f"an earlier entry is also for {entry.name}; remove one of them")
+                check.mistakes.append(OptionError(f"an earlier entry is also for {entry.name}; remove one of them"))
             valid.append(entry)
-        mistakes += [_relabel(mistake, label) for mistake in check.mistakes]
+        mistakes += [
+            OptionError(_relabel(str(error), label), Remedy(steps=error.remedy.steps)) for error in check.mistakes
+        ]
         warnings += [_relabel(warning, label) for warning in check.warnings]
 
     try:
@@ -139,9 +142,10 @@ def read(entries: object, issuer: object, policy: object) -> tuple[list[KeyEntry
     except (OptionError, PolicyRefused) as error:
         if not mistakes:
             raise
-        mistakes.append(str(error))
+        mistakes.append(OptionError(error.cause, error.remedy))
     if mistakes:
-        raise OptionError(". ".join(mistakes))
+        steps = remedies.list_steps(mistake.remedy for mistake in mistakes)
+        raise OptionError(". ".join(map(str, mistakes)), Remedy(steps=tuple(steps)))
     return valid, warnings
 
 
@@ -150,25 +154,25 @@ class _EntryCheck:
 
     def __init__(self, written: object) -> None:
         self._written = written
-        self.mistakes: list[str] = []
+        self.mistakes: list[OptionError] = []
         self.warnings: list[str] = []
 
     def run(self, position: int, default_issuer: object) -> tuple[KeyEntry, Sample] | None:
         """Record the entry's mistakes, and return it with its sample unless one of them leaves its key unknown."""
         if not isinstance(self._written, Mapping):
-            self.mistakes.append("it must be a dictionary, like {purpose: smime_encryption}")
+            self.mistakes.append(OptionError("it must be a dictionary, like {purpose: smime_encryption}"))
             return None
         given = {name: value for name, value in self._written.items() if value is not None}
         try:
             _check_issuer(given.get("issuer", default_issuer))
         except OptionError as error:
-            self.mistakes.append(str(error))
+            self.mistakes.append(error)
         try:
             options = self._select_options(given)
             sample = self._validate_sample(options)
             return _build_entry(options, sample, position), sample
         except OptionError as error:
-            self.mistakes.append(str(error))
+            self.mistakes.append(error)
             return None
 
     def _select_options(self, given: Mapping[str, Any]) -> dict[str, Any]:
@@ -180,8 +184,10 @@ class _EntryCheck:
         unknown += [name for name in nested if name not in REQUEST_OPTIONS]
         if unknown:
             self.mistakes.append(
-                f"an entry cannot have {', '.join(map(format_option_name, unknown))}; its options are "
-                f"{', '.join(OPTIONS)}, and those of request are {', '.join(REQUEST_OPTIONS)}"
+                OptionError(
+                    f"an entry cannot have {', '.join(map(format_option_name, unknown))}; its options are "
+                    f"{', '.join(OPTIONS)}, and those of request are {', '.join(REQUEST_OPTIONS)}"
+                )
             )
         if not given.get("purpose") and not given.get("usage"):
             raise OptionError("purpose: it is missing; set it, for example to smime_encryption, or set usage")
@@ -214,7 +220,7 @@ class _EntryCheck:
         _check_algorithm(algorithm, usage)
         sample.key["algorithm"] = algorithm
         for error in item_mistakes.find(items, None).values():
-            raise OptionError(error["message"])
+            raise OptionError(error["message"], remedies.read(error))
         return sample
 
 

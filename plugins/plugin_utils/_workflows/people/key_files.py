@@ -57,5 +57,5 @@ def remove(
 
     errors = dict(isolated.errors)
     for location in removals.keys() - removed - errors.keys():
-        errors[location] = {"class": KeyExists.__name__, "message": f"{location} was kept; see the warning about it"}
+        errors[location] = KeyExists(f"{location} was kept; see the warning about it").build_row()
     return errors

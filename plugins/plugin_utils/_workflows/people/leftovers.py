@@ -9,7 +9,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
+from ....module_utils._base import messages
 from ....module_utils._base.formats.names import join_first
+from ....module_utils._base.messages import Message
+from ....module_utils._base.remedies import Remedy
 from ....module_utils._protocol import _people_keys as protocol
 from ..._lifecycle.removal import people_evidence
 from ..._lifecycle.removal.derived_removals import DerivedRemoval
@@ -25,8 +28,8 @@ _MAX_NAMED_DIRECTORIES = 3
 
 def remove(run: PeopleRun) -> None:
     """Delete withdrawn files and pages, undelivered keys, and the working directories that are no longer needed."""
-    _warn_of_unwanted_requests(run)
-    _warn_of_abandoned_requests(run)
+    _report_unwanted_requests(run)
+    _report_abandoned_requests(run)
     ended = [(person, delivery) for person, delivery in run.list_deliveries() if not delivery.is_in_progress]
     _withdraw_files(
         run, [(person, delivery) for person, delivery in ended if delivery.is_withdrawn and delivery.waiting]
@@ -41,10 +44,10 @@ def remove(run: PeopleRun) -> None:
             owners[delivery.token] = person.id
     for token, error in run.change_station(protocol.ChangeRequest(clear=list(owners))).items():
         run.record_problem(owners.get(token, token), error)
-    _warn_of_unknown_work(run)
+    _report_unknown_work(run)
 
 
-def _warn_of_unwanted_requests(run: PeopleRun) -> None:
+def _report_unwanted_requests(run: PeopleRun) -> None:
     """Name the requests that CAs hold for the deliveries that this run withdraws, or whose keys it deletes."""
     prefix = "(check mode) " if run.host.check_mode else ""
     for planned in run.plan.people.values():
@@ -55,10 +58,11 @@ def _warn_of_unwanted_requests(run: PeopleRun) -> None:
             if delivery.is_in_progress or run.observed.get_work(delivery) is not None:
                 requests = unwanted_requests.find_of_delivery(run.vault, delivery)
                 for step in unwanted_requests.list_steps(requests):
-                    run.warnings.append(f"{prefix}{planned.after.id}: the delivery is withdrawn. {step}")
+                    cause = f"{prefix}{planned.after.id}: the delivery is withdrawn"
+                    messages.report(Message("unwanted-request-of-person", cause, Remedy() + step, planned.after.id))
 
 
-def _warn_of_abandoned_requests(run: PeopleRun) -> None:
+def _report_abandoned_requests(run: PeopleRun) -> None:
     """Name the requests that CAs hold for the keys of changed entries, which this run deletes."""
     prefix = "(check mode) " if run.host.check_mode else ""
     for person, delivery in run.list_deliveries():
@@ -69,7 +73,8 @@ def _warn_of_abandoned_requests(run: PeopleRun) -> None:
         if key_ids:
             requests = unwanted_requests.find_of_keys(run.vault, [delivery.station], key_ids)
             for step in unwanted_requests.list_steps(requests):
-                run.warnings.append(f"{prefix}{person.id}: an entry of keyops_people_keys has changed. {step}")
+                cause = f"{prefix}{person.id}: an entry of keyops_people_keys has changed"
+                messages.report(Message("unwanted-request-of-person", cause, Remedy() + step, person.id))
 
 
 def _withdraw_files(run: PeopleRun, withdrawn: Sequence[tuple[Person, Delivery]]) -> None:
@@ -142,13 +147,10 @@ def _forget_missing_keys(run: PeopleRun) -> None:
     run.changed = True
 
 
-def _warn_of_unknown_work(run: PeopleRun) -> None:
+def _report_unknown_work(run: PeopleRun) -> None:
     known = {delivery.token for _person, delivery in run.list_deliveries()}
     unknown = sorted(run.observed.station["work"].keys() - known)
     if unknown and not run.observed.people.newer:  # such a note may have these deliveries
-        run.warnings.append(
-            f"the vault knows no delivery for {join_first(unknown, _MAX_NAMED_DIRECTORIES)} in "
-            f"{run.observed.station['work_directory']}. If it was restored from a backup, merge the newer copy first. "
-            "If there is none, or this warning remains after the merge, delete these directories, and the files and "
-            "pages that this run does not count"
-        )
+        directory = run.observed.station["work_directory"]
+        cause = f"the vault knows no delivery for {join_first(unknown, _MAX_NAMED_DIRECTORIES)} in {directory}"
+        messages.report(Message("unknown-working-directory", cause, place=directory))

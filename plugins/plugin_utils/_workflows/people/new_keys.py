@@ -14,16 +14,15 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from ....module_utils._base import option_specs
+from ....module_utils._base import messages, option_specs
 from ....module_utils._base.algorithms import SIGNING
 from ....module_utils._base.errors import IssuerRefused, OptionError, SigningUsageRefused
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import offer
 from ....module_utils._protocol._people_keys import PackedKey
 from ....module_utils._protocol.common import ErrorRow
 from ....module_utils._protocol.key_certificate import WaitingRow
 from ..._ansible import validation
 from ..._ansible.managed_host import Placement
-from ..._ansible.outcomes import build_error_row
 from ..._certificates import delivered_keys, held_orders, observed_certificates
 from ..._items import declarations
 from ..._lifecycle.declaration import declared_keys
@@ -36,7 +35,7 @@ from ..._state.ledger.entries import owner_notes
 from ..._state.ledger.held_request import HeldRequest
 from ..._state.ledger.key_evidence import KeyEvidence
 from ..._state.ledger.person import Delivery, Person
-from . import archived_keys, certified_addresses, issuer_warnings, revocation_sources
+from . import archived_keys, certified_addresses, issuer_lifetimes, revocation_sources
 from .key_entries import KeyPaths
 from .packing import Parcel
 from .people_run import PeopleRun
@@ -84,7 +83,7 @@ def build_job(run: PeopleRun, person: Person, delivery: Delivery) -> Job:
 
 
 def provision(
-    run: PeopleRun, jobs: Sequence[Job], issuer_problems: Mapping[str, str] | None, csrs: WaitingCsrs
+    run: PeopleRun, jobs: Sequence[Job], issuer_problems: Mapping[str, ErrorRow] | None, csrs: WaitingCsrs
 ) -> list[Parcel]:
     """Run one pass for these deliveries, and return those that are complete. Problems are recorded in ``run``.
 
@@ -96,7 +95,7 @@ def provision(
         lists = _build_lists(run, jobs)
     except OptionError as error:
         if len(jobs) == 1:
-            run.record_problem(jobs[0].person.id, build_error_row(error))
+            run.record_problem(jobs[0].person.id, error.build_row())
             return []
         return [parcel for job in jobs for parcel in provision(run, [job], issuer_problems, csrs)]
 
@@ -185,7 +184,7 @@ def _is_certified(job: Job, outcome: PassOutcome) -> bool:
 
 
 def _find_error(
-    job: Job, outcome: PassOutcome, waiting: Mapping[Any, WaitingRow], issuer_problems: Mapping[str, str] | None
+    job: Job, outcome: PassOutcome, waiting: Mapping[Any, WaitingRow], issuer_problems: Mapping[str, ErrorRow] | None
 ) -> ErrorRow | None:
     """Return the first problem of a delivery's keys, with entry names for paths so that equal errors are grouped."""
     if outcome.fatal and outcome.fatal.failure:
@@ -194,11 +193,11 @@ def _find_error(
         location = paths.key
         error = outcome.errors.get(location)
         if not error and location in waiting and issuer_problems is not None:
-            cause = issuer_problems.get(location) or f"it has no certificate yet; {offer('run this again', 'repeat')}"
-            error = {"class": IssuerRefused.__name__, "message": cause}
+            unanswered = IssuerRefused("it has no certificate yet", offer("run this again", "repeat"))
+            error = {**issuer_problems.get(location, unanswered.build_row()), "class": IssuerRefused.__name__}
         if error:
             message = error["message"].replace(f"{paths.certificate}: ", "").replace(f"{location}: ", "")
-            return {"class": error["class"], "message": f"{entry}: {message}"}
+            return {**error, "message": f"{entry}: {message}"}
     return None
 
 
@@ -239,12 +238,14 @@ def _build_parcel(
         key_id = key_ids.get(paths.key, "")
         certificate = observed_certificates.read_certificate(installed.get(paths.key, ""), key_id)
         if certificate is None:
-            message = f"{paths.certificate} has no certificate of its key; {offer('run this again', 'repeat')}"
-            run.record_problem(job.person.id, {"class": IssuerRefused.__name__, "message": message})
+            error = IssuerRefused(
+                f"{paths.certificate} has no certificate of its key", offer("run this again", "repeat")
+            ).build_row()
+            run.record_problem(job.person.id, error)
             return None
 
         issuer = run.settings.entries[entry].get_issuer(run.settings.issuer)
-        run.warnings += issuer_warnings.inspect(issuer, installed[paths.key])
+        messages.report(*issuer_lifetimes.inspect(issuer, installed[paths.key]))
         usage = run.settings.entries[entry].usage
         delivered.append(archived_keys.describe_key(certificate, entry, usage))
         packed.append(
@@ -269,6 +270,6 @@ def _select_own_keys(run: PeopleRun, parcels: Sequence[Parcel]) -> list[Parcel]:
             own.append(parcel)
             continue
         remedy = offer("Move that file away, and run this again", "move_file", path=foreign[0])
-        message = f"{foreign[0]} was not generated for this delivery, so it is not handed over. {remedy}"
-        run.record_problem(run.people[parcel.person_id].id, {"class": SigningUsageRefused.__name__, "message": message})
+        cause = f"{foreign[0]} was not generated for this delivery, so it is not handed over"
+        run.record_problem(run.people[parcel.person_id].id, SigningUsageRefused(cause, remedy).build_row())
     return own

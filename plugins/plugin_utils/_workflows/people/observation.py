@@ -11,9 +11,11 @@ import datetime
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
+from ....module_utils._base import messages
 from ....module_utils._base.errors import StateError
 from ....module_utils._base.formats import canonical, times
 from ....module_utils._base.formats.names import join_first
+from ....module_utils._base.messages import Message
 from ....module_utils._protocol import _people_keys as protocol
 from ..._ansible import run_files
 from ..._ansible.host_reply import explain_malformed_reply
@@ -148,7 +150,7 @@ def _build_empty_station() -> protocol.Station:
     )
 
 
-def add_earlier_keys(host: ManagedHost, observed: Observed, wanted: Wanted, warnings: list[str]) -> Observed:
+def add_earlier_keys(host: ManagedHost, observed: Observed, wanted: Wanted) -> Observed:
     """Add, for each person who has lost a device, the keys that their note does not account for.
 
     A repeated order gets those that it has missed, because a former owner was named, or a vault merged, only later.
@@ -169,8 +171,7 @@ def add_earlier_keys(host: ManagedHost, observed: Observed, wanted: Wanted, warn
     known = KnownKeys(host.required_vault, host.all_names, Concerned(list(affected.values()), everyone))
     earlier = {}
     for person_id, owner in affected.items():
-        key_ids, spared = own_keys.select_earlier(known, owner.id, owner.former_owners)
-        warnings += spared
+        key_ids = own_keys.select_earlier(known, owner.id, owner.former_owners)
         order = repeated[person_id]
         if order:  # a later key cannot have been on that device
             key_ids = {key_id for key_id in key_ids if known.latest[key_id].created < order.created}
@@ -198,7 +199,7 @@ def _find_other_stations(host: ManagedHost, people: People) -> set[str]:
 
 
 def add_archived_keys(
-    host: ManagedHost, observed: Observed, wanted: Wanted, entries: Sequence[key_entries.KeyEntry], warnings: list[str]
+    host: ManagedHost, observed: Observed, wanted: Wanted, entries: Sequence[key_entries.KeyEntry]
 ) -> Observed:
     """Add the keys that new and changed rows already have. Valid ones count as current for these ``entries``.
 
@@ -221,7 +222,7 @@ def add_archived_keys(
     archived = ArchivedKeys(
         host.required_vault, concerned, {*observed.people.by_id, *(row.normalized_id for row in rows)}
     )
-    warnings += _warn_of_other_owners(archived, rows_to_compare)
+    _report_other_owners(archived, rows_to_compare)
     if not new_rows:
         return observed
 
@@ -231,14 +232,12 @@ def add_archived_keys(
     return replace(observed, owners_with_keys=archived.owners, adoptable=adoptable)
 
 
-def _warn_of_other_owners(archived: ArchivedKeys, rows: Sequence[Row]) -> list[str]:
-    """Return a warning if keys with the addresses of these rows are archived for other owners."""
+def _report_other_owners(archived: ArchivedKeys, rows: Sequence[Row]) -> None:
+    """Warn if keys with the addresses of these rows are archived for other owners."""
     matches = [f"{row.id} ({', '.join(owners)})" for row in rows if (owners := archived.list_other_owners(row))]
-    if not matches:
-        return []
-    return [
-        "keys with the addresses of these people are archived for other owners, so a new device does not get them: "
-        f"{join_first(matches, _MAX_NAMED_PEOPLE)}. If an owner is that very person, add it to their column "
-        "former_owners, and repeat any order: until then, a lost device does not revoke them either. A device that is "
-        "already served needs an order with another keyops_reason"
-    ]
+    if matches:
+        cause = (
+            "keys with the addresses of these people are archived for other owners, so a new device does not get them: "
+            f"{join_first(matches, _MAX_NAMED_PEOPLE)}"
+        )
+        messages.report(Message("keys-of-other-owners", cause))

@@ -8,8 +8,9 @@ from __future__ import annotations
 
 from types import TracebackType
 
+from ....module_utils._base import remedies
 from ....module_utils._base.errors import HostError, KeyopsError, VaultError
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import offer
 from ....module_utils._protocol.common import ErrorRow
 from ..._ansible.failures import Failure
 from ..._ansible.lifecycle_action import HostUnreachable
@@ -43,10 +44,15 @@ class Obstacles:
 
 def _describe(error: Exception, station: str) -> ErrorRow:
     if isinstance(error, KeyopsError):
-        row = Failure.of_error(error).build_row()
-        remedy = offer("Correct that, and run this again", "repeat")
+        error_class = Failure.of_error(error).error_class
+        cause = error.cause
+        remedy = error.remedy + ". " if error.remedy.text else error.remedy
+        remedy += offer("Correct that, and run this again", "repeat")
     else:
-        row = {"class": HostError.__name__, "message": str(error)}
+        error_class = HostError.__name__
+        cause = str(error)
         remedy = offer(f"Make {station} reachable, and run this again", "reach_host", host=station)
-    row["message"] = f"{row['message'].strip().removesuffix('.')}. This stops deliveries, but no revocation. {remedy}"
-    return row
+    message = remedies.format_line(
+        f"{cause.strip().removesuffix('.')}. This stops deliveries, but no revocation", remedy
+    )
+    return Failure(message, error_class, remedies=remedy.steps).build_row()

@@ -12,7 +12,8 @@ from dataclasses import replace
 
 from ....module_utils._base.errors import OptionError
 from ....module_utils._base.formats import times
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.messages import Message
+from ....module_utils._base.remedies import Remedy, offer
 from ..._state.ledger.history_requests import REQUEST_LIFETIME
 from ..._state.ledger.owner_spellings import normalize
 from ..._state.ledger.people import People
@@ -45,7 +46,7 @@ def resolve(
             person_id = _select(name, ids_by_name, get_variable(kind))
             if orders.setdefault(person_id, kind) is not kind:
                 variables = f"{get_variable(orders[person_id])} and {get_variable(kind)}"
-                raise OptionError(f"{name!r} is in {variables}; {offer('name each person once', 'correct')}")
+                raise OptionError(f"{name!r} is in {variables}", offer("name each person once", "correct"))
     return orders
 
 
@@ -83,7 +84,7 @@ def _select(name: str, ids_by_name: Mapping[str, set[str]], variable: str) -> st
     else:
         problem = f"no person has the id or the address {name!r}{suggest(normalize(name), ids_by_name)}"
     remedy = offer("Give the person's id", "correct")
-    raise OptionError(f"{variable}: {problem}, so nothing was changed. {remedy}")
+    raise OptionError(f"{variable}: {problem}, so nothing was changed", remedy)
 
 
 def find_repeated(person: Person, kind: Cause, reason: str, now: datetime.datetime) -> Order | None:
@@ -98,26 +99,26 @@ def find_repeated(person: Person, kind: Cause, reason: str, now: datetime.dateti
     return last if is_unfinished and now - times.parse(last.created) < REQUEST_LIFETIME else None
 
 
-def explain_repetition(person: Person, kind: Cause, reason: str, now: datetime.datetime, has_left: bool) -> str:
-    """Return a warning if an order starts nothing, although the operator may mean a new event; otherwise ""."""
+def explain_repetition(
+    person: Person, kind: Cause, reason: str, now: datetime.datetime, has_left: bool
+) -> Message | None:
+    """Return advice if an order starts nothing, although the operator may mean a new event."""
     order = find_repeated(person, kind, reason, now)
     if order is None:
-        return ""
+        return None
     subject = f"{person.id}: the order {get_variable(kind)} of {order.created[:10]} with the reason {order.reason!r}"
     if has_left:
-        return f"{subject} delivers nothing, because this person has left"
+        return Message("order-for-leaver", f"{subject} delivers nothing, because this person has left", place=person.id)
     is_delivering = any(delivery.is_in_progress for delivery in person.deliveries)
     lacks_keys = not person.left and not person.find_current()
     is_open = order is person.orders[-1] and (is_delivering or lacks_keys or bool(person.revocations))
     histories = [delivery for delivery in person.deliveries if delivery.is_history and delivery.is_in_progress]
     is_open |= any(order in person.list_orders_of(history) for history in histories)
     if is_open and now - times.parse(order.created) < REQUEST_LIFETIME:
-        return ""
+        return None
     state = "is only continued" if is_open else "has already finished"
-    return (
-        f"{subject} {state}, so it does not revoke the keys that were delivered since then. To start another order, "
-        "give another keyops_reason"
-    )
+    cause = f"{subject} {state}, so it does not revoke the keys that were delivered since then"
+    return Message("repeated-order", cause, Remedy("To start another order, give another keyops_reason"), person.id)
 
 
 def apply(person: Person, kind: Cause, reason: str, observed: Observed, is_served: bool) -> Person:

@@ -14,7 +14,10 @@ from collections.abc import Collection, Sequence
 from dataclasses import replace
 from functools import cached_property
 
+from ....module_utils._base import messages
 from ....module_utils._base.locations.location import KeyLocation
+from ....module_utils._base.messages import Message
+from ....module_utils._base.remedies import Remedy
 from ....module_utils._protocol._people_keys import WORK_DIRECTORY
 from ..._custody.owners import certified_names
 from ..._state.ledger import holders, ownerships, unexpired_certificates
@@ -28,8 +31,8 @@ from ..incidents.owner_keys import KnownKeys
 from .people_run import PeopleRun
 
 
-def select_earlier(known: KnownKeys, person_id: str, former_owners: Collection[str]) -> tuple[set[str], list[str]]:
-    """Return the certified keys of a person that their note does not account for, and warnings of spared ones."""
+def select_earlier(known: KnownKeys, person_id: str, former_owners: Collection[str]) -> set[str]:
+    """Return the certified keys of a person that their note does not account for, and report the spared ones."""
     own_id = normalize(person_id)
     former_ids = known.people.keys() & set(map(normalize, former_owners))
     key_ids = set(owner_keys.select(known, (), own_id, former_owners).key_ids)
@@ -39,18 +42,17 @@ def select_earlier(known: KnownKeys, person_id: str, former_owners: Collection[s
     certified = {certificate.key_id for certificate, _names in known.unexpired}
     certified.update(key_id for key_id in key_ids if known.archived_certificates.get(key_id))
     selected = set()
-    warnings = []
     for key_id in sorted(key_ids & certified):
         ownership = known.latest[key_id]
         if own_id in known.people and _is_noted(known.people[own_id], key_id, ownership.location):
             continue  # the person's note shows whether it has reached a file
         if key_id not in known.archived and not KeyLocation.parse(ownership.location).file:
-            warnings.append(_explain_spared(person_id, key_id, "it cannot leave its token"))
+            _report_spared(person_id, key_id, "it cannot leave its token")
         elif _has_services(known, key_id):
-            warnings.append(_explain_spared(person_id, key_id, "a service uses it"))
+            _report_spared(person_id, key_id, "a service uses it")
         else:
             selected.add(key_id)
-    return selected, warnings
+    return selected
 
 
 def _is_noted(person: Person, key_id: str, location: str) -> bool:
@@ -91,7 +93,7 @@ class SelectedKeys:
         for revocation in person.revocations:
             objection = self._find_objection(person, revocation.key_id)
             if objection:
-                self._run.warnings.append(_explain_spared(person.id, revocation.key_id, objection))
+                _report_spared(person.id, revocation.key_id, objection)
             else:
                 kept.append(revocation)
         return replace(person, revocations=tuple(kept))
@@ -120,6 +122,7 @@ class SelectedKeys:
         return names.difference(map(normalize, self._run.observed.hosts))
 
 
-def _explain_spared(person_id: str, key_id: str, cause: str) -> str:
-    remedy = f"If it must be, run compromise with {format_assignment('keyops_compromised_keys', key_id)}"
-    return f"{person_id}: key {key_id[:16]} is not revoked, because {cause}. {remedy}"
+def _report_spared(person_id: str, key_id: str, objection: str) -> None:
+    cause = f"{person_id}: key {key_id[:16]} is not revoked, because {objection}"
+    remedy = Remedy(f"If it must be, run compromise with {format_assignment('keyops_compromised_keys', key_id)}")
+    messages.report(Message("key-of-person-spared", cause, remedy, person_id, key_id))

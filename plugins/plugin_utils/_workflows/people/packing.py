@@ -16,10 +16,13 @@ import posixpath
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
+from ....module_utils._base import messages
 from ....module_utils._base.formats import canonical, times
 from ....module_utils._base.formats.names import join_first
+from ....module_utils._base.messages import Message
 from ....module_utils._pki.keys.identity import key_id_of_certificate
 from ....module_utils._protocol import _people_keys as protocol
+from ..._ansible import task_messages
 from ..._ansible.host_reply import explain_malformed_reply
 from ..._lifecycle.removal import people_evidence
 from ..._state.ledger import host_claims
@@ -28,7 +31,7 @@ from . import ca_certificates, file_names, key_files, profiles, summary
 from .people_run import PeopleRun
 
 _MAX_NAMED_PEOPLE = 10
-_ROW_FIELDS = {"token": str, "digest": str, "error": object, "warnings": list}
+_ROW_FIELDS = {"token": str, "digest": str, "error": object, "advice": list}
 
 
 @dataclass(frozen=True)
@@ -70,12 +73,12 @@ def write(run: PeopleRun, parcels: Sequence[Parcel]) -> list[Written]:
         canonical.check_fields(rows, {parcel.delivery.token: dict for parcel in parcels}, "the files")
 
     written = []
-    people_by_warning: dict[str, list[str]] = {}
+    people_by_advice: dict[Message, list[str]] = {}
     for parcel in parcels:
         row = rows[parcel.delivery.token]
         person = run.people[parcel.person_id]
-        for warning in row["warnings"]:
-            people_by_warning.setdefault(warning, []).append(person.id)
+        for message in task_messages.read_from_host(row["advice"]):
+            people_by_advice.setdefault(message, []).append(person.id)
         if row["error"]:
             run.record_problem(person.id, row["error"])
             continue
@@ -85,8 +88,9 @@ def write(run: PeopleRun, parcels: Sequence[Parcel]) -> list[Written]:
             Written(parcel.person_id, delivery, protocol.Work(keys=keys, digest=row["digest"], is_released=False))
         )
 
-    for warning, person_ids in people_by_warning.items():
-        run.warnings.append(f"{join_first(person_ids, _MAX_NAMED_PEOPLE)}: {warning}")
+    for message, person_ids in people_by_advice.items():
+        names = join_first(person_ids, _MAX_NAMED_PEOPLE)
+        messages.report(replace(message, cause=f"{names}: {message.cause}", place=names))
     _log_exports(run, written)  # 2
     run.save(run.people[item.person_id].with_delivery(item.delivery) for item in written)
     return written

@@ -10,10 +10,12 @@ import posixpath
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
+from ....module_utils._base import remedies
 from ....module_utils._base.formats import canonical
 from ....module_utils._protocol import _people_keys as protocol
 from ....module_utils._protocol.common import ErrorRow
 from ....module_utils._protocol.key_archive import ArchiveSettings
+from ..._ansible.failures import Failure
 from ..._ansible.host_reply import SendStep, explain_malformed_reply
 from ..._ansible.managed_host import ManagedHost
 from ..._state.ledger.entries import person_notes
@@ -129,8 +131,9 @@ class PeopleRun:
     def record_problem(self, person_id: str, error: ErrorRow) -> None:
         """Note a person's problem, with which the run fails at its end."""
         earlier = self.progress["problems"].get(person_id)
-        if earlier and error["message"] not in earlier["message"]:
-            error = {"class": earlier["class"], "message": f"{earlier['message']}. {error['message']}"}
-        elif earlier:
-            return
-        self.progress["problems"][person_id] = error
+        if earlier is None:
+            self.progress["problems"][person_id] = error
+        elif error["message"] not in earlier["message"]:
+            message = f"{earlier['message']}. {error['message']}"
+            steps = remedies.list_steps(map(remedies.read, (earlier, error)))
+            self.progress["problems"][person_id] = Failure(message, earlier["class"], remedies=steps).build_row()

@@ -21,8 +21,12 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
+from ....module_utils._base import remedies
+from ....module_utils._base.errors import OptionError
 from ....module_utils._base.formats import clocks
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.messages import Message
+from ....module_utils._base.remedies import Remedy, offer
+from ..._ansible.failures import Failure
 from ..._state.ledger.commands import format_assignment, format_option
 from ..._state.ledger.owner_spellings import normalize
 from ..._state.ledger.person import Cause, Person, Stage
@@ -50,8 +54,8 @@ class PersonPlan:
     after: Person
     row: Row | None = None
     is_served: bool = False
-    problem: str = ""
-    warnings: tuple[str, ...] = ()
+    problem: OptionError | None = None
+    advice: tuple[Message, ...] = ()
 
     @property
     def ends_keys(self) -> bool:
@@ -73,7 +77,7 @@ class Plan:
 
     people: Mapping[str, PersonPlan]
     rows: Mapping[str, Row]
-    mistakes: Mapping[str, str] = field(default_factory=dict)
+    mistakes: Mapping[str, Failure] = field(default_factory=dict)
     vanished: Sequence[str] = ()
     changes: Mapping[str, RowChange] = field(default_factory=dict)
 
@@ -112,34 +116,33 @@ def plan(wanted: Wanted, observed: Observed) -> Plan:
     return Plan(plans, rows, mistakes, sorted(vanished) if wanted.can_deliver else (), changes)
 
 
-def _explain_newer_note(path: str) -> str:
-    remedy = offer("Upgrade the collection on this controller", "correct")
-    return (
-        f"the note {path} in the vault has the format of a newer release, so nothing was changed for this person. "
-        f"{remedy}. Until then, compromise can revoke their certificates"
-    )
+def _explain_newer_note(path: str) -> Failure:
+    cause = f"the note {path} in the vault has the format of a newer release, so nothing was changed for this person"
+    upgrade = offer("Upgrade the collection on this controller", "correct")
+    return Failure.of_error(OptionError(cause, upgrade + ". Until then, compromise can revoke their certificates"))
 
 
 def _select_rows(
     changes: Mapping[str, RowChange], wanted: Wanted, observed: Observed
-) -> tuple[dict[str, Row], dict[str, str]]:
+) -> tuple[dict[str, Row], dict[str, Failure]]:
     """Return the rows that apply by normalized ID, and the mistakes of the others."""
-    mistakes: dict[str, str] = {}
+    by_label: dict[str, list[Failure]] = {}
     for number, mistake in enumerate(wanted.staff.mistakes, start=1):
-        label = mistake.person_id or f"unknown ({number})"
-        mistakes[label] = f"{mistakes[label]}. {mistake.message}" if label in mistakes else mistake.message
-
-    mistakes.update({change.row.id: change.message for change in changes.values() if change.is_held})
+        failure = Failure(mistake.message, OptionError.__name__, remedies=mistake.remedies)
+        by_label.setdefault(mistake.person_id or f"unknown ({number})", []).append(failure)
+    mistakes = {label: joined for label, failures in by_label.items() if (joined := Failure.join(failures))}
+    mistakes.update({change.row.id: Failure.of_error(change.mistake) for change in changes.values() if change.mistake})
     rows = {person_id: change.row for person_id, change in changes.items() if not change.is_held}
     conflicts = identities.find_conflicts(list(rows.values()), observed.people, observed.hosts, observed.now.date())
-    for person_id, message in conflicts.items():
-        mistakes[rows.pop(person_id).id] = message
+    for person_id, failure in conflicts.items():
+        mistakes[rows.pop(person_id).id] = failure
 
     if not observed.clocks_agree:
-        mistakes["everyone"] = (
+        cause = (
             f"the controller's clock shows {observed.timestamp}, and the station's {observed.station['time']}, so the "
-            f"list was not applied. {clocks.offer_correction()}"
+            f"list was not applied"
         )
+        mistakes["everyone"] = Failure.of_error(OptionError(cause, Remedy() + clocks.offer_correction()))
         return {}, mistakes
 
     leavers = [row for row in rows.values() if _ends_keys(row, observed)]
@@ -151,11 +154,12 @@ def _select_rows(
             "repeat",
             keyops_people_departures=count,
         )
+        cause = (
+            f"{count} of {len(wanted.staff.rows)} people would leave at once, and a revocation cannot be undone, "
+            "so none was recorded"
+        )
         for row in leavers:
-            mistakes[row.id] = (
-                f"{count} of {len(wanted.staff.rows)} people would leave at once, and a revocation cannot be undone, "
-                f"so none was recorded. Correct the column left, or {remedy}"
-            )
+            mistakes[row.id] = Failure.of_error(OptionError(cause, "Correct the column left, or " + remedy))
             del rows[row.normalized_id]
     return rows, mistakes
 
@@ -171,11 +175,11 @@ def _ends_keys(row: Row, observed: Observed) -> bool:
 
 def _plan_person(before: Person, row: Row | None, is_listed: bool, wanted: Wanted, observed: Observed) -> PersonPlan:
     person = delivery_plans.observe(before, observed)  # 1
-    warnings = _warn_of_foreign_paths(before) + _warn_of_lost_files(before, person, observed)
+    advice = _check_foreign_paths(before) + _check_lost_files(before, person, observed)
 
     if not wanted.can_deliver and not _may_end_keys(before, row, wanted, observed):
         is_served = row is not None and before.normalized_id not in observed.people.departed
-        return PersonPlan(before, person, row, is_served, warnings=tuple(warnings))
+        return PersonPlan(before, person, row, is_served, advice=tuple(advice))
 
     if row:
         person = _apply_row(person, row, wanted, observed)  # 2
@@ -184,26 +188,25 @@ def _plan_person(before: Person, row: Row | None, is_listed: bool, wanted: Wante
     has_left = bool(person.left) or is_departed_by_hand
     is_served = row is not None and not has_left
     if row and is_departed_by_hand and not person.left:
-        warnings.append(
-            f"{person.id} gets no keys, because compromise has recorded their departure. Give their row a date in the "
-            "column left, or run compromise with keyops_departed_owner and keyops_returned=true"
-        )
+        cause = f"{person.id} gets no keys, because compromise has recorded their departure"
+        advice.append(Message("departed-person-listed", cause, place=person.id))
 
-    problem = ""
+    problem = None
     kind = wanted.orders.get(person.normalized_id)
     if kind:  # 3
         repeated = orders.find_repeated(person, kind, wanted.reason, observed.now)
         if repeated:
-            warnings += _warn_of_other_reason(person, repeated.reason, kind, wanted)
+            advice += _check_other_reason(person, repeated.reason, kind, wanted)
             person = orders.repeat(person, observed)
         elif is_served or kind is Cause.LOST_DEVICE:
-            warnings += _warn_of_unreadable_mail(before, kind)
+            advice += _check_unreadable_mail(before, kind)
             person = orders.apply(person, kind, wanted.reason, observed, is_served=not has_left)
         elif not (is_listed or has_left) and person.station in observed.other_stations:
-            warnings.append(f"{person.id} is not in this station's list, so the order is left to {person.station}")
+            cause = f"{person.id} is not in this station's list, so the order is left to {person.station}"
+            advice.append(Message("order-for-other-station", cause, place=person.id))
         else:
             cause = "has left" if has_left else "has no valid row"
-            problem = f"this person {cause}, and so gets no keys; {offer('correct the list', 'correct')}"
+            problem = OptionError(f"this person {cause}, and so gets no keys", offer("correct the list", "correct"))
 
     if has_left:  # 4
         person = delivery_plans.withdraw(person, person.deliveries)
@@ -223,7 +226,7 @@ def _plan_person(before: Person, row: Row | None, is_listed: bool, wanted: Wante
     if person != before:
         person = delivery_plans.date_withdrawn_histories(before, person, observed)
         person = delivery_plans.drop_finished(person, observed)
-    return PersonPlan(before, person, row, is_served, problem, tuple(warnings))
+    return PersonPlan(before, person, row, is_served, problem, tuple(advice))
 
 
 def _may_end_keys(person: Person, row: Row | None, wanted: Wanted, observed: Observed) -> bool:
@@ -255,50 +258,52 @@ def _was_last_served_here(person: Person, observed: Observed) -> bool:
     return bool(person.deliveries) and person.deliveries[-1].station == observed.host
 
 
-def _warn_of_foreign_paths(person: Person) -> list[str]:
-    """Return a warning for each waiting path in a note that no run can have put there."""
-    warnings = []
+def _check_foreign_paths(person: Person) -> list[Message]:
+    """Return advice for each waiting path in a note that no run can have put there."""
+    advice = []
     for delivery in person.deliveries:
         for path in delivery.waiting:
             if not file_names.is_named_for(person, path):
-                warnings.append(
+                cause = (
                     f"{person.id}: a note in the vault names {path!r}, which is not this person's file or page, and "
-                    "is ignored. Check who can write to the vault"
+                    "is ignored"
                 )
-    return warnings
+                advice.append(Message("foreign-path-in-note", cause, place=person.id))
+    return advice
 
 
-def _warn_of_lost_files(before: Person, after: Person, observed: Observed) -> list[str]:
-    """Return a warning if a file has disappeared together with the station's state, and so may not have been taken."""
+def _check_lost_files(before: Person, after: Person, observed: Observed) -> list[Message]:
+    """Return advice if a file has disappeared together with the station's state, and so may not have been taken."""
     ready = {delivery.number for delivery in before.deliveries if delivery.stage is Stage.READY}
     for delivery in after.deliveries:
         if delivery.number in ready and delivery.stage is Stage.TAKEN and observed.get_work(delivery) is None:
             kind = Cause.ADD_DEVICE if delivery.is_history else Cause.RESEND
-            return [
-                f"{before.id}: the station was rebuilt, and the file counts as taken. If it never arrived, name the "
-                f"person in {orders.get_variable(kind)}"
-            ]
+            cause = f"{before.id}: the station was rebuilt, and the file counts as taken"
+            remedy = Remedy(f"If it never arrived, name the person in {orders.get_variable(kind)}")
+            return [Message("file-lost-with-station", cause, remedy, place=before.id)]
     return []
 
 
-def _warn_of_unreadable_mail(person: Person, kind: Cause) -> list[str]:
-    """Return a warning if a key that never arrived has been in the address book."""
+def _check_unreadable_mail(person: Person, kind: Cause) -> list[Message]:
+    """Return advice if a key that never arrived has been in the address book."""
     published = [key for _delivery, key in person.find_taken().values() if not key.signs]
     if kind is not Cause.RESEND or not published:
         return []
-    return [
+    cause = (
         f"{person.id}: if mail was encrypted to a key that never arrived, they get that key with "
         f"{orders.get_variable(Cause.ADD_DEVICE)}"
-    ]
+    )
+    return [Message("undelivered-key-was-published", cause, place=person.id)]
 
 
-def _warn_of_other_reason(person: Person, earlier_reason: str, kind: Cause, wanted: Wanted) -> list[str]:
-    """Return a warning if an order continues one with another reason, since the operator may mean a second device."""
+def _check_other_reason(person: Person, earlier_reason: str, kind: Cause, wanted: Wanted) -> list[Message]:
+    """Return advice if an order continues one with another reason, since the operator may mean a second device."""
     if earlier_reason == wanted.reason:
         return []
-    warning = f"{person.id}: this run continues the unfinished order with the reason {earlier_reason!r}"
+    cause = f"{person.id}: this run continues the unfinished order with the reason {earlier_reason!r}"
     key_ids = [key.key_id for _delivery, key in person.find_current().values()]
+    remedy = remedies.NONE
     if kind is Cause.LOST_DEVICE and key_ids:
-        warning += ". If the new keys are lost too, run compromise with "
-        warning += format_assignment("keyops_compromised_keys", key_ids)
-    return [warning]
+        assignment = format_assignment("keyops_compromised_keys", key_ids)
+        remedy = Remedy(f"If the new keys are lost too, run compromise with {assignment}")
+    return [Message("unfinished-order-continued", cause, remedy, place=person.id)]

@@ -9,7 +9,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from ....module_utils._base.errors import OptionError
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import offer
 from ....module_utils._lifecycle.pkcs12 import export_profiles
 
 DEFAULT = "windows"
@@ -35,5 +35,5 @@ def read_default(value: object) -> str:
     name = str(value or DEFAULT).lower()
     if name not in PROFILES:
         remedy = offer(f"it must be one of {', '.join(PROFILES)}", "correct")
-        raise OptionError(f"{VARIABLE}: {remedy}")
+        raise OptionError(f"{VARIABLE}: it is not a known profile", remedy)
     return name

@@ -11,12 +11,13 @@ intention for the collection's own CA. Other issuers have no such option, so the
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import replace
 
 from ....module_utils._base import messages
 from ....module_utils._base.errors import CertificateRefused, record_missing_library
 from ....module_utils._base.formats import x509_loading
 from ....module_utils._base.messages import Message
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import offer
 from ..._certificates import issued
 from ..._certificates.issuer_kinds import registry
 from ..._certificates.issuer_kinds.issuer import Issuer
@@ -71,12 +72,12 @@ def _refuse(run: PeopleRun, person: Person, delivery: Delivery, entry: str, path
         messages.report(message)
         return
 
-    sentences = ["no file is delivered, because " + message.cause, message.remedy]
+    remedy = message.remedy
     if path:
-        sentences.append(offer(f"Then remove {path} on the station to order another", "remove_file", path=path))
-    if message.place:
-        sentences.append(messages.explain_acceptance(message))
-    run.record_problem(person.id, {"class": CertificateRefused.__name__, "message": ". ".join(sentences)})
+        remedy += ". " + offer(f"Then remove {path} on the station to order another", "remove_file", path=path)
+    refusal = replace(message, cause=f"no file is delivered, because {message.cause}", remedy=remedy)
+    build_error = refusal.build_acceptable_error if refusal.place else refusal.build_error
+    run.record_problem(person.id, build_error(CertificateRefused).build_row())
 
 
 def _build_message(issuer: Issuer, entry: str) -> Message:

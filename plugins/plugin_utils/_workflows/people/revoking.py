@@ -10,7 +10,9 @@ from collections.abc import Iterable, Mapping, Sequence, Set
 from dataclasses import replace
 from typing import Any
 
+from ....module_utils._base import messages
 from ....module_utils._base.errors import NotRevoked, StateError
+from ....module_utils._base.messages import Message
 from ....module_utils._pki.keys import pem
 from ....module_utils._protocol._people_keys import OpenRevocations
 from ..._certificates import lost_records
@@ -94,7 +96,8 @@ def _report(run: PeopleRun, person: Person, status: RevocationStatus) -> None:
         run.record_event(summary.REVOKED, [person.id])
     run.record_event(summary.CRLS, sorted(status.crls))
     for line in status.self_signed:
-        run.warnings.append(f"{person.id}: self-signed, so remove it wherever it is trusted: {line}")
+        cause = f"{person.id}: self-signed, so remove it wherever it is trusted: {line}"
+        messages.report(Message("self-signed-certificate-of-person", cause, place=person.id))
 
     steps = list_left(status.list_obligations(Kind.FINISH_DEPARTURE))
     if steps:

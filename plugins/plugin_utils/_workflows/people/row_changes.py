@@ -16,8 +16,10 @@ import re
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, replace
 
+from ....module_utils._base.errors import OptionError
 from ....module_utils._base.formats.names import escape_controls, join_first
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.messages import Message
+from ....module_utils._base.remedies import Remedy, offer
 from ..._state.ledger.owner_spellings import normalize
 from ..._state.ledger.people import People
 from ..._state.ledger.person import Cause, Delivery, Person
@@ -47,11 +49,12 @@ class Kind(enum.Enum):
 
 @dataclass(frozen=True)
 class RowChange:
-    """A row as it is to be applied. ``message`` is the mistake of one that is held back, or else a warning."""
+    """A row as it is to be applied. ``mistake`` explains why it is held back."""
 
     kind: Kind
     row: Row
-    message: str = ""
+    mistake: OptionError | None = None
+    advice: tuple[Message, ...] = ()
 
     @property
     def is_held(self) -> bool:
@@ -74,7 +77,8 @@ def classify(
     for person_id, row in comparison.rows.items():
         person = people.by_id.get(person_id)
         if person is None:
-            change = RowChange(Kind.LEAVES if has_left(row, today) else Kind.JOINS, row, comparison.warn_of_rehire(row))
+            kind = Kind.LEAVES if has_left(row, today) else Kind.JOINS
+            change = RowChange(kind, row, advice=comparison.check_rehire(row))
         else:
             change = _classify_known(person, row, today, staff)
             change = _compare_stations(person, change, other_stations, is_confirmed=person_id in confirmed)
@@ -119,12 +123,12 @@ def _classify_known(person: Person, row: Row, today: datetime.date, staff: Staff
     if person.left and (row.is_cut_off or not staff.has_departures):
         return RowChange(Kind.STAYS_AWAY, replace(row, left=datetime.date.min))
     if person.left:
-        warning = f"{person.id} had left on {person.left}, and returns with new keys. If that is wrong, correct the row"
-        return RowChange(Kind.RETURNS, row, warning)
+        cause = f"{person.id} had left on {person.left}, and returns with new keys"
+        return RowChange(Kind.RETURNS, row, advice=(Message("person-returns", cause, place=person.id),))
     if not has_same_names(person, row, staff.domains):
-        return RowChange(Kind.CHANGED, row, _warn_of_former_upn(person, row))
+        return RowChange(Kind.CHANGED, row, advice=_check_former_upn(person, row))
     if not logins.has_same_upn(person, row):
-        return RowChange(Kind.NEW_UPN, row, _warn_of_former_upn(person, row))
+        return RowChange(Kind.NEW_UPN, row, advice=_check_former_upn(person, row))
     return RowChange(Kind.UNCHANGED if _format_names(person) == _format_names(row) else Kind.RESPELLED, row)
 
 
@@ -137,19 +141,17 @@ def _may_have_passed_on(person: Person, row: Row) -> bool:
     return bool(known) and may_be_other_person(known[-1], row.name, row.addresses)
 
 
-def _warn_of_former_upn(person: Person, row: Row) -> str:
+def _check_former_upn(person: Person, row: Row) -> tuple[Message, ...]:
     if not person.upn or logins.has_same_upn(person, row):
-        return ""
-    return (
-        f"{person.id}: a client certificate that was taken still logs in as {person.upn}. If that passes to another "
-        "person, name this one in keyops_people_resend"
-    )
+        return ()
+    cause = f"{person.id}: a client certificate that was taken still logs in as {person.upn}"
+    return (Message("former-upn-logs-in", cause, place=person.id),)
 
 
 def _compare_stations(
     person: Person, change: RowChange, other_stations: Collection[str], is_confirmed: bool
 ) -> RowChange:
-    """Return a change with a warning if it undoes another station's, and held back once that station has insisted.
+    """Return a change with advice if it undoes another station's, and held back once that station has insisted.
 
     No run sees another station's list, and a person may simply have moved. So the first such change is applied.
     """
@@ -160,14 +162,12 @@ def _compare_stations(
 
     if _is_contradicted(change, deliveries, station) and not is_confirmed:
         remedy = offer("Keep the person in one list only", "correct")
-        message = (
-            f"the list of {station} contradicts this row: that station has undone it, and delivered new keys. "
-            f"{remedy}. If only this list has them now, {_CONFIRMATION}"
-        )
-        return RowChange(Kind.CONTRADICTED, change.row, message)
+        cause = f"the list of {station} contradicts this row: that station has undone it, and delivered new keys"
+        mistake = OptionError(cause, remedy + f". If only this list has them now, {_CONFIRMATION}")
+        return RowChange(Kind.CONTRADICTED, change.row, mistake)
     if change.kind in (Kind.CHANGED, Kind.NEW_UPN, Kind.RETURNS):
-        warning = f"{person.id} was last served by {station}; if its list still has them, remove one of the two rows"
-        return replace(change, message=". ".join(filter(None, [change.message, warning])))
+        message = Message("person-of-other-station", f"{person.id} was last served by {station}", place=person.id)
+        return replace(change, advice=(*change.advice, message))
     return change
 
 
@@ -196,7 +196,7 @@ class _Comparison:
             for address in person.addresses:
                 self._by_address.setdefault(address, []).append(person)
 
-    def find_mixed(self) -> dict[str, str]:
+    def find_mixed(self) -> dict[str, OptionError]:
         """Return, by normalized ID, the mistake of each row that seems to be mixed with another."""
         mixed = dict.fromkeys(self._list_passed_names(), _explain_mixture())
         for person_id, row in self.rows.items():
@@ -221,17 +221,19 @@ class _Comparison:
         takers = [row for row in renamed.values() if _fold(row.name) in given_up]
         return [row.normalized_id for row in takers if not has_left(row, self._today)]
 
-    def warn_of_rehire(self, row: Row) -> str:
-        """Return a warning if a new ID gets keys for the name and address of a leaver whom its row does not name."""
+    def check_rehire(self, row: Row) -> tuple[Message, ...]:
+        """Return advice if a new ID gets keys for the name and address of a leaver whom its row does not name."""
         if has_left(row, self._today):
-            return ""
+            return ()
         for other in self._list_addressees(row):
             if _is_namesake(row, other) and other.normalized_id not in map(normalize, row.former_owners):
-                return (
-                    f"{row.id} gets keys for the name and address that the id {other.id} had. If that person was "
-                    f"hired again, add {other.id} to former_owners. If the id is damaged, give its row a past date"
+                cause = f"{row.id} gets keys for the name and address that the id {other.id} had"
+                remedy = Remedy(
+                    f"If that person was hired again, add {other.id} to former_owners. If the id is damaged, give its "
+                    "row a past date"
                 )
-        return ""
+                return (Message("new-id-of-leaver", cause, remedy, place=row.id),)
+        return ()
 
     def _list_addressees(self, row: Row) -> Iterator[Person]:
         """Yield the other people whom the vault knows with an address of a row, unless the row keeps one of its own."""
@@ -278,51 +280,54 @@ class _Comparison:
             return False
         return is_taker_mistaken or (_is_namesake(taker, person) and not _is_namesake(row, person))
 
-    def _explain(self, row: Row, other: Person) -> str:
+    def _explain(self, row: Row, other: Person) -> OptionError:
         other_row = self.rows.get(other.normalized_id, other)
         if row.normalized_id in self._people.by_id or set(other_row.addresses).isdisjoint(row.addresses):
             return _explain_mixture()
         remedy = offer("Restore the id: spreadsheets drop leading zeros", "correct")
-        return (
-            f"this new id has the name and address of the id {other.id}, who has not left. {remedy}. To confirm a new "
-            f"id, give {other.id} a row with a past date in the column left, and name it in former_owners"
+        remedy += (
+            f". To confirm a new id, give {other.id} a row with a past date in the column left, and name it in "
+            "former_owners"
         )
+        return OptionError(f"this new id has the name and address of the id {other.id}, who has not left", remedy)
 
 
-def _explain_mixture() -> str:
+def _explain_mixture() -> OptionError:
     remedy = offer("Restore the list if a column was sorted or shifted", "correct")
-    return (
-        "these rows take other people's names or addresses, and could get their mail or keys, so they "
-        f"were not applied. {remedy}. If each id is still the same person, {_CONFIRMATION}"
+    return OptionError(
+        "these rows take other people's names or addresses, and could get their mail or keys, so they were not applied",
+        remedy + f". If each id is still the same person, {_CONFIRMATION}",
     )
 
 
-def _explain_other_person() -> str:
+def _explain_other_person() -> OptionError:
     remedy = offer("Give the new person a new id, and the former one a past date in the column left", "correct")
-    return (
+    return OptionError(
         "the row keeps no address and no word of the name, so it may be another person, who could get the former "
-        f"one's keys. It was not applied. {remedy}. If it is still the same person, {_CONFIRMATION}"
+        "one's keys. It was not applied",
+        remedy + f". If it is still the same person, {_CONFIRMATION}",
     )
 
 
-def _explain_mixed_upn() -> str:
+def _explain_mixed_upn() -> OptionError:
     remedy = offer("Give each person their own upn; the column may have been sorted or shifted", "correct")
-    return (
-        "the new upn may be another person's login, so the row was not applied. "
-        f"{remedy}. If it is now this person's alone, {_CONFIRMATION}"
+    return OptionError(
+        "the new upn may be another person's login, so the row was not applied",
+        remedy + f". If it is now this person's alone, {_CONFIRMATION}",
     )
 
 
-def list_warnings(changes: Collection[RowChange]) -> list[str]:
-    """Return the warnings about rows that are applied."""
-    warnings = [change.message for change in changes if change.message and not change.is_held]
+def list_advice(changes: Collection[RowChange]) -> list[Message]:
+    """Return the advice about rows that are applied."""
+    advice = [message for change in changes for message in change.advice]
     away = [change.row.id for change in changes if change.kind is Kind.STAYS_AWAY and not change.row.is_cut_off]
     if away:
-        warnings.append(
+        cause = (
             "the list has no column for departures, so nobody leaves, and those who have left do not return: "
-            f"{join_first(away, _MAX_NAMED_PEOPLE)}. Name that column left, or map it in keyops_people_columns"
+            f"{join_first(away, _MAX_NAMED_PEOPLE)}"
         )
-    return warnings
+        advice.append(Message("list-without-departures", cause))
+    return advice
 
 
 def build_diff(changes: Mapping[str, RowChange], people: People) -> dict[str, str]:

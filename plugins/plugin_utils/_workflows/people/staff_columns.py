@@ -19,7 +19,7 @@ from dataclasses import dataclass
 from ....module_utils._base.errors import OptionError
 from ....module_utils._base.formats import names
 from ....module_utils._base.messages import Message
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import offer
 
 VARIABLE = "keyops_people_columns"
 REQUIRED = ("id", "name", "email")

@@ -15,12 +15,15 @@ from __future__ import annotations
 import datetime
 from collections import defaultdict
 from collections.abc import Callable, Collection, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Any
 
+from ....module_utils._base import remedies
 from ....module_utils._base.errors import FileError, OptionError
 from ....module_utils._base.formats import names, times
+from ....module_utils._base.messages import Message
+from ....module_utils._base.remedies import Remedy, RemedyRow
 from ..._ansible import controller_paths
 from ..._state.ledger import owner_spellings
 from . import mail_domains, staff_cells, staff_columns, staff_dates, staff_sources
@@ -71,6 +74,7 @@ class Mistake:
 
     person_id: str
     message: str
+    remedies: Sequence[RemedyRow] = field(default=(), compare=False)
 
 
 @dataclass(frozen=True)
@@ -85,7 +89,7 @@ class StaffList:
 
     rows: Sequence[Row]
     mistakes: Sequence[Mistake]
-    warnings: Sequence[str]
+    advice: Sequence[Message]
     has_departures: bool = True
     domains: Collection[str] = ()
     outsiders: Sequence[str] = ()
@@ -109,16 +113,17 @@ def read(source: object, columns: object = None, domains: Collection[str] = ()) 
         else:
             raise OptionError("it must be the path of a CSV file, or a list of dictionaries with id, name and email")
     except (FileError, OptionError) as error:
-        raise OptionError(f"{label}: {error}") from None
+        raise OptionError(f"{label}: {error.cause}", error.remedy) from None
 
     today = times.now().date()
     readers = _build_readers(content.records, mapping, domains)
     rows, mistakes, outsiders = _check_records(content.records, readers, today, has_domains=bool(domains))
     present = [row for row in rows if row.left is None or row.left >= today]
-    warnings = [f"{label}: {warning}" for warning in (*content.warnings, *_warn_of_names(present))]
+    advice = [*content.advice, *_check_names(present)]
     if outsiders and not present and not mistakes:
-        warnings.append(f"{label}: nobody who stays has an address in {mail_domains.VARIABLE}; check its spelling")
-    return StaffList(rows, mistakes, warnings, content.has_departures, domains, outsiders)
+        advice.append(Message("nobody-in-mail-domains", f"nobody who stays has an address in {mail_domains.VARIABLE}"))
+    advice = [replace(message, cause=f"{label}: {message.cause}", place=_VARIABLE) for message in advice]
+    return StaffList(rows, mistakes, advice, content.has_departures, domains, outsiders)
 
 
 def _build_readers(records: Sequence[Record], mapping: staff_columns.Columns, domains: Collection[str]) -> _Readers:
@@ -141,19 +146,22 @@ def _build_readers(records: Sequence[Record], mapping: staff_columns.Columns, do
     return readers
 
 
-def _warn_of_names(rows: Collection[Row]) -> list[str]:
-    warnings = []
+def _check_names(rows: Collection[Row]) -> list[Message]:
+    advice = []
     if garbled := [row.id for row in rows if staff_cells.is_garbled(row.name)]:
-        warnings.append(
-            f"some names look garbled (id {names.join_first(garbled, _MAX_LISTED)}), and certificates get them as they "
-            "are; export the list as Unicode, for example with Export-Csv -Encoding UTF8 or csvde -u"
+        cause = (
+            f"some names look garbled (id {names.join_first(garbled, _MAX_LISTED)}), and certificates get them "
+            "as they are"
         )
+        advice.append(Message("garbled-names", cause))
     if too_long := [row.id for row in rows if len(row.name.encode()) > staff_cells.MAX_COMMON_NAME_BYTES]:
-        warnings.append(
+        cause = (
             f"some names do not fit a certificate (id {names.join_first(too_long, _MAX_LISTED)}), which gets the "
-            f"address instead; shorten them to {staff_cells.MAX_COMMON_NAME_BYTES} bytes of UTF-8"
+            "address instead"
         )
-    return warnings
+        remedy = Remedy(f"shorten them to {staff_cells.MAX_COMMON_NAME_BYTES} bytes of UTF-8")
+        advice.append(Message("names-too-long", cause, remedy))
+    return advice
 
 
 def _check_records(
@@ -174,10 +182,11 @@ def _check_records(
             problems.append(f"id: it is in {names.join_first(places, _MAX_LISTED)}; keep one row for each person")
         has_left = row is not None and row.left is not None and row.left < today
         refusals = [] if has_left else _list_refusals(record, today)
+        steps = remedies.list_steps(refusal.remedy for refusal in refusals[:1])
         if problems:
-            mistakes.append(_build_mistake(record, [*problems, *refusals[:1]]))
+            mistakes.append(_build_mistake(record, [*problems, *map(str, refusals[:1])], steps))
         elif row and refusals:  # without the line, so that the failure names all such people in one sentence
-            mistakes.append(Mistake(record.written_id, names.escape_controls(f"{_VARIABLE}: {refusals[0]}")))
+            mistakes.append(Mistake(record.written_id, names.escape_controls(f"{_VARIABLE}: {refusals[0]}"), steps))
         elif row:
             rows.append(row)
         else:
@@ -185,12 +194,12 @@ def _check_records(
     return rows, mistakes, outsiders
 
 
-def _list_refusals(record: Record, today: datetime.date) -> list[str]:
+def _list_refusals(record: Record, today: datetime.date) -> list[OptionError]:
     """Return the refusal of each unmapped column according to which a person may be gone."""
     refusals = []
     for unmapped, cell in record.unmapped:
         if staff_cells.list_values(cell) and _may_show_departure(unmapped, cell, today):
-            refusals.append(f"{unmapped.refusal.cause}. {unmapped.refusal.remedy}")
+            refusals.append(unmapped.refusal.build_error(OptionError))
     return refusals
 
 
@@ -262,7 +271,7 @@ def _read_cells(record: Record, readers: _Readers, today: datetime.date) -> tupl
     return values, problems
 
 
-def _build_mistake(record: Record, problems: Sequence[str]) -> Mistake:
+def _build_mistake(record: Record, problems: Sequence[str], steps: Sequence[RemedyRow]) -> Mistake:
     shown_id = f" (id {record.written_id[:_MAX_SHOWN_ID_LENGTH]})" if record.written_id else ""
     message = f"{_VARIABLE}, {record.place}{shown_id}: {'. '.join(problems)}"
-    return Mistake(record.written_id, names.escape_controls(message))
+    return Mistake(record.written_id, names.escape_controls(message), steps)

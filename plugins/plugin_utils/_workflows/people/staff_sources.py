@@ -13,6 +13,7 @@ from itertools import islice
 from ....module_utils._base.errors import OptionError
 from ....module_utils._base.formats import csv_tables, names
 from ....module_utils._base.fs import safe_files
+from ....module_utils._base.messages import Message
 from . import staff_cells, staff_columns
 from .staff_columns import Columns, Unmapped
 
@@ -57,7 +58,7 @@ class Source:
     """The records that are not empty. Without ``has_departures``, the list cannot show that someone has left."""
 
     records: Sequence[Record]
-    warnings: Sequence[str]
+    advice: Sequence[Message]
     has_departures: bool
 
 
@@ -80,18 +81,16 @@ def read_file(path: str, mapping: Columns) -> Source:
     unmapped = {found: column_names[found.header] for found in staff_columns.list_unmapped(table.headers, mapping)}
     records = _list_filled(_convert_csv_record(record, match.found, unmapped) for record in table.records)
 
-    warnings = []
+    advice = []
     if not is_unicode:
-        warnings.append("it is not UTF-8 and was read as Windows-1252; if names are wrong, save it as CSV UTF-8")
+        advice.append(Message("list-not-unicode", "it is not UTF-8 and was read as Windows-1252"))
     ends_with_address = table.columns[-1] in match.found["email"]
     is_incomplete = records[-1].is_short or (ends_with_address and _ends_with_partial_domain(records))
     if is_incomplete and not text.rstrip("\x1a").endswith(("\r", "\n")):
         records[-1] = replace(records[-1], is_cut_off=True)
-        warnings.append(
-            f"its last row, in {records[-1].place}, looks cut off, so it brings nobody back who has left; export the "
-            "list again, or end it with a line break if it is complete"
-        )
-    return Source(records, warnings, any(column in match.found for column in staff_columns.DEPARTURES))
+        cause = f"its last row, in {records[-1].place}, looks cut off, so it brings nobody back who has left"
+        advice.append(Message("list-cut-off", cause))
+    return Source(records, advice, any(column in match.found for column in staff_columns.DEPARTURES))
 
 
 def read_dictionaries(items: Sequence[object], mapping: Columns) -> Source:
@@ -107,23 +106,22 @@ def read_dictionaries(items: Sequence[object], mapping: Columns) -> Source:
     if headers and any(column not in match.found for column in needed):
         raise OptionError(staff_columns.explain_missing(headers, mapping))
 
-    warnings = []
+    advice = []
     absent = [column for column in match.missing if column in mapping]
     for column in absent:
-        warnings.append(
-            f"no item has {' and '.join(mapping[column])}, which {staff_columns.VARIABLE} names for {column}; check "
-            "the spelling, and the attributes that you request"
-        )
+        cause = f"no item has {' and '.join(mapping[column])}, which {staff_columns.VARIABLE} names for {column}"
+        advice.append(Message("mapped-column-absent", cause))
     numbers = [
         record.written_id for record in records if any(isinstance(value, int) for value in record.list_values("id"))
     ]
     if numbers:
-        warnings.append(
+        cause = (
             f"some IDs are numbers ({names.join_first(numbers, _MAX_LISTED)}), which have no leading zeros, and YAML "
-            "reads 0123 as 83; put them in quotes"
+            "reads 0123 as 83"
         )
+        advice.append(Message("numeric-ids", cause))
     reads_departures = "left" not in mapping or any(map(mapping.get, staff_columns.DEPARTURES))
-    return Source(records, warnings, reads_departures and set(absent).isdisjoint(staff_columns.DEPARTURES))
+    return Source(records, advice, reads_departures and set(absent).isdisjoint(staff_columns.DEPARTURES))
 
 
 def _find_table(text: str, mapping: Columns) -> csv_tables.Table:

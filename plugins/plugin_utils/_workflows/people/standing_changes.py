@@ -10,9 +10,11 @@ one has left undone.
 
 from __future__ import annotations
 
+from ....module_utils._base import messages
 from ....module_utils._base.errors import OptionError
+from ....module_utils._base.messages import Message
+from ....module_utils._base.remedies import Remedy
 from ....module_utils._protocol.incidents import IncidentOptions
-from ..._ansible.outcomes import build_error_row
 from ..._certificates import revocation_outcomes
 from ..._state.ledger import standing, unexpired_certificates
 from ..._state.ledger.entries import bans, departures
@@ -126,14 +128,15 @@ def _record_departure(run: PeopleRun, person: Person, known: KnownKeys) -> None:
     try:
         outcome = departure.record((), run.host.all_names, known, person.former_owners)
     except OptionError as error:
-        run.record_problem(person.id, build_error_row(error))
+        run.record_problem(person.id, error.build_row())
         return
 
-    run.warnings += [f"{person.id} has left: {step}" for step in outcome.manual_steps]
+    for step in outcome.manual_steps:
+        messages.report(Message("departure-needs-manual-step", f"{person.id} has left", Remedy() + step, person.id))
     for copy in outcome.copies:
         if not _is_in_work_directory(run, copy, known):
-            remedy = "Give it an item with state: absent, and run provision"
-            run.warnings.append(f"{person.id} has left, but {copy.describe()} may still exist. {remedy}")
+            cause = f"{person.id} has left, but {copy.describe()} may still exist"
+            messages.report(Message("copy-of-leaver-remains", cause, place=person.id, key_id=copy.key_id))
     texts = [*outcome.revoked.to_revoke, *outcome.revoked.to_confirm]
     certificates = unexpired_certificates.parse_unexpired(map(revocation_outcomes.read_leaf, texts))
     revocations = [Revocation(certificate.key_id, CESSATION, certificate.digest) for certificate in certificates]

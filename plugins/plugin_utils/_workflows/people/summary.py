@@ -9,6 +9,7 @@ from __future__ import annotations
 import posixpath
 from collections.abc import Iterator, Mapping
 
+from ....module_utils._base import remedies
 from ....module_utils._base.formats.names import escape_controls, join_first
 from ....module_utils._protocol import _people_keys as protocol
 from ..._ansible.failures import Failure
@@ -97,8 +98,9 @@ def build_failure(run: PeopleRun) -> Failure | None:
     parts = []
     for message, person_ids in people_by_message.items():
         parts.append(f"{join_first(person_ids, _MAX_NAMED_PEOPLE)}: {message.removesuffix('.')}")
+    steps = remedies.list_steps(map(remedies.read, run.progress["problems"].values()))
     first_error = next(iter(run.progress["problems"].values()))
-    return Failure(escape_controls(". ".join(parts)), first_error["class"])
+    return Failure(escape_controls(". ".join(parts)), first_error["class"], remedies=steps)
 
 
 def format_lines(run: PeopleRun) -> list[str]:

@@ -16,7 +16,8 @@ from ....module_utils._base import messages
 from ....module_utils._base.errors import CertificateRefused
 from ....module_utils._base.formats import times
 from ....module_utils._base.formats.names import join_first
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.messages import Message
+from ....module_utils._base.remedies import offer
 from ..._ansible.managed_host import ManagedHost
 from ..._certificates import delivered_keys, due_reasons
 from ..._certificates.due_reasons import Check, Reason
@@ -70,25 +71,27 @@ def respond(run: PeopleRun) -> None:
     if not host.check_mode:
         entry_issuers.record(host.required_vault, host.name, run.observed.facts.issuers)
     _stop_refused_deliveries(run)
-    _warn_of_waiting_renewals(run)
+    _report_waiting_renewals(run)
 
 
 def _stop_refused_deliveries(run: PeopleRun) -> None:
     for person, delivery in run.list_unfinished():
         for path in delivery_plans.list_signing_refusals(delivery, run.observed):
             remedy = offer(f"remove {path} on the station to start again with new keys", "remove_file", path=path)
-            message = f"the CA has certified an archived key for signing. Correct the CA's profile, and then {remedy}"
-            run.record_problem(person.id, {"class": CertificateRefused.__name__, "message": message})
+            cause = "the CA has certified an archived key for signing"
+            error = CertificateRefused(cause, "Correct the CA's profile, and then " + remedy)
+            run.record_problem(person.id, error.build_row())
 
 
-def _warn_of_waiting_renewals(run: PeopleRun) -> None:
+def _report_waiting_renewals(run: PeopleRun) -> None:
     people_by_cause: dict[str, set[str]] = {}
     for person_id, reason in _list_remaining(run, Check.EXPIRY):
         if reason.futility:
             people_by_cause.setdefault(reason.futility, set()).add(person_id)
     for cause, person_ids in people_by_cause.items():
         names = join_first(sorted(person_ids), _MAX_NAMED_PEOPLE)
-        run.warnings.append(f"{names}: a certificate is due, but its renewal waits. {cause}")
+        text = f"{names}: a certificate is due, but its renewal waits. {cause}"
+        messages.report(Message("renewal-for-people-waits", text, place=names))
 
 
 def describe_cas(observed: Observed) -> dict[str, str]:

@@ -12,9 +12,11 @@ from __future__ import annotations
 
 import itertools
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
+from ....module_utils._base import messages
 from ....module_utils._base.formats.names import join_first
+from ....module_utils._base.messages import Message
 from ....module_utils._lifecycle.people import root_paths
 from ....module_utils._pki.keys import pem
 from ..._certificates import email_addresses
@@ -25,14 +27,14 @@ from . import ca_certificates, file_names
 from .people_run import PeopleRun
 
 _MAX_NAMED_FILES = 10
-_NOT_IN_VAULT = "missing from the address book, because the vault lacks that certificate"
-_NOT_LISTED = (
+_NOT_LISTED = Message(
+    "certificate-without-valid-row",
     "not added to the address book, because the station has no receipt, and the person has no valid row with an "
-    "address of that certificate. Correct the row, or hand over the person's new file"
+    "address of that certificate",
 )
-_NOT_VOUCHED = (
-    "not added to the address book, because no receipt, issuer or trusted root vouches for that certificate. If you "
-    "trust its CA, list its root in keyops_trusted_roots; otherwise name the person in keyops_people_resend"
+_NOT_VOUCHED = Message(
+    "certificate-not-vouched-for",
+    "not added to the address book, because no receipt, issuer or trusted root vouches for that certificate",
 )
 _FORMER_STAYS = "The former certificate stays published, so colleagues still use it"
 
@@ -71,10 +73,10 @@ def read(run: PeopleRun, candidates: Mapping[str, Candidate]) -> dict[str, str]:
             to_verify[name] = certificate
         else:
             unlisted.append(name)
-    _warn_of_refusal(run, candidates, unlisted, _NOT_LISTED)
+    _report_omission(candidates, unlisted, _NOT_LISTED)
     if to_verify:
         issued = _select_issued(run, to_verify)
-        _warn_of_refusal(run, candidates, [name for name in to_verify if name not in issued], _NOT_VOUCHED)
+        _report_omission(candidates, [name for name in to_verify if name not in issued], _NOT_VOUCHED)
         accepted += issued
     return {name: pem.write("CERTIFICATE", certificates[name].der).decode() for name in accepted}
 
@@ -91,7 +93,8 @@ def _read_from_vault(run: PeopleRun, candidates: Mapping[str, Candidate]) -> dic
         if certificate and certificate.key_id == candidate.key.key_id:
             found[name] = certificate
         elif run.observed.clocks_agree:
-            run.warnings.append(f"{name} is {_NOT_IN_VAULT}")
+            cause = f"{name} is missing from the address book, because the vault lacks that certificate"
+            messages.report(Message("address-book-lacks-certificate", cause, place=name))
     return found
 
 
@@ -108,13 +111,8 @@ def _select_issued(run: PeopleRun, certificates: Mapping[str, Certificate]) -> l
     return issued
 
 
-def _warn_of_refusal(run: PeopleRun, candidates: Mapping[str, Candidate], names: list[str], message: str) -> None:
-    with_former = [name for name in names if candidates[name].keeps_former]
-    without_former = [name for name in names if not candidates[name].keeps_former]
-    _warn(run, with_former, f"{message}. {_FORMER_STAYS}")
-    _warn(run, without_former, message)
-
-
-def _warn(run: PeopleRun, names: list[str], message: str) -> None:
-    if names:
-        run.warnings.append(f"{join_first(names, _MAX_NAMED_FILES)}: {message}")
+def _report_omission(candidates: Mapping[str, Candidate], names: list[str], message: Message) -> None:
+    for keeps_former, cause in ((True, f"{message.cause}. {_FORMER_STAYS}"), (False, message.cause)):
+        listed = join_first([name for name in names if candidates[name].keeps_former == keeps_former], _MAX_NAMED_FILES)
+        if listed:
+            messages.report(replace(message, cause=f"{listed}: {cause}", place=listed))

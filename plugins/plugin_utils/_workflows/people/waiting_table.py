@@ -21,8 +21,10 @@ import re
 from collections.abc import Iterable, Mapping, Sequence
 from typing import TypedDict
 
+from ....module_utils._base import messages, remedies
 from ....module_utils._base.formats import canonical, csv_tables
 from ....module_utils._base.formats.names import escape_controls, join_first
+from ....module_utils._base.messages import Message
 from ....module_utils._protocol import _people_keys as protocol
 from ..._state.ledger.person import Delivery, Person
 from .people_run import PeopleRun
@@ -49,15 +51,15 @@ def update(run: PeopleRun) -> None:
     """Write the tables that differ from the station's. They exist from the first waiting delivery on."""
     deliveries = [pair for pair in run.list_deliveries() if not run.has_left(pair[0])]
     station = run.observed.station
-    rows, warnings = list_rows(deliveries, run.plan.rows, station["directory"], station["directory_aliases"])
-    run.warnings += warnings
+    rows = list_rows(deliveries, run.plan.rows, station["directory"], station["directory_aliases"])
     digests = station["tables"]
     if not rows and not digests:
         return
     texts = {protocol.CSV_TABLE: format_csv(rows), protocol.JSON_TABLE: json.dumps(rows, indent=2) + "\n"}
     outdated = {name: text for name, text in texts.items() if digests.get(name) != canonical.hash_bytes(text.encode())}
     for name, error in run.change_station(protocol.ChangeRequest(tables=outdated)).items():
-        run.warnings.append(f"{name} was not written, so do not send files by it: {error['message']}")
+        cause = f"{name} was not written, so do not send files by it: {error['message']}"
+        messages.report(Message("waiting-table-not-written", cause, remedies.read(error), place=name))
 
 
 def list_rows(
@@ -65,8 +67,8 @@ def list_rows(
     staff: Mapping[str, Row],
     directory: str,
     aliases: Mapping[str, Sequence[str]],
-) -> tuple[list[WaitingDelivery], list[str]]:
-    """Return a row for each delivery that has something to send, sorted by ID and then oldest first, and warnings.
+) -> list[WaitingDelivery]:
+    """Return a row for each delivery that has something to send, sorted by ID and then oldest first. Report omissions.
 
     Args:
         staff: The list's valid rows, by normalized ID.
@@ -74,7 +76,6 @@ def list_rows(
         aliases: By the name of each of those directories, its other paths on the station.
     """
     rows = []
-    warnings = []
     unlisted = set()
     for person, delivery in deliveries:
         if delivery.is_in_progress or delivery.is_withdrawn or not delivery.waiting:
@@ -84,22 +85,23 @@ def list_rows(
         if listed is None:
             unlisted.add(person.id)
         elif paths is None:
-            warnings.append(
+            cause = (
                 f"{person.id}: {protocol.JSON_TABLE} leaves out {', '.join(map(repr, delivery.waiting))}, because "
-                f"files and pages belong in their directories in {directory}. If keyops_people_dir has changed, "
-                "hand these over yourself"
+                f"files and pages belong in their directories in {directory}"
             )
+            messages.report(Message("waiting-file-elsewhere", cause, place=person.id))
         else:
             email = next(iter(listed.written_addresses or listed.addresses), "")
             files = [paths[path] for path in delivery.waiting_files]
             page = paths.get(delivery.page, "")
             rows.append(WaitingDelivery(id=person.id, name=listed.name, email=email, files=files, page=page))
     if unlisted:
-        warnings.append(
+        cause = (
             f"{protocol.JSON_TABLE} leaves out the files and pages of these people until the list has a valid row "
             f"with their address: {join_first(sorted(unlisted), _MAX_NAMED_PEOPLE)}"
         )
-    return sorted(rows, key=lambda row: row["id"]), warnings
+        messages.report(Message("waiting-file-without-row", cause))
+    return sorted(rows, key=lambda row: row["id"])
 
 
 def _locate_in_layout(

@@ -10,6 +10,7 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
+from ....module_utils._base import messages
 from ....module_utils._base.formats import times
 from ....module_utils._base.option_specs import SELF_SIGNED
 from ..._ansible import validation
@@ -54,11 +55,11 @@ def check_list(source: object, columns: object, hosts: Collection[str], domains:
             return findings
         staff = staff_list.read(source, columns, own_domains)
         findings.mistakes += [mistake.message for mistake in staff.mistakes]
-        findings.warnings += staff.warnings
+        messages.report(*staff.advice)
         conflicts = identities.find_conflicts(staff.rows, People({}), hosts, times.now().date())
         for row in staff.rows:
             if row.normalized_id in conflicts:
-                findings.mistakes.append(f"{LIST} (id {row.id}): {conflicts[row.normalized_id]}")
+                findings.mistakes.append(f"{LIST} (id {row.id}): {conflicts[row.normalized_id].message}")
     return findings
 
 

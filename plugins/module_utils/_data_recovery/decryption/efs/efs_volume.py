@@ -251,8 +251,8 @@ class _VolumeDecryption:
                 key_ids = (decrypted.decrypted_by.key_id,)
             changed = self._writer.write(file, path, file_key)
         except KeyopsError as error:
-            warning = _OUTDATED_OUTPUT if self._image.journal.is_outdated(path) else ""
-            return Outcome(_describe_failure(name, error, warning), intended_path=path)
+            note = _OUTDATED_OUTPUT if self._image.journal.is_outdated(path) else ""
+            return Outcome(_describe_failure(name, error, note), intended_path=path)
 
         status = KEPT
         if file.is_encrypted or not file.data.size:
@@ -261,15 +261,15 @@ class _VolumeDecryption:
         return Outcome(item, changed, path, path)
 
 
-def _describe_failure(name: str, error: KeyopsError, warning: str = "") -> ItemOutcome:
+def _describe_failure(name: str, error: KeyopsError, note: str = "") -> ItemOutcome:
     """Return the report entry for a file or partition that could not be decrypted, with ``error`` as the reason.
 
-    ``warning`` is appended to the error's message. A FormatError is reported as DataDamaged.
+    ``note`` is appended to the error's message. A FormatError is reported as DataDamaged.
     """
     error_class = DataDamaged if isinstance(error, FormatError) else type(error)
     detail = str(error)
-    if warning:
-        detail += f"; {warning}"
+    if note:
+        detail += f"; {note}"
     return ItemOutcome(name, FAILED, error_class.__name__, detail)
 
 

@@ -165,14 +165,14 @@ def test_a_dest_that_is_something_else_is_reported(host):
         assert path.read_bytes() == content
 
 
-def test_a_generated_password_reaches_its_owner_and_nobody_else(host):
+def test_a_generated_password_reaches_its_owner_and_nobody_else(host, reported):
     to = {"certificate": host.pem("owner"), "dest": str(host.out / "password.p7m")}
     item = host.item("new", password=None, password_to=to)
     result = host.run(item)
     password = decrypt_password(host.out / "password.p7m", host.folder / "owner.key")
     assert len(password) >= 25
     assert read_pkcs12(host.out / "a.p12", password)[0] == {host.key_id("new")}
-    text = json.dumps([result.results, result.diff, result.relay, result.warnings])
+    text = json.dumps([result.results, result.diff, result.relay, [message.dump() for message in reported]])
     assert password not in text
     for path, content in host.snapshot().items():
         assert password.encode() not in content, path
@@ -229,18 +229,18 @@ def test_sealed_to_the_owner(host, form, owner):
     assert host.run(item).results[0]["action"] == "kept"
 
 
-def test_a_key_that_left_its_station_was_delivered(host):
+def test_a_key_that_left_its_station_was_delivered(host, reported):
     item = host.item("new")
     host.run(item)
     (host.folder / "new.key").unlink()
     result = host.run(item)
-    assert (result.changed, result.results[0]["action"], result.warnings) == (False, "delivered", [])
+    assert (result.changed, result.results[0]["action"], reported) == (False, "delivered", [])
     with pytest.raises(errors.KeyNotFound, match="the requested export differs"):
         host.run({**item, "profile": "legacy"})
     (host.out / "a.p12").unlink()
     result = host.run(item)
     assert result.results[0]["action"] == "delivered"
-    assert "removed or changed" in result.warnings[0]
+    assert "removed or changed" in reported[0].cause
 
 
 @pytest.mark.parametrize("form", ["pem", "der", "openssh", "traditional", "utf-16"])

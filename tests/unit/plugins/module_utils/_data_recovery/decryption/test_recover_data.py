@@ -124,7 +124,7 @@ def a_mailbox(scene: Scene, size: int = 400) -> tuple[bytes, list[str]]:
 
 
 @pytest.mark.system
-def test_mbox(scene: Scene, tmp_path: Path) -> None:
+def test_mbox(scene: Scene, tmp_path: Path, reported) -> None:
     content, expected = a_mailbox(scene)
     src, dest, report = tmp_path / "box", tmp_path / "out/box", tmp_path / "out/report.jsonl"
     src.write_bytes(content)
@@ -138,7 +138,7 @@ def test_mbox(scene: Scene, tmp_path: Path) -> None:
     assert {name: row[name] for name in (*counts, "items", "kind")} == {**counts, "items": 400, "kind": "mbox"}
     assert {failure["reason"] for failure in row["failures"]} == {"DataDamaged", "DataNotOpened", "NoKeyForData"}
     assert [failure["item"] for failure in row["failures"]] == ["51", "151", "251", "351"]
-    assert done.warnings
+    assert [message.id for message in reported] == ["items-not-decrypted"]
     assert src.read_bytes() == content
     assert stat.S_IMODE(dest.stat().st_mode) == stat.S_IMODE(report.stat().st_mode) == 0o600
     assert stat.S_IMODE(dest.parent.stat().st_mode) == 0o700

@@ -17,6 +17,7 @@ import pytest
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import OptionError, StateError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import canonical, paths, times
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.failures import Failure
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.delivered_keys import DeliveredFacts
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.removal import people_evidence
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import history_requests
@@ -313,7 +314,7 @@ def test_list_does_not_end_a_departure_that_compromise_has_recorded(company):
     company.now += datetime.timedelta(days=360)
     plan = company.plan()
     assert list(list_started(plan)) == ["8"]
-    assert "compromise has recorded their departure" in plan.people["007"].warnings[0]
+    assert "compromise has recorded their departure" in plan.people["007"].advice[0].format()
 
 
 @pytest.mark.parametrize(
@@ -338,7 +339,7 @@ def test_clocks_that_disagree_apply_no_row_but_still_ban(company):
     company.rows[1] = replace(BEN, left=PAST)
     company.skew = datetime.timedelta(hours=2)
     plan = company.plan({"007": Cause.LOST_DEVICE})
-    assert "Correct the clock" in plan.mistakes["everyone"]
+    assert "Correct the clock" in plan.mistakes["everyone"].message
     assert not plan.people["8"].after.left
     assert (company.get_key_id("mail"), KEY_COMPROMISE) in list_revocations(plan)
 
@@ -346,7 +347,7 @@ def test_clocks_that_disagree_apply_no_row_but_still_ban(company):
 def test_id_that_has_lost_its_leading_zeros_is_refused(company):
     company.rows[0] = replace(ANNA, id="7")
     plan = company.plan()
-    assert "leading zeros" in plan.mistakes["7"]
+    assert "leading zeros" in plan.mistakes["7"].message
     assert not list_started(plan)
 
 
@@ -446,7 +447,7 @@ def test_another_reason_continues_a_recent_unfinished_order(company, days, is_ne
     company.now += datetime.timedelta(days=days)
     plan = company.plan({"007": Cause.LOST_DEVICE}, "ticket  1")
     assert bool(list_started(plan)) == is_new
-    assert any("keyops_compromised_keys=" in warning for warning in plan.people["007"].warnings) != is_new
+    assert any("keyops_compromised_keys=" in message.format() for message in plan.people["007"].advice) != is_new
 
 
 def get_open_history(person):
@@ -493,7 +494,7 @@ def test_departure_withdraws_an_order_even_if_the_person_returns(company):
 def test_leaver_can_only_report_a_lost_device(company):
     company.rows[0] = replace(ANNA, left=PAST)
     company.run()
-    assert "has left" in company.plan({"007": Cause.NEW_DEVICE}).people["007"].problem
+    assert "has left" in str(company.plan({"007": Cause.NEW_DEVICE}).people["007"].problem)
     plan = company.plan({"007": Cause.LOST_DEVICE})
     assert list_revocations(plan) and not list_started(plan)
 
@@ -529,7 +530,7 @@ def test_row_that_keeps_no_address_and_no_word_needs_a_confirmation(name, addres
     company.rows = [Row(ANNA.id, name, (f"{address}@example.com",))]
     plan = company.plan()
     assert bool(list_started(plan)) != is_held
-    assert ("may be another person" in plan.mistakes.get("007", "")) == is_held
+    assert ("may be another person" in plan.mistakes.get("007", Failure()).message) == is_held
 
     company.wanted["confirmed_rows"] = {"007"}
     assert list_started(company.plan())
@@ -582,7 +583,7 @@ def test_rebuilt_station_issues_nothing_twice_and_names_the_file():
     company.waiting.clear()
     plan = company.plan()
     assert not list_started(plan)
-    assert "keyops_people_resend" in plan.people["007"].warnings[0]
+    assert "keyops_people_resend" in plan.people["007"].advice[0].format()
 
 
 def test_keys_of_a_lost_unreleased_file_are_revoked_and_never_written_again():
@@ -646,7 +647,7 @@ def test_spelling_of_an_address_waits_for_the_next_keys(company):
 
 
 def test_error_for_a_shared_address_explains_mailboxes():
-    assert "shared mailbox" in Company(ANNA, replace(BEN, addresses=ANNA.addresses)).plan().mistakes["8"]
+    assert "shared mailbox" in Company(ANNA, replace(BEN, addresses=ANNA.addresses)).plan().mistakes["8"].message
 
 
 @pytest.fixture
@@ -722,7 +723,7 @@ def test_note_in_a_newer_format_refuses_only_its_person(company, vault, number, 
     vault.create({paths.person(notes.hash_host("007"), number): note})
     company.people = ledger_people.read(vault)
     plan = company.plan()
-    assert ("newer release" in plan.mistakes.get("007", "")) == is_newer
+    assert ("newer release" in plan.mistakes.get("007", Failure()).message) == is_newer
     assert plan.people.keys() == ({"8"} if is_newer else {"007", "8"})
 
 
@@ -800,7 +801,7 @@ def test_old_unfinished_order_is_named_when_its_reason_recurs(company, days, is_
     later = company.now + datetime.timedelta(days=days)
     person = company.people.by_id["007"]
     warning = orders.explain_repetition(person, Cause.LOST_DEVICE, "ticket 1", later, has_left=False)
-    assert ("of 2030-01-01" in warning) == is_named
+    assert (warning is not None and "of 2030-01-01" in warning.cause) == is_named
 
 
 SWAPPED = [replace(ANNA, addresses=BEN.addresses), replace(BEN, addresses=ANNA.addresses)]
@@ -821,7 +822,7 @@ def test_mixed_rows_apply_nothing_until_they_are_confirmed(company, rows):
     company.rows = rows
     plan = company.plan()
     assert plan.mistakes.keys() == {row.id for row in rows}
-    assert all("keyops_people_confirm" in message for message in plan.mistakes.values())
+    assert all("keyops_people_confirm" in failure.message for failure in plan.mistakes.values())
     assert all(planned.before == planned.after for planned in plan.people.values())
 
     assert len(row_changes.describe_held(plan.changes, company.people)) == len(rows)
@@ -833,7 +834,7 @@ def test_mixed_rows_apply_nothing_until_they_are_confirmed(company, rows):
 def test_new_upn_warns_that_the_former_one_still_logs_in():
     company = Company(replace(ANNA, upn="old@example.com")).settle()
     company.rows[0] = replace(ANNA, upn="new@example.com")
-    assert "still logs in as old@example.com" in company.plan().changes["007"].message
+    assert "still logs in as old@example.com" in company.plan().changes["007"].advice[0].cause
 
 
 @pytest.mark.parametrize(
@@ -896,8 +897,8 @@ def test_leaver_returns_only_if_the_list_has_departures_and_always_with_a_warnin
     company.has_departures = has_departures
     plan = company.plan()
     assert is_idle(plan) != has_departures
-    (warning,) = row_changes.list_warnings(plan.changes.values())
-    assert "007" in warning
+    (warning,) = row_changes.list_advice(plan.changes.values())
+    assert "007" in warning.cause
 
 
 @pytest.mark.parametrize("stage", [Stage.STARTED, Stage.READY])
@@ -983,7 +984,7 @@ class Nights:
         company.has_departures = staff.has_departures
         leavers = company.people.departed
         plan = company.run()
-        warnings = " ".join(row_changes.list_warnings(plan.changes.values()))
+        warnings = " ".join(message.cause for message in row_changes.list_advice(plan.changes.values()))
 
         for person_id in list_started(plan):
             delivery = company.people.by_id[person_id].deliveries[-1]
@@ -1056,4 +1057,4 @@ def test_delivery_with_foreign_names_starts_again_from_the_list(stage, changes):
 def test_foreign_path_is_neither_sent_nor_deleted(stage, path):
     planned = plan_with_wrong_note(stage, waiting=(path,))
     assert not planned.after.deliveries[0].waiting
-    assert path in planned.warnings[0]
+    assert path in planned.advice[0].format()

@@ -84,7 +84,7 @@ def find_mapping(text):
 def test_export_is_read_with_the_mapping_of_the_manual(read, source):
     [line] = re.findall(rf"^\|[^|]*{source}.*", MANUAL.read_text(encoding="utf-8"), re.MULTILINE)
     staff = read(EXPORTS[source], find_mapping(line), {"example.com"})
-    assert (staff.mistakes, staff.warnings, staff.has_departures) == ([], [], True)
+    assert (staff.mistakes, staff.advice, staff.has_departures) == ([], [], True)
     anna, ben = staff.rows
     assert anna == staff_list.Row("007", "Anna Müller", ("anna@example.com",))
     assert anna.written_addresses == ("Anna@example.com",)
@@ -132,7 +132,7 @@ def test_row_that_an_unmapped_column_marks_gets_no_keys_until_that_is_declined(
     assert marked not in mistake.message
 
     declined = read(source, {column: []})
-    assert (len(declined.rows), declined.mistakes, declined.warnings) == (2, [], [])
+    assert (len(declined.rows), declined.mistakes, declined.advice) == (2, [], [])
 
 
 def test_unmapped_status_holds_up_no_departure(read):
@@ -150,7 +150,7 @@ def test_missing_mapped_column_lets_nobody_return(read, column):
         read("id,name,email,left\n1,Anna,anna@example.com,\n", {column: "Gone"})
     staff = read([ANNA], {column: "Gone"})
     assert not staff.has_departures
-    assert "no item has Gone" in staff.warnings[0]
+    assert "no item has Gone" in staff.advice[0].cause
 
 
 @pytest.mark.parametrize(
@@ -223,7 +223,7 @@ def test_date_is_read_if_its_column_leaves_one_reading(read, cells, date):
 )
 def test_last_row_that_looks_cut_off_is_warned_of(read, end, is_cut_off):
     staff = read(f"id,name,email\n1,A,a@example.com\n2,B{end}")
-    assert any("cut off" in warning for warning in staff.warnings) == is_cut_off
+    assert any("cut off" in warning.cause for warning in staff.advice) == is_cut_off
 
 
 @pytest.mark.parametrize(
@@ -231,9 +231,9 @@ def test_last_row_that_looks_cut_off_is_warned_of(read, end, is_cut_off):
     [("J?rgen", "garbled"), ("X'5a6fc3ab'", "garbled"), ("MÃ¼ller", "garbled"), ("я" * 33, "not fit")],
 )
 def test_unsuitable_name_is_warned_of(read, name, problem):
-    [warning] = read([{**ANNA, "name": name}, {**ANNA, "id": "2", "name": "JOÃO Groß"}]).warnings
-    assert problem in warning
-    assert "(id 1)" in warning
+    [warning] = read([{**ANNA, "name": name}, {**ANNA, "id": "2", "name": "JOÃO Groß"}]).advice
+    assert problem in warning.cause
+    assert "(id 1)" in warning.cause
 
 
 def test_ambiguous_date_is_a_mistake_until_the_person_has_certainly_left():

@@ -39,7 +39,7 @@ def read(tmp_path: Path, text: str, encoding: str = "utf-8") -> StaffList:
 def test_every_form_gives_the_same_person(tmp_path: Path, text: str, encoding: str) -> None:
     staff = read(tmp_path, text, encoding)
     assert (staff.rows, staff.mistakes) == ([ANNA], [])
-    assert len(staff.warnings) == (encoding == "cp1252")
+    assert len(staff.advice) == (encoding == "cp1252")
 
 
 def test_a_long_cell_in_an_unused_column_is_ignored(tmp_path: Path) -> None:
@@ -74,7 +74,7 @@ def test_a_directory_service_gives_lists_dates_and_numbers() -> None:
     staff = staff_list.read([entry, {}])
     addresses = ("a@example.com", "b@xn--bcher-kva.example")
     assert staff.rows == [Row("7", ANNA.name, addresses, datetime.date(2024, 2, 1), ("Müller, Anna",), "legacy")]
-    assert "leading zeros" in staff.warnings[0]
+    assert "leading zeros" in staff.advice[0].cause
 
 
 @pytest.mark.parametrize(("cell", "owners"), [("a, b", ("a", "b")), ("Doe, Jo; b", ("Doe, Jo", "b"))])

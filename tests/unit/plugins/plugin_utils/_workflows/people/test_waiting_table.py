@@ -46,28 +46,30 @@ def test_altered_id_is_no_address_and_still_identifies_the_person():
 def test_table_has_only_what_can_be_taken():
     changes = [{}, {"waiting": (PAGE,)}, {"waiting": ()}, {"is_withdrawn": True}, {"stage": Stage.WRITTEN}]
     deliveries = [(ANNA, replace(READY, **change)) for change in changes]
-    rows, _warnings = waiting_table.list_rows(deliveries, {ANNA.id: ROW}, "/", {})
+    rows = waiting_table.list_rows(deliveries, {ANNA.id: ROW}, "/", {})
     assert [(row["files"], row["page"]) for row in rows] == [(FILES, PAGE), ([], PAGE)]
 
 
-def test_address_is_the_lists():
+def test_address_is_the_lists(reported):
     deliveries = [(replace(ANNA, written_addresses=("other@example.net",)), READY), (Person("unlisted"), READY)]
-    (row,), (warning,) = waiting_table.list_rows(deliveries, {ANNA.id: ROW}, "/", {})
+    (row,) = waiting_table.list_rows(deliveries, {ANNA.id: ROW}, "/", {})
     assert row["email"] == ROW.addresses[0]
-    assert warning.endswith("unlisted")
+    (message,) = reported
+    assert message.cause.endswith("unlisted")
 
 
 @pytest.mark.parametrize("path", ["/other/files/a", "/files/../a", "/pages/q"])
-def test_file_outside_its_directory_is_left_out(path):
-    rows, (warning,) = waiting_table.list_rows([(ANNA, replace(READY, waiting=(path,)))], {ANNA.id: ROW}, "/", {})
+def test_file_outside_its_directory_is_left_out(path, reported):
+    rows = waiting_table.list_rows([(ANNA, replace(READY, waiting=(path,)))], {ANNA.id: ROW}, "/", {})
     assert not rows
-    assert path in warning
+    (message,) = reported
+    assert path in message.cause
 
 
 @pytest.mark.parametrize(
     ("target", "is_listed"), [("people/files", True), ("people/pages", False), ("elsewhere/files", False)]
 )
-def test_file_is_listed_without_its_link_and_only_if_that_leads_to_the_files(tmp_path, target, is_listed):
+def test_file_is_listed_without_its_link_and_only_if_that_leads_to_the_files(tmp_path, target, is_listed, reported):
     layout = Layout.from_options(str(tmp_path), None)
     layout.create()
     (tmp_path / "elsewhere/files").mkdir(parents=True)
@@ -75,14 +77,14 @@ def test_file_is_listed_without_its_link_and_only_if_that_leads_to_the_files(tmp
     delivery = replace(READY, waiting=(str(tmp_path / "link/a"),))
     aliases = layout.find_aliases(delivery.waiting)
 
-    rows, warnings = waiting_table.list_rows([(ANNA, delivery)], {ANNA.id: ROW}, layout.directory, aliases)
+    rows = waiting_table.list_rows([(ANNA, delivery)], {ANNA.id: ROW}, layout.directory, aliases)
 
     assert [row["files"] for row in rows] == ([[str(tmp_path / "people/files/a")]] if is_listed else [])
-    assert bool(warnings) != is_listed
+    assert bool(reported) != is_listed
 
 
 def test_cells_stay_text():
-    rows, _warnings = waiting_table.list_rows([(ANNA, READY)], {ANNA.id: replace(ROW, name="=1+1;@A1")}, "/", {})
+    rows = waiting_table.list_rows([(ANNA, READY)], {ANNA.id: replace(ROW, name="=1+1;@A1")}, "/", {})
     _header, cells = csv.reader(io.StringIO(waiting_table.format_csv(rows)))
     assert cells == ['="007"', "'=1+1;'@A1", "anna_berg@example.com", "/files/a\n/files/b", PAGE]
 

@@ -7,7 +7,7 @@
 import pytest
 from issuers.authorities import authority, create_csr, signed_by_openssl
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._workflows.people import issuer_warnings
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._workflows.people import issuer_lifetimes
 
 
 @pytest.mark.parametrize(
@@ -16,8 +16,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._workflows.people
 def test_each_warning_has_the_remedy_of_its_issuer(tmp_path, kind, days, remedies):
     csr = create_csr(tmp_path, "anna")
     certificate = signed_by_openssl(authority(tmp_path / "ca"), csr, "-days", str(days))
-    warnings = issuer_warnings.inspect({kind: {}}, certificate)
-    assert all(remedy in warning for remedy, warning in zip(remedies, warnings, strict=True))
+    warnings = issuer_lifetimes.inspect({kind: {}}, certificate)
+    assert all(remedy in warning.format() for remedy, warning in zip(remedies, warnings, strict=True))
 
 
 @pytest.mark.parametrize(
@@ -31,4 +31,4 @@ def test_each_warning_has_the_remedy_of_its_issuer(tmp_path, kind, days, remedie
     ],
 )
 def test_check_mode_warns_only_of_what_the_settings_show(issuer, count):
-    assert len(issuer_warnings.predict(issuer)) == count
+    assert len(issuer_lifetimes.predict(issuer)) == count

@@ -11,6 +11,8 @@ from __future__ import annotations
 
 import datetime
 
+from ....module_utils._base.messages import Message
+from ....module_utils._base.remedies import Remedy
 from ..._certificates import issued
 from ..._certificates.issuer_kinds import registry
 from ..._certificates.issuer_kinds.issuer import Issuer
@@ -19,8 +21,8 @@ _MIN_DAYS = 180
 _REPLACEMENT = "Do that before you hand out files, and replace those that are written with keyops_people_resend"
 
 
-def inspect(issuer_option: object, pem: str) -> list[str]:
-    """Return the warnings about a validated certificate of this issuer."""
+def inspect(issuer_option: object, pem: str) -> list[Message]:
+    """Return the advice about a validated certificate of this issuer."""
     begin, end = issued.read(pem).validity
     # The period includes its last second (RFC 5280 section 4.1.2.5).
     if (end - begin + datetime.timedelta(seconds=1)).days < _MIN_DAYS:
@@ -28,8 +30,8 @@ def inspect(issuer_option: object, pem: str) -> list[str]:
     return []
 
 
-def predict(issuer_option: object) -> list[str]:
-    """Return those of the warnings that follow from an issuer's settings, for check mode."""
+def predict(issuer_option: object) -> list[Message]:
+    """Return the advice that follows from an issuer's settings, for check mode."""
     issuer = registry.load(issuer_option)
     days = str(issuer.get_days())
     if days.isdecimal() and int(days) < _MIN_DAYS:
@@ -37,8 +39,10 @@ def predict(issuer_option: object) -> list[str]:
     return []
 
 
-def _explain_short_lifetime(issuer: Issuer) -> str:
-    return (
+def _explain_short_lifetime(issuer: Issuer) -> Message:
+    return Message(
+        "short-lifetime-for-people",
         f"people's certificates from the issuer {issuer.kind} have a lifetime of less than {_MIN_DAYS} days, and each "
-        f"renewal needs a new file and page for everyone. {issuer.lifetime_remedy}. {_REPLACEMENT}"
+        "renewal needs a new file and page for everyone",
+        Remedy(f"{issuer.lifetime_remedy}. {_REPLACEMENT}"),
     )
