@@ -53,11 +53,11 @@ def test_either_declaration_supplies_the_secrets_of_a_common_ca(of_servers, of_p
     assert inventory.read_secrets(ca)["key_passphrase"] == "a known passphrase"
 
 
-def test_only_an_undefined_value_makes_a_variable_count_as_unset(reported):
+def test_only_an_undefined_value_makes_a_variable_count_as_unset():
     variables = {"undefined": UNDEFINED, "invalid": trust("{{ 1 + }}"), "plain": "helpdesk.pem"}
     run = Mock(play=Mock(templar=TEMPLAR, variables=variables))
     assert Run.find_unset(run, [*variables, "absent"]) == ["undefined"]
-    assert [message.id for message in reported] == ["people-root-not-read"]
+    run.warn.assert_called_once()
 
 
 def test_an_order_is_not_dropped_because_every_list_is_undefined():
