@@ -16,17 +16,20 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 
+from ...module_utils._base import messages
 from ...module_utils._base.errors import FormatError
 from ...module_utils._base.formats.canonical import check_digest
 from ...module_utils._base.formats.names import escape_controls
 from ...module_utils._base.locations import spellings
 from ...module_utils._base.locations.location import KeyLocation
+from ...module_utils._base.messages import Message
 from ...module_utils._base.playbook_names import PROVISION
+from ...module_utils._base.remedies import Remedy
 from ...module_utils._protocol import hsm_token as protocol
 from ...module_utils._protocol.common import TaskResult
 from .._ansible.controller_task import ControllerTask
 from .._ansible.failures import Failure
-from .._ansible.host_reply import KeysFailed, add_warnings, explain_malformed_reply
+from .._ansible.host_reply import KeysFailed, explain_malformed_reply
 from .._lifecycle.removal.token_removal import format_hosts
 from .._state.ledger import holders, holdings
 from .._state.ledger.key_evidence import KeyEvidence
@@ -39,22 +42,21 @@ def run(task: _Task) -> TaskResult:
     """Initialize tokens and set their PINs."""
     if not _is_guarded(task.params):
         reply = task.call(protocol.APPLY, None)
-        warnings = _warn_of_replaced_tokens(task, reply.results, erased=())  # 5
-        return _require_no_failures(add_warnings(reply.raw, warnings))  # 6
+        _report_replaced_tokens(task, reply.results, erased=())  # 5
+        return _require_no_failures(reply.raw)  # 6
 
     erasable = {}
-    warnings = []
     for contents in task.call(protocol.INSPECT, None).results:  # 1
         reason = _find_reason_to_keep(task, contents)  # 2
         if reason:
-            warnings.append(_explain_keeping(contents, reason))
+            messages.report(_explain_keeping(contents, reason))
             continue
         _require_current_vault(task, contents)  # 3
         erasable[contents["uri"]] = contents["key_ids"]
 
     reply = task.call(protocol.APPLY, protocol.ApplyRequest(erasable=erasable))  # 4
-    warnings += _warn_of_replaced_tokens(task, reply.results, erasable)  # 5
-    return _require_no_failures(add_warnings(reply.raw, warnings))  # 6
+    _report_replaced_tokens(task, reply.results, erasable)  # 5
+    return _require_no_failures(reply.raw)  # 6
 
 
 def _require_no_failures(result: TaskResult) -> TaskResult:
@@ -73,25 +75,26 @@ def _is_error_row(value: object) -> bool:
     return isinstance(value, dict) and isinstance(value.get("class"), str) and isinstance(value.get("message"), str)
 
 
-def _warn_of_replaced_tokens(task: _Task, rows: Sequence[protocol.Row], erased: Collection[str]) -> list[str]:
-    """Return a warning for each token that is initialized in place of one that had keys of the host."""
+def _report_replaced_tokens(task: _Task, rows: Sequence[protocol.Row], erased: Collection[str]) -> None:
+    """Report each token that is initialized in place of one that had keys of the host."""
     initialized = [row["uri"] for row in rows if row["action"] == "initialized"]  # a failed token has no row
     declared = [item["uri"] for item in task.params["tokens"] if item["uri"] not in erased]
     created = [uri for uri in declared if uri in initialized]
     if task.vault is None or not created:
-        return []
+        return
 
     used = holdings.list_used_stores(task.vault, task.host, task.expected or ())
     replaced = [uri for uri in created if KeyLocation.parse(uri).store_identity in used]
-    return [escape_controls(_explain_replacement(task.host, uri)) for uri in replaced]
+    messages.report(*(_explain_replacement(task.host, uri) for uri in replaced))
 
 
-def _explain_replacement(host: str, uri: str) -> str:
-    return (
-        f"{uri}: a new, empty token is initialised, although {host} has had keys on a token with this label. Unless "
-        "it replaces a broken one, attach the former token or mount its store, remove the new one, and run "
+def _explain_replacement(host: str, uri: str) -> Message:
+    cause = f"{uri}: a new, empty token is initialised, although {host} has had keys on a token with this label"
+    remedy = Remedy(
+        "Unless it replaces a broken one, attach the former token or mount its store, remove the new one, and run "
         f"{PROVISION.name} again"
     )
+    return Message("replaced-token", escape_controls(cause), remedy, place=uri)
 
 
 def _is_guarded(params: protocol.Options) -> bool:
@@ -129,11 +132,14 @@ def _require_current_vault(task: _Task, contents: protocol.Contents) -> None:
 
     stale = removal_check.find_stale_vault_error(task.vault)
     if stale:
-        raise type(stale)(f"{escape_controls(contents['uri'])} is not erased, since its keys may be in use: {stale}")
+        cause = f"{escape_controls(contents['uri'])} is not erased, since its keys may be in use: {stale.cause}"
+        raise type(stale)(cause, stale.remedy)
 
 
-def _explain_keeping(contents: protocol.Contents, reason: str) -> str:
-    return escape_controls(
-        f"{contents['uri']} is not erased, because {reason}. Remove reinitialize and destroy_objects from its item. To "
-        "erase it despite its keys, run the module hsm_token in a task of your own, without protected_keys"
+def _explain_keeping(contents: protocol.Contents, reason: str) -> Message:
+    cause = escape_controls(f"{contents['uri']} is not erased, because {reason}")
+    remedy = Remedy(
+        "Remove reinitialize and destroy_objects from its item. To erase it despite its keys, run the module hsm_token "
+        "in a task of your own, without protected_keys"
     )
+    return Message("token-not-erased", cause, remedy, place=escape_controls(contents["uri"]))

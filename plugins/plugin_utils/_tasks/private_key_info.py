@@ -15,6 +15,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import islice
 
+from ...module_utils._base import messages
+from ...module_utils._base.messages import Message
 from ...module_utils._pki.keys import key_patterns
 from ...module_utils._pki.keys.key_patterns import KeyPattern
 from ...module_utils._protocol import private_key_info as protocol
@@ -55,7 +57,7 @@ def run(task: _Task, disks: Sequence[DiskItem] = ()) -> TaskResult:
     result.pop(reading.UNREADABLE_LISTS, None)  # only the controller may set it
     if search and (unreadable := task.explain_unreadable_lists()):
         result[reading.UNREADABLE_LISTS] = unreadable
-        task.warn(f"{task.host}: {unreadable}")
+        messages.report(Message("unreadable-key-lists", unreadable))
     limits = dict(_iterate_row_limits(task.params))
 
     omissions = []

@@ -19,12 +19,14 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Literal, TypeVar
 
+from ..._base import messages, remedies
 from ..._base.errors import FileError, FormatError, KeyopsError, OptionError, StateError
 from ..._base.formats import canonical, times, x509_loading
 from ..._base.fs import safe_directories, safe_files
 from ..._base.host_task import FlowResult, HostTask
+from ..._base.messages import Message
 from ..._base.playbook_names import PROVISION, ROTATE
-from ..._base.remedy_rows import offer
+from ..._base.remedies import Remedy, offer
 from ..._pki.ca import crl_sets, shared_issuer_names, trust_entries, trusted_cas
 from ..._pki.ca.trust_entries import Entry
 from ..._pki.keys import pem
@@ -105,7 +107,7 @@ class _Update:
         try:
             yield
         except KeyopsError as error:
-            self._fail(file, {"class": type(error).__name__, "message": str(error)})
+            self._fail(file, error.build_row())
 
     def _read_keys(self) -> list[ServedKey]:
         keys = []
@@ -119,9 +121,9 @@ class _Update:
                 key = served_keys.read(item, self._state_dir)
                 note = served_notes.read(self._state_dir, item["key"])
                 row["pending"] = bool(note and note.pending)
-                self._warn_of_untrusted_root(key)
+                self._report_untrusted_root(key)
             except KeyopsError as error:
-                row["error"] = {"class": type(error).__name__, "message": str(error)}
+                row["error"] = error.build_row()
             keys.append(key)
         return keys
 
@@ -138,16 +140,17 @@ class _Update:
         if key.is_half_switched:
             repair = offer(f"Run {ROTATE.name} to finish the switch to its new key", "run", playbook="rotate")
         else:
-            repair = "If the key was removed or overwritten, put it back. "
-            repair += offer(f"Run {PROVISION.name} for a matching certificate", "run", playbook="provision")
-        message = (
+            certify = offer(f"Run {PROVISION.name} for a matching certificate", "run", playbook="provision")
+            repair = "If the key was removed or overwritten, put it back. " + certify
+        error = StateError(
             f"{key.item['key']}: its services cannot load the current roots and CRLs, and may still accept a revoked "
-            f"peer, because {cause}. {repair}, and run this again"
+            f"peer, because {cause}",
+            repair + ", and run this again",
         )
         if self._task.check_mode:  # a real run may have repaired the key by now
-            self._warnings.append(message)
+            messages.report(Message("predicted-blocked-reload", error.cause, error.remedy, place=key.item["key"]))
         else:
-            row["error"] = {"class": StateError.__name__, "message": message}
+            row["error"] = error.build_row()
 
     def _plan_files(
         self, option: Literal["ca_file", "crl_file"], keys: list[ServedKey], kept_roots: Sequence[x509.Certificate] = ()
@@ -172,16 +175,18 @@ class _Update:
             entries += plan.content.list_kept(self._request["needed"] or [])
         return trusted_cas.load([entry.text for entry in entries])
 
-    def _warn_of_untrusted_root(self, key: ServedKey) -> None:
+    def _report_untrusted_root(self, key: ServedKey) -> None:
         if not key.ders or "ca_file" in self._request["gaps"]:
             return
         chain = [x509_loading.load_certificate(der) for der in key.ders]
         roots = trusted_cas.load(self._request["roots"])
         if chain[0] not in trusted_cas.list_under(roots, chain + trusted_cas.load(self._request["cas"])):
-            self._warnings.append(
+            cause = (
                 f"{key.item['key']}: the root of its certificate is not in keyops_trusted_roots, so peers with the "
-                "same roots reject it. Add that root, or change its issuer"
+                "same roots reject it"
             )
+            remedy = Remedy("Add that root, or change its issuer")
+            messages.report(Message("untrusted-own-root", cause, remedy, place=key.item["key"]))
 
     def _plan(self, file: _File, kept_roots: Sequence[x509.Certificate]) -> _Plan:
         self._check_path(file)
@@ -216,15 +221,18 @@ class _Update:
         # In check mode, the real run may create a missing key. The run for an incident never does.
         may_get_key = self._task.check_mode and not self._request["is_incident"]
         if plan.old is None and not may_get_key and not any(key.key_id for key in file.keys):
-            self._warnings.append(f"{file.path} is not written until its key exists")
+            cause = f"{file.path} is not written until its key exists"
+            messages.report(Message("trust-file-awaits-key", cause, place=file.path))
             return
         if plan.gap and plan.gap["is_predicted"]:
             self._report_change(file, plan.old, "(known once the CA has signed)\n")
             if file.option == "crl_file" and content.present and not plan.gap["is_unsigned"]:
-                self._warnings.append(
+                cause = (
                     f"{file.path}: check mode cannot tell whether each CA in use will have a CRL, because a declared "
-                    "CA does not exist yet. If that CA has moved to another host, copy its files there first"
+                    "CA does not exist yet"
                 )
+                remedy = Remedy("If that CA has moved to another host, copy its files there first")
+                messages.report(Message("unpredictable-crl-file", cause, remedy, place=file.path))
             self._report_problems(plan)
             return
 
@@ -233,17 +241,22 @@ class _Update:
         if entries:
             self._write(plan, entries)
         for entry in content.list_kept(set(needed).difference(self._request["explained"])):
-            self._warnings.append(
+            cause = (
                 f"{file.path} keeps {entry.description}, which its CA no longer reports, because valid certificates "
-                f"depend on it. Run {ROTATE.name} to replace those; to drop it now, remove the file. If job slicing "
-                "has removed that CA from the inventory, give each job the whole inventory and a limit instead"
+                "depend on it"
             )
+            remedy = Remedy(
+                f"Run {ROTATE.name} to replace those; to drop it now, remove the file. If job slicing has removed that "
+                "CA from the inventory, give each job the whole inventory and a limit instead"
+            )
+            messages.report(Message("kept-trust-entry", cause, remedy, place=file.path))
         self._report_problems(plan)
         if plan.gap and plan.gap["is_optional"]:
             if content.awaited and self._request["is_incident"]:
                 self._fail(file, plan.gap["error"])
         elif plan.gap and self._can_wait(plan, plan.gap):
-            self._warnings.append(f"{file.path} was not brought up to date for {plan.gap['error']['message']}")
+            cause = f"{file.path} was not brought up to date for {plan.gap['error']['message']}"
+            messages.report(Message("outdated-trust-file", cause, remedies.read(plan.gap["error"]), place=file.path))
         elif plan.gap:
             self._fail(file, plan.gap["error"])
         if file.option == "crl_file" and entries:
@@ -275,11 +288,11 @@ class _Update:
             if entry in plan.content.awaited or entry in plan.content.former or plan.content.problems:
                 continue
             if entry.has_expired:
-                message = f"{entry.description} has expired. {crl_sets.offer_renewal()}"
-                self._fail(plan.file, {"class": StateError.__name__, "message": message})
+                error = StateError(f"{entry.description} has expired", crl_sets.offer_renewal())
+                self._fail(plan.file, error.build_row())
             elif entry.text in present and crl_sets.expires_by(crl, times.now() + _URGENT):
-                remedy = crl_sets.offer_renewal()
-                self._warnings.append(f"{plan.file.path}: {entry.description} expires within two days. {remedy}")
+                cause = f"{plan.file.path}: {entry.description} expires within two days"
+                messages.report(Message("expiring-trusted-crl", cause, crl_sets.offer_renewal(), place=plan.file.path))
         for key in plan.file.keys:
             self._rows[key.item["key"]]["crls"] = dates
 
@@ -316,18 +329,18 @@ class _Update:
     def _keep_copy(self, file: _File, old: safe_files.ExistingFile, dropped: Sequence[Entry]) -> None:
         """Name the entries that a file loses, and copy it to where no service looks for roots."""
         names = ", ".join(entry.description for entry in dropped)
-        remedy = "If that is not intended, add it to keyops_trusted_roots"
+        correction = "add it to keyops_trusted_roots"
         if file.option == "crl_file":
             correction = "remove crl_ca" if file.keys[0].item["crl_ca"] else "add it to keyops_crls"
-            remedy = f"If that is not intended, {correction}"
-        if self._task.check_mode:
-            self._warnings.append(f"{file.path} would lose {names}. {remedy}")
-            return
-        directory = os.path.join(self._state_dir, "dropped")
-        path = os.path.join(directory, f"{canonical.hash_bytes(old.content)[:32]}.pem")
-        safe_files.create_private_directory(directory)
-        safe_files.replace(safe_files.NewFile(path, old.content))
-        self._warnings.append(f"{file.path} no longer has {names}. {remedy}; the former file is in {path}")
+        cause = f"{file.path} would lose {names}"
+        if not self._task.check_mode:
+            directory = os.path.join(self._state_dir, "dropped")
+            path = os.path.join(directory, f"{canonical.hash_bytes(old.content)[:32]}.pem")
+            safe_files.create_private_directory(directory)
+            safe_files.replace(safe_files.NewFile(path, old.content))
+            cause = f"{file.path} no longer has {names}; the former file is in {path}"
+        remedy = Remedy(f"If that is not intended, {correction}")
+        messages.report(Message("dropped-trust-entry", cause, remedy, place=file.path))
 
     def _report_change(self, file: _File, old: safe_files.ExistingFile | None, text: str) -> None:
         # Only the blocks are shown, because the text around them could be anything.
@@ -344,7 +357,11 @@ class _Update:
         for key in file.keys:
             row = self._rows[key.item["key"]]
             earlier = f"{row['error']['message']}. " if row["error"] else ""
-            row["error"] = {"class": error["class"], "message": earlier + message}
+            steps = remedies.list_steps([remedies.read(row["error"] or {}), remedies.read(error)])
+            joined: ErrorRow = {"class": error["class"], "message": earlier + message}
+            if steps:
+                joined["remedies"] = steps
+            row["error"] = joined
 
 
 def _read(file: _File) -> safe_files.ExistingFile | None:

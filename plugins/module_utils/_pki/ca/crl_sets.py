@@ -17,9 +17,11 @@ import datetime
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 
+from ..._base import remedies
 from ..._base.errors import FormatError, StateError, record_missing_library
 from ..._base.formats import times, x509_loading
 from ..._base.playbook_names import ROTATE, choose
+from ..._base.remedies import Remedy
 from ..._base.remedy_rows import offer
 from ..._protocol.key_services import CrlDates, SourcedCrl, TrustRequest
 from ..keys import der, pem
@@ -88,9 +90,10 @@ def _has_next_update(crl: x509.CertificateRevocationList) -> bool:
     return next_update is not None
 
 
-def offer_renewal() -> str:
+def offer_renewal() -> Remedy:
     """Return the remedy for a CRL that expires."""
-    return f"{offer('Run {ROTATE.name} with that CA online', 'bring_ca_online')}, or update its file in keyops_crls"
+    renew = remedies.offer(f"Run {ROTATE.name} with that CA online", "bring_ca_online")
+    return renew + ", or update its file in keyops_crls"
 
 
 def select(

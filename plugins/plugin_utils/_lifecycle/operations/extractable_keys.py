@@ -17,7 +17,7 @@ from typing import NamedTuple
 from ....module_utils._base.errors import Refusal
 from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._base.messages import Message
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import Remedy, offer
 from ....module_utils._pki.usage.usages import SIGNING
 from ....module_utils._protocol.private_key import KeyItem
 
@@ -29,16 +29,17 @@ class _Obstacle(NamedTuple):
     remedy: str
 
 
-def restrict(policy_option: object, items: Iterable[KeyItem]) -> tuple[list[KeyItem], list[str]]:
-    """Return the items to send to the host, and a warning for each whose option ``extractable`` is ignored."""
+def restrict(policy_option: object, items: Iterable[KeyItem]) -> tuple[list[KeyItem], list[Message]]:
+    """Return the items to send to the host, and a message for each whose option ``extractable`` is ignored."""
     restricted = []
-    warnings = []
+    advice = []
     for item in items:
         obstacle = _find_obstacle(policy_option, item) if _asks_for_extractable_signing_key(item) else None
         if obstacle:
-            warnings.append(f"{item['key']}: extractable has no effect, because {obstacle.cause}. {obstacle.remedy}")
+            cause = f"{item['key']}: extractable has no effect, because {obstacle.cause}"
+            advice.append(Message("ignored-extractable", cause, Remedy(obstacle.remedy), place=item["key"]))
         restricted.append(_remove_option(item) if obstacle else item)
-    return restricted, warnings
+    return restricted, advice
 
 
 def find_refusals(policy_option: object, items: Iterable[KeyItem]) -> dict[str, Refusal]:
@@ -50,7 +51,7 @@ def find_refusals(policy_option: object, items: Iterable[KeyItem]) -> dict[str, 
         if obstacle and not KeyLocation.parse(key).is_successor:
             cause = f"{key} was not generated: extractable has no effect, because {obstacle.cause}"
             message = Message("ineffective-extractable", cause, offer(obstacle.remedy, "correct"), place=key)
-            refusals[key] = Refusal(message.format())
+            refusals[key] = message.build_error(Refusal)
     return refusals
 
 

@@ -43,7 +43,9 @@ from ....module_utils._base.errors import (
 from ....module_utils._base.formats import canonical, times
 from ....module_utils._base.formats.canonical import check_digest
 from ....module_utils._base.locations.location import KeyLocation
+from ....module_utils._base.messages import Message
 from ....module_utils._base.playbook_names import ROTATE
+from ....module_utils._base.remedies import Remedy
 from ....module_utils._custody.sealing.groups import parse_groups
 from ....module_utils._lifecycle.key_access import removal_evidence
 from ....module_utils._lifecycle.key_access.key_removal import Removal
@@ -51,10 +53,11 @@ from ....module_utils._pki.keys import post_quantum
 from ....module_utils._protocol import private_key as protocol
 from ....module_utils._protocol.common import Presealing
 from ....module_utils._protocol.removal import CheckedKey
+from ....module_utils._protocol.step import Step
 from ....module_utils._stores.age import item_options as age_options
 from ..._ansible import agent_doubts, hsm_keys, stray_secrets
 from ..._ansible.failures import Failure
-from ..._ansible.host_reply import HostReply, add_warnings, explain_malformed_reply
+from ..._ansible.host_reply import HostReply, add_warnings, explain_malformed_reply, hold_messages
 from ..._ansible.managed_host import KeyJob, ManagedHost, Placement
 from ..._ansible.outcomes import Outcome
 from ..._custody.archive import displaced_keys, lost_keys
@@ -118,13 +121,15 @@ class _NamesakesFound(Exception):
 def generate(job: Generation) -> Outcome[protocol.Row]:
     """Have the host generate, keep, replace or remove its keys, and record the changes in the vault."""
     refusals = {**extractable_keys.find_refusals(job.host.policy, job.items), **job.refusals}
-    items, warnings = extractable_keys.restrict(job.host.policy, job.items)
+    items, advice = extractable_keys.restrict(job.host.policy, job.items)
     job = replace(job, items=items, refusals=refusals)
     try:
-        return _generate(job).add_warnings(warnings)
+        outcome = _generate(job)
     except _NamesakesFound as found:
         placement = replace(job.placement, other_locations=[*job.placement.other_locations, *found.locations])
-    return _generate(replace(job, placement=placement, knows_namesakes=True)).add_warnings(warnings)
+        outcome = _generate(replace(job, placement=placement, knows_namesakes=True))
+    messages.report(*advice)
+    return outcome
 
 
 def _generate(job: Generation) -> Outcome[protocol.Row]:
@@ -144,6 +149,7 @@ def _generate(job: Generation) -> Outcome[protocol.Row]:
         expected = generation_plans.expect_roots(expected, moved_roots)
         reply, expected = _change_keys(job, expected)  # 2, 3
 
+    messages.report(*reply.messages)
     outcome: Outcome[protocol.Row] = Outcome.of_reply(reply)
     findings, warnings = _compare_with_vault(job, reply, known, expected)
     outcome = outcome.add_warnings(warnings)
@@ -154,7 +160,7 @@ def _generate(job: Generation) -> Outcome[protocol.Row]:
             _check_signing_keys(job, reply)  # 4
             if writes_vault:
                 outcome = outcome.add_warnings(_record_changes(job, reply.results, findings, expected))  # 5
-            outcome = outcome.add_warnings(_check_bans_and_replacements(host, reply))  # 6
+            _check_bans_and_replacements(host, reply)  # 6
         except _LATE_REFUSALS as error:
             return replace(outcome, failure=Failure.of_error(error))
 
@@ -334,10 +340,10 @@ def _get_relay(reply: _Reply) -> protocol.ProvisionReply:
     return reply.relay or {}
 
 
-def _check_bans_and_replacements(host: ManagedHost, reply: _Reply) -> list[str]:
+def _check_bans_and_replacements(host: ManagedHost, reply: _Reply) -> None:
     """Check the keys that a host reports against the central key archive, and store their certificates there.
 
-    Return a warning for each key that is in use again although a rotation has replaced it.
+    Report each key that is in use again although a rotation has replaced it.
 
     Raises:
         BannedRefused: A key is listed as compromised.
@@ -360,11 +366,10 @@ def _check_bans_and_replacements(host: ManagedHost, reply: _Reply) -> list[str]:
             raise
     created = {row["key"] for row in reply.results if row["action"] == "created"}
     found = {key: key_id for key, key_id in key_ids.items() if key not in created}
-    return [
-        f"{location}: this key was replaced by a rotation and has reappeared, probably from a backup. Replace it "
-        f"again with {ROTATE.playbook} and {format_rotation_option(key_id)}"
-        for key_id, location in replaced_keys.find_reappeared(host.required_vault, host.name, found).items()
-    ]
+    for key_id, location in replaced_keys.find_reappeared(host.required_vault, host.name, found).items():
+        cause = f"{location}: this key was replaced by a rotation and has reappeared, probably from a backup"
+        remedy = Remedy(f"Replace it again with {ROTATE.playbook} and {format_rotation_option(key_id)}")
+        messages.report(Message("reappeared-replaced-key", cause, remedy, location, key_id))
 
 
 def _refuse_new_keys(job: Generation, expected: lost_keys.ExpectedKeys) -> None:
@@ -410,7 +415,8 @@ def _refuse_doubtful_groups(job: Generation, expected: lost_keys.ExpectedKeys) -
     reply, _expected = _call_host(job, expected, {"announce": True})
     for row in reply.results:
         if row["key"] in locations and row["action"] in ("created", "replaced"):
-            raise RecoveryGroupRefused(f"{row['key']} was not generated. {refusal.format()}")
+            cause = f"{row['key']} was not generated. {refusal.cause}"
+            raise replace(refusal, cause=cause).build_error(RecoveryGroupRefused)
 
 
 def _change_keys(job: Generation, expected: lost_keys.ExpectedKeys) -> tuple[_Reply, lost_keys.ExpectedKeys]:
@@ -471,22 +477,27 @@ def _call_host(
     if job.derived is not None:
         relay = {**relay, "checked": _encode_derived(job, job.derived)}
     if host.vault is None:
-        return job.call(protocol.PROVISION, relay or None), expected
+        return _call(job, protocol.PROVISION, relay or None), expected
 
     if any(KeyLocation.of_item(item).capabilities.can_be_shared_by_hosts for item in job.items):
         relay = {**relay, "unshared": []}
     request: protocol.ProvisionRequest = {**relay, "belongs": sorted(expected.in_task), "locate": True}
     if "unshared" in request and not job.knows_namesakes:
         request["find_namesakes"] = True
-    reply = job.call(protocol.PROVISION, request)
+    reply = _call(job, protocol.PROVISION, request)
     if "find_namesakes" in request and "namesakes" in _get_relay(reply):
         raise _NamesakesFound(_read_namesakes(reply))
     if "unlocated" in _get_relay(reply):
         located = lost_keys.locate_v1_receipts(host.vault, host.name, job.items, reply)
         expected = expected.merge_receipts(located)
         request = {**relay, "belongs": sorted(expected.in_task)}
-        reply = job.call(protocol.PROVISION, request)
+        reply = _call(job, protocol.PROVISION, request)
     return reply, expected
+
+
+def _call(job: Generation, step: Step[Any, Any, Any], request: protocol.ProvisionRequest | None) -> _Reply:
+    """Call the host, and hold its messages: a later call may supersede the reply."""
+    return hold_messages(lambda: job.call(step, request))
 
 
 def _encode_derived(job: Generation, derived: Mapping[str, DerivedRemoval]) -> dict[str, CheckedKey]:
@@ -538,7 +549,7 @@ def _confirm_removals(
             request["others"] = list(job.placement.other_locations)
         if host.vault is not None:
             request["unshared"] = [key_id for location, key_id in on_tokens.items() if location not in left]
-        reply = job.call(protocol.CONFIRMED, request)
+        reply = _call(job, protocol.CONFIRMED, request)
         warnings = [obstacle.explain_leaving() for obstacle in left.values()]
         reply = replace(reply, raw=add_warnings(reply.raw, warnings))
     return reply, expected.merge_receipts(lost_keys.read_expected_by_receipts(reply))

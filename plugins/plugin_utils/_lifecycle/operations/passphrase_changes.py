@@ -62,7 +62,7 @@ def change(
     errors = _find_policy_refusals(host, items)
     for key, wanted in changes.items():
         if refusal := stray_secrets.find_refusal(key, wanted["passphrase"]):
-            errors[key] = {"class": type(refusal).__name__, "message": str(refusal)}
+            errors[key] = refusal.build_row()
     allowed = [item for key, item in changes.items() if key not in errors]
     if not allowed:
         return Changed(errors=errors)
@@ -80,7 +80,7 @@ def change(
     for row in reported:
         host.show(_describe(host, row, changes[row["key"]]))
         diff += [_build_diff(path, changes[row["key"]]) for path in row["files"]]
-    outcome: Outcome[None] = Outcome(reply.changed, diff=diff, warnings=reply.warnings)
+    outcome: Outcome[None] = Outcome(reply.changed, diff=diff)
     return Changed(outcome, [row["key"] for row in reported], errors)
 
 

@@ -10,13 +10,15 @@ from collections.abc import Callable, Mapping
 from dataclasses import asdict, dataclass, field
 from typing import Any
 
+from ....module_utils._base import messages, remedies
 from ....module_utils._base.errors import FileMissing, KeyopsError, StateError
 from ....module_utils._base.formats import times
+from ....module_utils._base.messages import Message
 from ....module_utils._base.playbook_names import ROTATE, choose
-from ....module_utils._base.remedy_rows import attach, offer
+from ....module_utils._base.remedies import Remedy
+from ....module_utils._base.remedy_rows import offer
 from ....module_utils._pki.ca import crl_sets, trusted_cas
 from ....module_utils._protocol.common import ErrorRow, TaskResult
-from ..._ansible import host_remedies
 from ..._ansible.ca_inventory import InventoryCa
 from ..._ansible.failures import Failure
 from ..._certificates import absent_cas, new_ca_keys
@@ -68,25 +70,25 @@ class Visit:
 
 def load(reported: Mapping[str, Any]) -> CaReport:
     """Return the ``report`` in a result of ``gather``, which another process has built."""
-    fields = dict(reported)
-    host_remedies.offer_again(fields.pop("remedies", None))
-    return CaReport(**fields)
+    return CaReport(**reported)
 
 
 def gather(visit: Visit) -> TaskResult:
     """Ask a CA, and return a result with its ``report``. Each member reports a problem for itself."""
-    result: TaskResult = {"changed": False, "results": [], "warnings": []}
+    result: TaskResult = {"changed": False, "results": []}
     ca = visit.ca
     if visit.vault and ca.host and standing.find_out_of_service(visit.vault, [ca.host]):
-        message = "its host is compromised or retired; replace that CA in the inventory"
-        report = CaReport(is_excluded=True, problem={"class": StateError.__name__, "message": message})
-        result["warnings"].append(f"Members get nothing from {ca.describe()}: {message}")
+        excluded = StateError("its host is compromised or retired", Remedy("replace that CA in the inventory"))
+        report = CaReport(is_excluded=True, problem=excluded.build_row())
+        messages.report(
+            Message("excluded-ca-host", f"Members get nothing from {ca.describe()}: {excluded.cause}", excluded.remedy)
+        )
     else:
         try:
             report = _ask(visit, result)
         except KeyopsError as error:
             report = _report_absence(visit, Failure.of_error(error).build_row())
-    result["report"] = attach(asdict(report))
+    result["report"] = asdict(report)
     return result
 
 
@@ -96,7 +98,7 @@ def list_identifiers(copy: CaCopy) -> set[str]:
 
 
 def _ask(visit: Visit, result: TaskResult) -> CaReport:
-    """Return the report of a CA after its CRLs are renewed, and add the changes and warnings to ``result``."""
+    """Return the report of a CA after its CRLs are renewed, and add the changes to ``result``."""
     copy = visit.read()
     report = _build_report(copy, visit)
     if visit.renew is None or _read_key_id(copy.certificate) in report.banned:
@@ -107,7 +109,8 @@ def _ask(visit: Visit, result: TaskResult) -> CaReport:
         renewed = visit.renew()
     except KeyopsError as error:
         if copy.next_update:
-            result["warnings"].append(f"The CRL of {visit.ca.describe()} was not renewed: {error}")
+            cause = f"The CRL of {visit.ca.describe()} was not renewed: {error.cause}"
+            messages.report(Message("unrenewed-trusted-crl", cause, error.remedy, place=visit.ca.options["key"]))
         else:
             report.problem = Failure.of_error(error).build_row()
         return report
@@ -146,17 +149,18 @@ def _report_absence(visit: Visit, problem: ErrorRow) -> CaReport:
             return report
 
     is_new = problem["class"] == FileMissing.__name__ and ca.item_host is not None
-    remedy = absent_cas.OPTION_HINT
+    remedy = Remedy(absent_cas.OPTION_HINT)
     if is_new:
         create = offer(
             f"Run {choose('provision', 'the play that declares the CA')} for {ca.item_host}",
             "run",
             playbook="provision",
         )
-        remedy = f"{create}, or restore that file"
+        remedy = create + ", or restore that file"
     elif is_offline:
-        remedy = f"keyops_vault has no copy of it. {absent_cas.NEEDED}, and run {ROTATE.name}"
-    problem["message"] = absent_cas.append_sentence(problem["message"], remedy)
+        remedy = Remedy(f"keyops_vault has no copy of it. {absent_cas.NEEDED}, and run {ROTATE.name}")
+    problem["message"] = absent_cas.append_sentence(problem["message"], remedy.text)
+    problem["remedies"] = remedies.list_steps([remedies.read(problem), remedy])
     return CaReport(problem=problem, is_predicted=is_new and visit.check_mode)
 
 

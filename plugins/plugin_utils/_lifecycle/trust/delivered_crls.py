@@ -14,9 +14,10 @@ from collections.abc import Collection, Mapping
 from dataclasses import asdict, dataclass, field
 from typing import Any, TypedDict
 
-from ....module_utils._base import remedy_rows
+from ....module_utils._base import messages
 from ....module_utils._base.errors import OptionError
 from ....module_utils._base.formats.names import escape_controls
+from ....module_utils._base.messages import Message
 from ....module_utils._protocol.common import TaskResult
 from ..._ansible.ca_inventory import CaInventory, InventoryCa
 from ..._ansible.failures import Failure, FailureValues
@@ -100,8 +101,9 @@ def plan(station: Station, host: ManagedHost, is_local: bool) -> TaskResult:
         try:
             cas = CaInventory(station.play.templar, station.play.variables, is_local).list_all(station.scope)
         except OptionError as error:
-            upkeep.warnings.append(f"The inventory was not searched for the CAs whose CRLs are due: {error}")
-    failures = [Failure(row["message"], row["class"], remedies=remedy_rows.find(row)) for row in upkeep.errors.values()]
+            cause = f"The inventory was not searched for the CAs whose CRLs are due: {error.cause}"
+            messages.report(Message("unsearched-ca-inventory", cause, error.remedy))
+    failures = [Failure.of_row(row) for row in upkeep.errors.values()]
     remaining = CrlPlan(
         has_delivered=True,
         due=due,

@@ -15,7 +15,10 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import asdict, dataclass
 from typing import Any, TypedDict
 
+from ....module_utils._base import messages
 from ....module_utils._base.formats.names import escape_controls
+from ....module_utils._base.messages import Message
+from ....module_utils._base.remedies import Remedy
 from ....module_utils._pki.ca import trusted_cas
 from ....module_utils._protocol import key_services as protocol
 from ....module_utils._protocol.common import TaskResult
@@ -101,15 +104,15 @@ class Member:
     def plan(self) -> TaskResult:
         """Return the CAs to ask."""
         visits = []
-        warnings = []
         for ca in self._cas:
             visits.append(PlannedVisit(ca=asdict(ca), topic=self._name_topic(ca), renews=self._needs_crls))
             if self._is_in_later_batch(ca):
-                warnings.append(
+                cause = (
                     f"{ca.item_host} has a CA, and comes after some of its members, which get its changes only in the "
-                    "next run. List it first in keyops_hosts"
+                    "next run"
                 )
-        return {"changed": False, "warnings": warnings, **TrustValues(is_member=True, visits=visits)}
+                messages.report(Message("ca-after-its-members", cause))
+        return {"changed": False, **TrustValues(is_member=True, visits=visits)}
 
     def update(self, reported: Mapping[str, Mapping[str, Any]]) -> TaskResult:
         """Have the host write its files, or raise KeysFailed. ``reported`` is by CA name."""
@@ -127,7 +130,8 @@ class Member:
         request["is_incident"] = self._caller == "compromise"
         request["replaced_keys"] = list(self._replaced_keys) if self._host.check_mode else []
         reply = self._host.connection.call(protocol.TRUST, request)
-        warnings = _warn_of_banned_roots(request)
+        _report_banned_roots(request)
+        warnings = []
         if reply.relay:
             kept = former_entries.select_kept(self._host, request, reply.relay, self._locate_cas(reports))
             request["needed"] = kept.needed
@@ -138,7 +142,10 @@ class Member:
         verb = "would be" if self._host.check_mode else "was"
         for path in dict.fromkeys(path for row in reply.results for path in row["written"]):
             self._host.show(escape_controls(f"{self._host.name}: {path} {verb} updated"))
-        warnings += [f"Members keep their entries, and get nothing new, from {reason}" for reason in skipped]
+        for reason in skipped:
+            messages.report(
+                Message("unread-people-ca", f"Members keep their entries, and get nothing new, from {reason}")
+            )
         warnings += self._record_crls(reply.results)
         result = add_warnings(dict(reply.raw), warnings)
         changed_keys = [row["key"] for row in reply.results if row["written"]]
@@ -197,6 +204,11 @@ def is_member(host: ManagedHost, items: Sequence[protocol.KeyItem]) -> bool:
     return not (host.vault and standing.find_out_of_service(host.vault, [host.name]))
 
 
-def _warn_of_banned_roots(request: protocol.TrustRequest) -> list[str]:
-    banned = [root for root in trusted_cas.load(request["roots"]) if trusted_cas.read_key_id(root) in request["banned"]]
-    return [f"The root {trusted_cas.describe(root)} is banned. Remove it from keyops_trusted_roots" for root in banned]
+def _report_banned_roots(request: protocol.TrustRequest) -> None:
+    for root in trusted_cas.load(request["roots"]):
+        key_id = trusted_cas.read_key_id(root)
+        if key_id in request["banned"]:
+            cause = f"The root {trusted_cas.describe(root)} is banned"
+            messages.report(
+                Message("banned-trusted-root", cause, Remedy("Remove it from keyops_trusted_roots"), key_id=key_id)
+            )

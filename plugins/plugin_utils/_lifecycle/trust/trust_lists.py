@@ -77,7 +77,7 @@ def add_single_cas(lists: TrustLists, items: Iterable[Mapping[str, Any]], cas: S
                 facts = ca_replies.parse(_read_content(entry["certificate"]), "its content")[0]
                 lists.single_certificates[item["key"]] = trusted_cas.encode(x509_loading.load_certificate(facts.der))
         except KeyopsError as error:
-            raise type(error)(f"keyops_keys: {item['key']}: crl_ca: {error}") from error
+            raise type(error)(f"keyops_keys: {item['key']}: crl_ca: {error.cause}", error.remedy) from error
 
 
 def to_list(value: object) -> Sequence[object]:

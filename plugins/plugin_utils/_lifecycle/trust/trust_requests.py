@@ -14,9 +14,10 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
+from ....module_utils._base import remedies
 from ....module_utils._base.errors import HostError, StateError, record_missing_library
 from ....module_utils._base.playbook_names import ROTATE, choose
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import offer
 from ....module_utils._pki.ca import trusted_cas
 from ....module_utils._protocol.common import ErrorRow
 from ....module_utils._protocol.key_services import Gap, SingleCa, SourcedCrl, TrustRequest
@@ -137,7 +138,11 @@ def _describe_gap(silent: Sequence[InventoryCa], cas: Sequence[InventoryCa], rep
     problems = [_explain(ca, cas, reports) for ca in silent]
     message = ". Also, ".join(dict.fromkeys(problem["message"] for problem in problems))
     return Gap(
-        error={"class": problems[0]["class"], "message": message},
+        error={
+            "class": problems[0]["class"],
+            "message": message,
+            "remedies": remedies.list_steps(map(remedies.read, problems)),
+        },
         can_wait=all(problem["class"] == HostError.__name__ for problem in problems),
         is_predicted=all(reports[ca.name].is_predicted for ca in silent),
         is_unsigned=False,
@@ -207,11 +212,11 @@ def _explain(ca: InventoryCa, cas: Sequence[InventoryCa], reports: Mapping[str, 
     for source in (ca, *_list_children(ca, cas)):
         problem = reports.get(source.name, CaReport()).problem
         if problem:
-            return {"class": problem["class"], "message": f"{source.describe()}: {problem['message']}"}
+            return {**problem, "message": f"{source.describe()}: {problem['message']}"}
     start = offer(f"Bring it online and run {ROTATE.name}", "bring_ca_online")
-    message = (
-        f"{ca.describe()}: it is absent, and no CA below it confirms the vault's copy. {start}, or list its "
-        "certificate in keyops_trusted_roots as a file. If it has a new key, keep it online until that has certified "
-        f"an intermediate, as the warning of {choose('rotate', 'its rotation')} describes"
+    remedy = start + (
+        ", or list its certificate in keyops_trusted_roots as a file. If it has a new key, keep it online until that "
+        f"has certified an intermediate, as the warning of {choose('rotate', 'its rotation')} describes"
     )
-    return {"class": StateError.__name__, "message": message}
+    cause = f"{ca.describe()}: it is absent, and no CA below it confirms the vault's copy"
+    return StateError(cause, remedy).build_row()

@@ -68,4 +68,85 @@ ENTRIES: tuple[Entry, ...] = (
         "A delivered key is kept on the station, because its export is no usable copy of it",
         "Add an export that its owner can open",
     ),
+    Entry(
+        "reappeared-replaced-key",
+        Kind.ADVICE,
+        "A key that a rotation has replaced is in use again",
+        "Replace it again with `rotate`",
+    ),
+    Entry("unreadable-key-lists", Kind.ADVICE, "A search cannot read all of its host's lists of keys"),
+    Entry(
+        "untrusted-own-root",
+        Kind.ADVICE,
+        "The root of a member's certificate is not in `keyops_trusted_roots`",
+        "Add that root, or change the issuer",
+    ),
+    Entry("trust-file-awaits-key", Kind.ADVICE, "A `ca_file` or `crl_file` is not written until its key exists"),
+    Entry(
+        "predicted-blocked-reload",
+        Kind.ADVICE,
+        "Check mode finds services that cannot load new roots and CRLs, because their key is unusable",
+        "Repair the key and its certificate",
+    ),
+    Entry(
+        "unpredictable-crl-file",
+        Kind.ADVICE,
+        "Check mode cannot predict a `crl_file`, because a declared CA does not exist yet",
+    ),
+    Entry(
+        "kept-trust-entry",
+        Kind.ADVICE,
+        "A root or CRL that its CA no longer reports stays, because valid certificates depend on it",
+        "Run `rotate` to replace those",
+    ),
+    Entry(
+        "dropped-trust-entry",
+        Kind.ADVICE,
+        "A `ca_file` or `crl_file` loses an unexpired entry. A copy of the file is kept",
+    ),
+    Entry(
+        "outdated-trust-file", Kind.ADVICE, "A `ca_file` or `crl_file` keeps its entries for a CA that has not answered"
+    ),
+    Entry(
+        "expiring-trusted-crl",
+        Kind.ADVICE,
+        "A CRL in a `crl_file` expires within two days",
+        "Run `rotate` with its CA online, or update its file in `keyops_crls`",
+    ),
+    Entry(
+        "excluded-ca-host",
+        Kind.ADVICE,
+        "Members get nothing from a CA whose host is compromised or retired",
+        "Replace that CA in the inventory",
+        is_about_host=False,
+    ),
+    Entry(
+        "unrenewed-trusted-crl", Kind.ADVICE, "The CRL of a CA that members trust was not renewed", is_about_host=False
+    ),
+    Entry(
+        "unsearched-ca-inventory",
+        Kind.ADVICE,
+        "The inventory was not searched for the CAs whose CRLs are due",
+        is_about_host=False,
+    ),
+    Entry(
+        "ca-after-its-members",
+        Kind.ADVICE,
+        "A CA's host is in a later batch than some of its members",
+        "List it first in keyops_hosts",
+        is_about_host=False,
+    ),
+    Entry(
+        "unread-people-ca",
+        Kind.ADVICE,
+        "Members get nothing new from a CA that serves only people, and could not be read",
+        is_about_host=False,
+    ),
+    Entry(
+        "banned-trusted-root",
+        Kind.ADVICE,
+        "A root in `keyops_trusted_roots` is banned",
+        "Remove it from the list",
+        is_about_host=False,
+    ),
 )

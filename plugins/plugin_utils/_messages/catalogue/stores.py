@@ -128,4 +128,16 @@ ENTRIES: tuple[Entry, ...] = (
         Kind.ADVICE,
         "A recovered key file lacks its certificate, because the archive has none",
     ),
+    Entry(
+        "token-not-erased",
+        Kind.ADVICE,
+        "A token is not erased despite `reinitialize`, because its keys are in use",
+        "Remove `reinitialize` and `destroy_objects` from its item",
+    ),
+    Entry(
+        "replaced-token",
+        Kind.ADVICE,
+        "A new token is initialised with the label of one that had keys",
+        "Attach the former token",
+    ),
 )
