@@ -25,6 +25,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.statements.l
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.failures import Failure
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
     AnyHostReply,
     HostFailed,
@@ -165,7 +166,7 @@ def perform_step(vault: Vault, question: Question, options: AgentOptions, on_row
         try:
             outcome = host_side.run(HostTask({**params, **option_overrides}, predicting, step, relay))
         except KeyopsError as error:
-            raise HostFailed({"failed": True, "msg": str(error), "error_class": type(error).__name__}) from error
+            raise HostFailed(Failure.of_error(error).build_result()) from error
 
         on_rows(len(outcome.results))
         raw = {**outcome.extra, "changed": outcome.changed, "results": outcome.results, "warnings": outcome.warnings}

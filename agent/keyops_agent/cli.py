@@ -15,6 +15,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors impo
     KeyopsError,
 )
 from keyops_agent import (
+    advice,
     dialogue,
     guidance,
     key_commands,
@@ -46,14 +47,14 @@ class _Commands(click.Group):
         """Prepare the process, and parse the arguments, after supplying the command if the agent has typed none."""
         system.prepare_process()
         dialogue.escape_unprintable_output()
-        with _report_errors():
+        with _report_errors(), advice.collect():
             if not ctx.resilient_parsing:  # it is set during a shell's completion
                 args = guidance.complete_arguments(ctx, args, self.commands)
         return super().parse_args(ctx, args)
 
     def invoke(self, ctx: click.Context) -> object:
         """Run the chosen command, and report expected errors without a traceback."""
-        with _report_errors():
+        with _report_errors(), advice.collect():
             return super().invoke(ctx)
 
 

@@ -20,6 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.statements.l
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed
 from keyops_agent import (
+    advice,
     answering,
     dialogue,
     guidance,
@@ -213,7 +214,7 @@ class _Session:
     def _perform(single: ReceivedLetter, question: Question, options: answering.AgentOptions) -> str:
         """Perform a letter's step, and describe what remains undone."""
         try:
-            with dialogue.show_progress() as report_progress:
+            with advice.collect(), dialogue.show_progress() as report_progress:
                 result = answering.perform_step(single.vault, question, options, report_progress)
         except HostFailed as error:
             if not single.signed:  # otherwise the reply must carry the failed proof to the officer

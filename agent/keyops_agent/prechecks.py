@@ -15,6 +15,7 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import cast
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import messages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
     FileError,
     FileNotAllowed,
@@ -180,7 +181,7 @@ def require_answerable(
         raise _PrivateKeyNeeded
 
     params = {**agent_dir.build_key_options(None, None), "agent": letter.to.name, **question.options}
-    with contextlib.suppress(_PrivateKeyNeeded):
+    with messages.hold(), contextlib.suppress(_PrivateKeyNeeded):  # the real step reports them again
         answering.run_controller_side(vault, question.module, params, call_host_side, is_rehearsal=True)
 
 

@@ -37,7 +37,7 @@ _OPERATOR_TERM = re.compile(
         r"|(?:[Rr]un|[Rr]epeat) (?:merge|the audit|the task)|[Cc]reate a new (?:one|request)"
     )
 )
-_CLAUSE_START = re.compile(r"(?=[.;:] )")
+_CLAUSE_START = re.compile(r"(?<! Remedy)(?=[.;:] )")
 
 
 def reword(message: str, remedy: str = "Tell the officer") -> str:

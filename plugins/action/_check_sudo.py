@@ -24,11 +24,12 @@ class ActionModule(LifecycleAction):
     _requires_connection = False
 
     def _run_entry_file(self, task: ControllerTask[Options]) -> TaskResult:
-        """Report an input log, and return the warnings, or raise HostError."""
+        """Report an input log and ``requiretty``, or raise HostError."""
         refusal = sudo_settings.explain_failure(task.params) or missing_results.explain(task.params)
         if refusal:
             raise HostError(refusal)
         if input_log := sudo_settings.find_input_log(task.params["stdout"], self._variables):
             messages.report(input_log)
-        warnings = sudo_settings.list_warnings(task.params["stdout"])
-        return {"changed": False, "warnings": [f"{task.host}: {text}" for text in warnings]}
+        if requiretty := sudo_settings.find_requiretty(task.params["stdout"]):
+            messages.report(requiretty)
+        return {"changed": False}

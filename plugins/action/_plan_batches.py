@@ -6,8 +6,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-
 from ..module_utils._protocol._plan_batches import Options
 from ..module_utils._protocol.common import TaskResult
 from ..modules._plan_batches import ARGUMENT_SPEC
@@ -34,12 +32,12 @@ class ActionModule(InventoryAction):
 
         timetable = Timetable()
         if run and hosts and all(map(_fits_in_pattern, hosts)):  # otherwise all hosts form one batch
-            timetable = self._plan(hosts, planning.read_history(run.history_file), task.warn)
+            timetable = self._plan(hosts, planning.read_history(run.history_file))
             timetable.batch_start = run.measure_elapsed()
         timetable.save()
         return {"changed": False, "hosts": timetable.list_hosts()}
 
-    def _plan(self, hosts: list[str], history: planning.History, warn: Callable[[str], None]) -> Timetable:
+    def _plan(self, hosts: list[str], history: planning.History) -> Timetable:
         reader = host_ties.TieReader(self._templar)
         notify_files = NotifyFiles(self._templar)
         ties = {}
@@ -49,8 +47,7 @@ class ActionModule(InventoryAction):
             needs_one_batch = needs_one_batch or notify_files.needs_all_hosts(host, variables)
         batches = [hosts] if needs_one_batch else planning.plan(ties, history, int(self._variables["ansible_forks"]))
         if len(batches) > 1:
-            for warning in notify_files.list_warnings():
-                warn(warning)
+            notify_files.report_gaps()
         compared_hosts = [host for host in hosts if host_ties.UNARCHIVED_KEYS in ties[host]]
         return Timetable(batches, compared_hosts, follows_short_run=bool(history.unvisited))
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import Any
 
 from ..module_utils._base.errors import OptionError
-from ..module_utils._base.remedy_rows import offer
+from ..module_utils._base.remedies import offer
 from ..module_utils._protocol.common import TaskResult
 from ..modules._record_errand_failure import ARGUMENT_SPEC
 from ..plugin_utils._ansible import guards
@@ -31,7 +31,7 @@ class ActionModule(CallingAction):
         is_dropped = play.variables["inventory_hostname"] not in play.variables["ansible_play_hosts"]
         if is_dropped or "ansible_failed_result" not in play.variables:
             remedy = offer("Correct the error above", "correct")
-            raise OptionError(f"your tasks cannot be loaded, or failed for all hosts. {remedy}, and run this again")
+            raise OptionError("your tasks cannot be loaded, or failed for all hosts", remedy + ", and run this again")
         board = Board(options["routine"], play.host)
         failed_result = play.variables["ansible_failed_result"]
         running.record_failure(board, int(options["number"]), failed_result, bool(options.get("hidden")))

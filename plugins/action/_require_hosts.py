@@ -6,7 +6,9 @@
 
 from __future__ import annotations
 
+from ..module_utils._base import messages
 from ..module_utils._base.errors import StateError
+from ..module_utils._base.messages import Message
 from ..module_utils._protocol._require_hosts import Options
 from ..module_utils._protocol.common import TaskResult
 from ..modules._require_hosts import ARGUMENT_SPEC
@@ -31,7 +33,8 @@ class ActionModule(InventoryAction):
             try:
                 roll_call.begin()
             except StateError as error:  # a full disk must not stop an incident
-                warnings.append(f"a play that ends early may go unnoticed, because {error}")
+                cause = f"a play that ends early may go unnoticed, because {error.cause}"
+                messages.report(Message("early-end-unnoticed", cause, error.remedy))
         result: TaskResult = {"changed": False, "warnings": warnings, "owes_verdict": owes_verdict}
 
         playbook = task.params["result_of"]

@@ -6,16 +6,18 @@
 
 from __future__ import annotations
 
+from ..module_utils._base import messages
 from ..module_utils._protocol._warn import Options
 from ..module_utils._protocol.common import TaskResult
 from ..modules._warn import ARGUMENT_SPEC
 from ..plugin_utils._ansible import guards
 from ..plugin_utils._ansible.controller_task import ControllerTask
 from ..plugin_utils._ansible.lifecycle_action import LifecycleAction
+from ..plugin_utils._messages import task_advice
 
 
 class ActionModule(LifecycleAction):
-    """Display a warning about a host."""
+    """Report the advice of a role's task."""
 
     argument_spec = ARGUMENT_SPEC
     declared_guards = guards.Guards(destroys=(), policy=())
@@ -23,5 +25,6 @@ class ActionModule(LifecycleAction):
 
     @staticmethod
     def process(task: ControllerTask[Options]) -> TaskResult:
-        """Return the warning with the host's name, which Ansible does not show."""
-        return {"changed": False, "warnings": [f"{task.host}: {task.params['msg']}"]}
+        """Report the message with this ID."""
+        messages.report(task_advice.build(task.params["id"], task.params["details"]))
+        return {"changed": False}

@@ -87,7 +87,7 @@ class ActionModule(LifecycleAction):
         from ..plugin_utils._custody.archive import key_locations
         from ..plugin_utils._items import declarations
 
-        role_drift.check(self._templar, self._variables, task.warn)
+        role_drift.check(self._templar, self._variables)
         scope = VariableScope(self._templar, self._variables)
         declared = declarations.read(scope.read_items("__keyops_keys", declarations.SELECTING_OPTIONS))
         optional = _explain_missing_role_keys(task.host, declared)

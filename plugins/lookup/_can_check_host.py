@@ -39,9 +39,10 @@ from typing import Any
 from ansible.errors import AnsibleError
 from ansible.plugins.loader import become_loader, connection_loader
 from ansible.plugins.lookup import LookupBase
-from ansible.utils.display import Display
 
 from ..module_utils._base.errors import OptionError
+from ..module_utils._base.messages import Message
+from ..plugin_utils._ansible import task_messages
 from ..plugin_utils._ansible.ansible_internals import get_templar
 from ..plugin_utils._ansible.variable_scope import VariableScope
 
@@ -59,8 +60,9 @@ class LookupModule(LookupBase):
         try:
             _require_plugins(self._evaluate_settings(variables))
         except OptionError as error:
-            host = variables["inventory_hostname"]
-            Display().warning(f"{host}: the keys that are not in keyops_keys were not checked: {error}")
+            cause = f"the keys that are not in keyops_keys were not checked: {error.cause}"
+            message = Message("unusable-connection-settings", cause, error.remedy)
+            task_messages.display([message], variables["inventory_hostname"])
             return [False]
         return [True]
 

@@ -3,22 +3,25 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Display a warning about a host."""
+"""Report a message of the catalogue."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: _warn
-short_description: "Private: Display a warning about a host"
+short_description: "Private: Report a message of the catalogue"
 version_added: 1.4.0
 description:
   - Only the collection's roles and playbooks use this module. Its options and return values may change in any release.
-  - None of Ansible's modules can do that in all supported releases.
 options:
-  msg:
-    description: The warning, without the host's name.
-    type: raw
+  id:
+    description: The ID of a message that C(plugin_utils/_messages/task_advice.py) words.
+    type: str
     required: true
+  details:
+    description: The values that its text names.
+    type: dict
+    default: {}
 extends_documentation_fragment:
   - keyops.lifecycle.attributes.info
   - keyops.lifecycle.attributes
@@ -29,7 +32,8 @@ author:
 EXAMPLES = r"""
 - name: Warn that the host leaves FIPS mode
   keyops.lifecycle._warn:
-    msg: This host leaves FIPS mode.
+    id: environment-leaves-fips
+    details: {python: /opt/keyops/bin/python, environment: /opt/keyops}
 """
 
 RETURN = r"""
@@ -42,7 +46,8 @@ error_class:
 from ..module_utils._module import fail_as_controller_only
 
 ARGUMENT_SPEC = {
-    "msg": {"type": "raw", "required": True},
+    "id": {"type": "str", "required": True},
+    "details": {"type": "dict", "default": {}},
 }
 
 

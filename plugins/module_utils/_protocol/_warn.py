@@ -5,10 +5,11 @@
 
 from __future__ import annotations
 
-from typing import TypedDict
+from typing import Any, TypedDict
 
 
 class Options(TypedDict):
     """The module's options."""
 
-    msg: str
+    id: str
+    details: dict[str, Any]

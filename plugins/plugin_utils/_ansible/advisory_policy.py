@@ -9,20 +9,26 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from ...module_utils._base import messages
 from ...module_utils._base.errors import OptionError
+from ...module_utils._base.messages import Message
+from ...module_utils._base.remedies import Remedy
 from .variable_scope import VariableScope
 
 VARIABLE = "keyops_policy"
-EMPTY_FILE_WARNING = "the policy is not checked, because its file is empty; restore it"
+EMPTY_FILE = Message("unreadable-policy", "the policy is not checked, because its file is empty", Remedy("restore it"))
 
 
-def read(templar: Any, variables: Mapping[str, object]) -> tuple[object, list[str]]:
-    """Return the policy as the user wrote it, or None, and a warning if it cannot be read."""
+def read(templar: Any, variables: Mapping[str, object]) -> object:
+    """Return the policy as the user wrote it, or warn and return None if it cannot be read."""
     scope = VariableScope(templar, variables)
     try:
         policy = scope.evaluate({VARIABLE: variables[VARIABLE]}, "variable").get(VARIABLE)
     except OptionError as error:
-        return None, [f"the policy is not checked: {str(error).removeprefix('variable.')}"]
+        cause = f"the policy is not checked: {error.cause.removeprefix('variable.')}"
+        messages.report(Message("unreadable-policy", cause, error.remedy))
+        return None
     if policy in (None, "") and "from_yaml" in str(variables[VARIABLE]):
-        return None, [EMPTY_FILE_WARNING]
-    return policy, []
+        messages.report(EMPTY_FILE)
+        return None
+    return policy

@@ -130,7 +130,9 @@ class CaInventory:
                 for ca in self._read_host(scope, str(host)):
                     found[ca.name] = _merge(found[ca.name], ca) if ca.name in found else ca
             except OptionError as error:
-                raise OptionError(f"ca_file and crl_file need the CAs that {host} declares: {error}") from None
+                raise OptionError(
+                    f"ca_file and crl_file need the CAs that {host} declares: {error.cause}", error.remedy
+                ) from None
             for ca in self._read_people_issuers(scope, str(host)):
                 of_people[ca.name] = _merge(of_people[ca.name], ca) if ca.name in of_people else ca
         for name, ca in of_people.items():

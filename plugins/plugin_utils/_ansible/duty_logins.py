@@ -15,7 +15,7 @@ from typing import Protocol
 
 from ...module_utils._base.errors import OptionError
 from ...module_utils._base.masking import format_option_name
-from ...module_utils._base.remedy_rows import offer
+from ...module_utils._base.remedies import offer
 
 VARIABLE = "keyops_vault"
 EVERYDAY_DUTIES = ("archiver", "restorer", "auditor")
@@ -82,8 +82,8 @@ def refuse_unselected(option: str, value: object) -> None:
     if isinstance(value, Mapping) and "logins" in value:
         remedy = offer("Select one with lookup('keyops.lifecycle.vault', 'DUTY')", "correct")
         raise OptionError(
-            f"{option}.logins: a module takes a single login. {remedy}, where DUTY is one of: "
-            f"{', '.join(EVERYDAY_DUTIES)}. Only keyops_vault may have logins"
+            f"{option}.logins: a module takes a single login. Only keyops_vault may have logins",
+            remedy + f", where DUTY is one of: {', '.join(EVERYDAY_DUTIES)}",
         )
 
 

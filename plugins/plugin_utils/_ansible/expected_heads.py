@@ -16,10 +16,12 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Any
 
+from ...module_utils._base import messages
 from ...module_utils._base.errors import FormatError, OptionError
 from ...module_utils._base.formats import paths
 from ...module_utils._base.formats.canonical import check_digest
-from ...module_utils._base.remedy_rows import offer
+from ...module_utils._base.messages import Message
+from ...module_utils._base.remedies import offer
 from ...module_utils._pki.statements.codec import Head
 from .._state.log import event_log, known_heads
 from .._state.vault.contract import Vault
@@ -36,20 +38,17 @@ _MAX_DIGITS = 12
 _Excuse = Callable[[OptionError], None]
 
 
-def watch(
-    templar: Any,
-    variables: Mapping[str, Any],
-    vault_options: Mapping[str, object],
-    vault: Vault,
-    warn: Callable[[str], None],
-) -> None:
+def watch(templar: Any, variables: Mapping[str, Any], vault_options: Mapping[str, object], vault: Vault) -> None:
     """Let the task's checks for a rollback read the expected heads."""
     first_contact_topic = f"first contact {vault.address}"
 
     def excuse(error: OptionError) -> None:
         if not known_heads.was_known(vault) or run_notes.read(first_contact_topic):
             raise error
-        warn(f"{error}. This run checks for a rollback without it, with the heads that this controller remembers")
+        cause = (
+            f"{error.cause}. This run checks for a rollback without it, with the heads that this controller remembers"
+        )
+        messages.report(Message("unreadable-expected-heads", cause, error.remedy))
 
     vault.evidence.announce_first_contact = lambda: run_notes.add(first_contact_topic, "no head was remembered")
     vault.evidence.read_expected = lambda: _read(templar, variables, vault_options, vault, excuse)
@@ -117,7 +116,7 @@ def _parse_head(item: Mapping[str, object]) -> Head:
     except FormatError as error:
         remedy = offer("copy both from the output of verify_log", "correct")
         raise OptionError(
-            f"{_EXPECTED}: each item needs a number, and a digest of 64 lower-case hexadecimal digits; {remedy}"
+            f"{_EXPECTED}: each item needs a number, and a digest of 64 lower-case hexadecimal digits", remedy
         ) from error
 
 

@@ -54,8 +54,9 @@ def resolve(templar: Any, variables: Mapping[str, Any], facts: Mapping[str, obje
             return scope.evaluate_fully(template, f"{KEYS}: {option}")
         except OptionError as error:
             raise OptionError(
-                f"{error}. Only the host's own names and addresses were gathered, and not into hostvars; for other "
-                "facts, run the role in a play that gathers them"
+                f"{error.cause}. Only the host's own names and addresses were gathered, and not into hostvars; for "
+                "other facts, run the role in a play that gathers them",
+                error.remedy,
             ) from None
 
     resolved = _Rewriter(templar, variables, evaluate).rewrite()

@@ -100,6 +100,11 @@ class Failure:
         steps = _list_distinct(step for failure in failures for step in failure.remedies)
         return cls(". ".join([*sentences, last]), error_class, remedies=steps)
 
+    @property
+    def remedy(self) -> Remedy:
+        """The steps, for an error or a message that quotes this failure's text."""
+        return Remedy(steps=tuple(self.remedies))
+
     def add_context(self, context: str, default_class: type[error_classes.KeyopsError] | None = None) -> Failure:
         """Return a copy whose message begins with ``context``."""
         error_class = self.error_class

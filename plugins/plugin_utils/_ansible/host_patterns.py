@@ -11,7 +11,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from ...module_utils._base.errors import InventoryMistake
-from ...module_utils._base.remedy_rows import offer
+from ...module_utils._base.remedies import offer
 from .._state.vault.suggestion import list_unknown
 from .ansible_internals import list_matches, split_pattern
 
@@ -25,6 +25,6 @@ def require_match(pattern: str, groups: Mapping[str, Sequence[str]], loader: Any
     mistyped = list_unknown(names, [*groups["all"], *groups, "localhost", "127.0.0.1"])
     if mistyped or not list_matches(pattern, groups, loader):
         raise InventoryMistake(
-            f"No host of the inventory matches {', '.join(mistyped) or pattern}, so nothing was done. "
-            f"{offer('Correct keyops_hosts or the inventory', 'correct')}."
+            f"No host of the inventory matches {', '.join(mistyped) or pattern}, so nothing was done",
+            offer("Correct keyops_hosts or the inventory", "correct") + ".",
         )

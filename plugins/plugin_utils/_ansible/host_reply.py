@@ -109,8 +109,8 @@ def explain_malformed_reply(what: str) -> Iterator[None]:
         yield
     except FormatError as error:
         raise FormatError(
-            f"the host's reply is malformed ({what}: {error}) and was discarded; check the host's Python interpreter, "
-            "and run again"
+            f"the host's reply is malformed ({what}: {error.cause}) and was discarded; check the host's Python "
+            "interpreter, and run again"
         ) from error
 
 

@@ -18,6 +18,9 @@ import time
 from collections.abc import Mapping
 from pathlib import Path
 
+from ...module_utils._base import messages
+from ...module_utils._base.messages import Message
+from ...module_utils._base.remedies import Remedy
 from .._state.vault.controller_state import get_state_directory
 
 #: The path may be masked, too.
@@ -25,30 +28,31 @@ _PAGE = "(docs/reference/supported.md, Masked IDs)"
 _SECRETS = "ansible.module_utils.secrets"
 
 
-def record(module: str, host: str, values: Mapping[str, object], check_mode: bool) -> tuple[str | None, list[str]]:
+def record(module: str, host: str, values: Mapping[str, object], check_mode: bool) -> str | None:
     """Append IDs that a task returns to a file on the controller, because Ansible may mask them in its output.
 
     ``values`` maps the names of return values to the IDs, and is written as one JSON line. A failure is only a warning,
     because it must not stop a key recovery. In check mode, only a file that KEYOPS_ID_FILE names is written.
 
     Returns:
-        The file's path, or None if nothing was written; and warnings.
+        The file's path, or None if nothing was written.
     """
     configured_path = os.environ.get("KEYOPS_ID_FILE")
     if not values or (check_mode and not configured_path):
-        return None, []
+        return None
     path = Path(configured_path or get_state_directory() / "ids.jsonl")
     now = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())
     try:
         _append(path, json.dumps({"format": "keyops-ids/1", "time": now, "module": module, "host": host, **values}))
     except OSError as error:
-        return None, [f"{path} cannot be written ({error.strerror}); set KEYOPS_ID_FILE to a writable file"]
+        messages.report(Message("unwritable-id-file", f"{path} cannot be written ({error.strerror})", place=str(path)))
+        return None
 
-    warnings = []
     for name, value in values.items():
         if _is_masked(str(value)):
-            warnings.append(f"Ansible masks part of {name} in its output; read it from {path} {_PAGE}")
-    return str(path), warnings
+            remedy = Remedy(f"read it from {path} {_PAGE}")
+            messages.report(Message("masked-id", f"Ansible masks part of {name} in its output", remedy))
+    return str(path)
 
 
 def _append(path: Path, line: str) -> None:

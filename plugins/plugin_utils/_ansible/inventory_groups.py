@@ -15,7 +15,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from ...module_utils._base.errors import OptionError, RecoveryGroupError
-from ...module_utils._base.remedy_rows import offer
+from ...module_utils._base.remedies import offer
 from ...module_utils._custody.sealing.groups import get_lost_agents
 from . import host_samples, run_notes
 from .ansible_internals import iterate_host_variables, read_host_variables
@@ -38,13 +38,13 @@ def read(templar: Any, variables: Mapping[str, Any], is_required: bool) -> list[
         try:
             found = _evaluate(VariableScope(templar, host_variables))
         except (OptionError, RecoveryGroupError) as error:
-            problems.append(f"{host}: {error}")
+            problems.append(f"{host}: {error.cause}")
             continue
         groups += [group for group in found if group not in groups]
 
     if is_required and problems and not groups:
         remedy = offer("Correct that, or give this host its recovery groups", "correct")
-        raise OptionError(f"no archived key is removed, because today's agents are unknown. {problems[0]}. {remedy}")
+        raise OptionError(f"no archived key is removed, because today's agents are unknown. {problems[0]}", remedy)
     return groups
 
 

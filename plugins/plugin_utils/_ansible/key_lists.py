@@ -204,9 +204,9 @@ def read_line(templar: Any, line: str, variables: Mapping[str, Any]) -> RoleList
         return role_lists.read(templar, variables[line], variables)
     except FileError as error:
         role = role_lists.read_name(templar, variables[line], variables)
-        raise RoleUnreadable(f"{line}: the role {role}: {error}") from None
+        raise RoleUnreadable(f"{line}: the role {role}: {error.cause}", error.remedy) from None
     except OptionError as error:
-        raise OptionError(f"{line}: {error}") from None
+        raise OptionError(f"{line}: {error.cause}", error.remedy) from None
 
 
 def explain_unevaluated(line: str, role: RoleList, error: OptionError) -> OptionError:

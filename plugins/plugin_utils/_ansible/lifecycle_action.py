@@ -207,7 +207,6 @@ class LifecycleAction(ModuleRunner):
     _user_options: dict[str, Any]
     #: Warnings about options that may not mean what the user typed.
     _option_warnings: Sequence[str] = ()
-    _policy_warnings: Sequence[str] = ()
     _vaults: Sequence[Any] = ()
     _host_vaults: HostVaults | None = None
     _sharing: shared_hsms.DeclaredSharing
@@ -327,8 +326,7 @@ class LifecycleAction(ModuleRunner):
             # A playbook cannot rescue an unreachable host, and Ansible ends the run if that host is its whole batch.
             if not self._variables.get(batch_sizes.IN_BATCHES) or self._ignores_unreachable:
                 raise
-            failure = {"failed": True, "msg": self._explain_unreachable(error), "error_class": "HostError"}
-            return self._finish(self._add_failure_context(failure))
+            return self._finish(self._add_failure_context(self._describe_unreachable(error)))
 
     def _lock_shared_hsms(self, locks: contextlib.ExitStack) -> None:
         """Wait until no other task uses the shared HSMs that this one may use; ``locks`` releases them."""
@@ -345,9 +343,10 @@ class LifecycleAction(ModuleRunner):
             return False
         return host not in self._variables.get("groups", {}).get("all", ())
 
-    def _explain_unreachable(self, error: AnsibleConnectionFailure) -> str:
-        """Return the message for a host that does not answer."""
-        return f"{remedy_rows.offer('the host is unreachable', 'reach_host', host=self._get_target_host())}: {error}"
+    def _describe_unreachable(self, error: AnsibleConnectionFailure) -> TaskResult:
+        """Return the failed result for a host that does not answer."""
+        reach = remedies.offer("the host is unreachable", "reach_host", host=self._get_target_host())
+        return Failure(f"{reach.text}: {error}", "HostError", remedies=reach.steps).build_result()
 
     def _run_entry_file(self, task: ControllerTask[Any, Any]) -> TaskResult:
         """Run the module's controller-side code, ``process``. An action that needs play variables overrides this."""
@@ -412,7 +411,7 @@ class LifecycleAction(ModuleRunner):
 
         def is_authentic(event: bytes) -> bool:
             scope = VariableScope(self._templar, self._variables)
-            return log_signers.is_authentic(scope, signing_key, self._warn, event)
+            return log_signers.is_authentic(scope, signing_key, event)
 
         for vault in vaults.values():
             if isinstance(vault, Vault):
@@ -509,7 +508,7 @@ class LifecycleAction(ModuleRunner):
         except AnsibleConnectionFailure as error:
             if not self.fails_if_unreachable:
                 raise
-            result = {"msg": self._explain_unreachable(error), "error_class": "HostError"}
+            result = self._describe_unreachable(error)
         messages.report(*task_messages.read_from_host(result.pop("messages", [])))
         host_remedies.offer_again(result.get("remedies"))
         if result.get("failed") or "digest" not in result:
@@ -561,11 +560,10 @@ class LifecycleAction(ModuleRunner):
         if is_empty and self._uses_from_yaml("policy", self._variables):
             if not self.policy_only_warns:
                 raise PolicyError("policy: the policy file is empty; restore it. For no policy, set policy: null")
-            self._option_warnings = [*self._option_warnings, advisory_policy.EMPTY_FILE_WARNING]
+            messages.report(advisory_policy.EMPTY_FILE)
             params["policy"] = None
         if params.get("_reads_policy") and advisory_policy.VARIABLE in self._variables:
-            params["policy"], warnings = advisory_policy.read(self._templar, self._variables)
-            self._option_warnings = [*self._option_warnings, *warnings]
+            params["policy"] = advisory_policy.read(self._templar, self._variables)
         for name in self.path_options:
             if params[name]:
                 params[name] = controller_paths.resolve(params[name])
@@ -584,7 +582,7 @@ class LifecycleAction(ModuleRunner):
         if "vault" in names:
             values["vault"] = omitted_options.read_vault(self._templar, self._variables, module)
         if "policy" in names and self.policy_only_warns:
-            values["policy"], self._policy_warnings = advisory_policy.read(self._templar, self._variables)
+            values["policy"] = advisory_policy.read(self._templar, self._variables)
         elif "policy" in names:
             values["policy"] = omitted_options.read_policy(self._templar, self._variables)
         self._user_options = self._user_options | {name: value for name, value in values.items() if value is not None}
@@ -616,7 +614,7 @@ class LifecycleAction(ModuleRunner):
         if isinstance(vault, Vault) and options:
             if name != "source":  # a migration from there is the remedy
                 report_network_storage(options)
-            expected_heads.watch(self._templar, self._variables, options, vault, self._warn)
+            expected_heads.watch(self._templar, self._variables, options, vault)
             open_vaults.callback(run_heads.note, vault)
         return vault
 
@@ -653,11 +651,8 @@ class LifecycleAction(ModuleRunner):
         values = {name: result[name] for name in self.recorded if result.get(name) is not None}
         module = self._action_name.rpartition(".")[2]
         host = str(self._variables.get("inventory_hostname"))
-        path, warnings = id_file.record(module, host, values, self._is_check_mode)
-        result = add_warnings(result, warnings)
-        if path:
-            result["id_file"] = path
-        return result
+        path = id_file.record(module, host, values, self._is_check_mode)
+        return {**result, "id_file": path} if path else result
 
     def _finish(self, result: TaskResult) -> TaskResult:
         """Return the task's result for the user: with warnings and remedies, and without secrets or internal data."""
@@ -668,8 +663,7 @@ class LifecycleAction(ModuleRunner):
         result["invocation"] = {"module_args": self._mask(self._user_options)}
 
         supported.report_untested("the controller", supported.CONTROLLERS)
-        warnings = list(self._policy_warnings)
-        warnings += self._option_warnings
+        warnings = list(self._option_warnings)
         for vault in self._vaults:
             messages.report(*vault.list_messages())
         if warnings:

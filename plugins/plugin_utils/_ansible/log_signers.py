@@ -10,11 +10,12 @@ cannot show that, because a forger may have written the preceding events too.
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from typing import Any
 
+from ...module_utils._base import messages
 from ...module_utils._base.errors import FormatError, OptionError, SignatureInvalid
 from ...module_utils._base.formats import dsse
+from ...module_utils._base.messages import Message
 from ...module_utils._custody.sealing.agent_certificate import read_certificates
 from ...module_utils._pki.statements import event_statement
 from .variable_scope import VariableScope
@@ -22,14 +23,15 @@ from .variable_scope import VariableScope
 _CERTIFICATES = "keyops_log_signing_certificates"
 
 
-def is_authentic(scope: VariableScope, signing_key: Any, warn: Callable[[str], None], event: bytes) -> bool:
+def is_authentic(scope: VariableScope, signing_key: Any, event: bytes) -> bool:
     """Return whether a known key has signed a stored event, or the log is not signed."""
     if signing_key is not None and _is_signed_with(signing_key, event):
         return True
     try:
         certificates = _read_signing_certificates(scope)
     except OptionError as error:  # the variable may read a file that only an auditor's machine has
-        warn(f"an event's signature was not verified: {error}")
+        cause = f"an event's signature was not verified: {error.cause}"
+        messages.report(Message("unreadable-log-signers", cause, error.remedy))
         return False
     if not certificates:
         return signing_key is None

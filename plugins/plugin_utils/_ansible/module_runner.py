@@ -32,9 +32,11 @@ from ansible.module_utils.parsing.convert_bool import boolean
 from ansible.plugins.action import ActionBase
 from ansible.plugins.loader import action_loader, filter_loader, lookup_loader, test_loader
 
-from ...module_utils._base import sync_points
+from ...module_utils._base import messages, sync_points
 from ...module_utils._base.errors import AnsibleNotKnown, HostError, OptionError
 from ...module_utils._base.formats.names import escape_controls
+from ...module_utils._base.messages import Message
+from ...module_utils._base.remedies import Remedy
 from ...module_utils._protocol.common import TaskResult
 from . import (
     batch_sizes,
@@ -590,10 +592,9 @@ class ModuleRunner(ActionBase):
             if not process.has_failed_to_start:
                 return output
         if process.has_timed_out:
-            self._warn(
-                "A host's Python did not answer in time, so each step starts it again. If that recurs, set "
-                f"{REUSE_PROCESS}: false for the host to avoid the wait"
-            )
+            cause = "A host's Python did not answer in time, so each step starts it again"
+            remedy = Remedy(f"If that recurs, set {REUSE_PROCESS}: false for the host to avoid the wait")
+            messages.report(Message("host-process-timed-out", cause, remedy))
         return None
 
     def _is_pipelining_enabled(self, module_style: str, wrap_async: bool = False) -> bool:

@@ -23,6 +23,8 @@ from typing import Any
 from ...module_utils._base import withheld_secrets
 from ...module_utils._base.errors import OptionError
 from ...module_utils._base.formats.names import escape_controls
+from ...module_utils._base.messages import Message
+from ...module_utils._base.remedies import Remedy
 from .._items import unknown_names
 from . import ansible_internals, key_lists, role_secrets, written_values
 from .lookup_trials import COLLECTION, FILE_LOOKUPS, HARMLESS_LOOKUPS, Trial
@@ -40,21 +42,29 @@ _USE_INVENTORY = "Set that value in the inventory"
 _USE_ABSOLUTE_PATH = "Use an absolute path, which must name the existing file"
 _USE_APPLY = "Or remove the line, let the role call keyops.lifecycle.apply, and schedule your own play"
 
+#: A cause and its remedy.
+_Difference = tuple[str, str]
 
-def list_warnings(templar: Any, called: Version, lists: key_lists.Lists, line: str) -> list[str]:
+
+def list_messages(templar: Any, called: Version, lists: key_lists.Lists, line: str) -> list[Message]:
     """Return the warnings for one line of ``lists``, which are the inventory's with this run's facts and directory."""
     own = replace(lists, names=[line])
     moved = replace(own, variables={**own.variables, **_DIRECTORIES})
     nightly = replace(own, variables=_remove_facts(moved.variables))
-    causes = [
+    differences = [
         *_compare_directories(templar, own, moved),
         *_compare_facts(templar, own),
         *_compare_secrets(templar, called, moved, nightly),
     ]
-    return [escape_controls(f"{line}: {cause}. {_USE_APPLY}") for cause in dict.fromkeys(causes)]
+    return [
+        Message(
+            "role-list-differs", escape_controls(f"{line}: {cause}"), Remedy(escape_controls(f"{remedy}. {_USE_APPLY}"))
+        )
+        for cause, remedy in dict.fromkeys(differences)
+    ]
 
 
-def _compare_directories(templar: Any, own: key_lists.Lists, moved: key_lists.Lists) -> Iterator[str]:
+def _compare_directories(templar: Any, own: key_lists.Lists, moved: key_lists.Lists) -> Iterator[_Difference]:
     usage = _trace_public_options(own, ())
     suspects = [*sorted(usage.names & _DIRECTORIES.keys()), *_name_lookups(usage.lookups - {"env", "vars"})]
     if not suspects:
@@ -62,11 +72,12 @@ def _compare_directories(templar: Any, own: key_lists.Lists, moved: key_lists.Li
     if _read_public_options(templar, own, None, ()) != _read_public_options(templar, moved, _PLAYBOOKS, ()):
         yield (
             f"the collection's playbooks will not see the same keys as this call, because the list uses "
-            f"{', '.join(suspects)}, and they run in another directory. {_USE_ABSOLUTE_PATH}"
+            f"{', '.join(suspects)}, and they run in another directory",
+            _USE_ABSOLUTE_PATH,
         )
 
 
-def _compare_facts(templar: Any, own: key_lists.Lists) -> Iterator[str]:
+def _compare_facts(templar: Any, own: key_lists.Lists) -> Iterator[_Difference]:
     skipped = unknown_names.OPTIONS
     usage = _trace_public_options(own, skipped)
     facts = _name_facts(usage, own.variables)
@@ -78,7 +89,8 @@ def _compare_facts(templar: Any, own: key_lists.Lists) -> Iterator[str]:
     if is_indirect or with_facts != without_facts:
         yield (
             f"the collection's playbooks will not see the same keys as this call, because the list uses "
-            f"{', '.join(facts)}, and they gather facts only for a certificate's names. {_USE_INVENTORY}"
+            f"{', '.join(facts)}, and they gather facts only for a certificate's names",
+            _USE_INVENTORY,
         )
 
 
@@ -113,7 +125,9 @@ def _try_version(templar: Any, lists: key_lists.Lists, directory: str | None) ->
         return None
 
 
-def _compare_secrets(templar: Any, called: Version, moved: key_lists.Lists, nightly: key_lists.Lists) -> Iterator[str]:
+def _compare_secrets(
+    templar: Any, called: Version, moved: key_lists.Lists, nightly: key_lists.Lists
+) -> Iterator[_Difference]:
     listed = _try_version(templar, moved, _PLAYBOOKS)
     if listed is None:  # _compare_directories reports that
         return
@@ -123,35 +137,37 @@ def _compare_secrets(templar: Any, called: Version, moved: key_lists.Lists, nigh
         except OptionError:  # _compare_directories reports that
             continue
         for option in sorted(own.keys() | other.keys()):
-            cause = _explain_secret(templar, own.get(option), called.variables, other.get(option), nightly.variables)
-            if cause:
+            found = _explain_secret(templar, own.get(option), called.variables, other.get(option), nightly.variables)
+            if found:
+                cause, remedy = found
                 yield (
                     f"the collection's playbooks will not have the same {option} for {called.read_key(location)} as "
-                    f"this call, because {cause}"
+                    f"this call, because {cause}",
+                    remedy,
                 )
 
 
 def _explain_secret(
     templar: Any, own: object, called: Mapping[str, Any], other: object, nightly: Mapping[str, Any]
-) -> str | None:
+) -> _Difference | None:
     """Return why the playbooks would get another value for a secret, with a remedy, or None if they get the same."""
     own_usage = written_values.trace(own, called)
     other_usage = written_values.trace(other, nightly)
     facts = _name_facts(own_usage, called)
     if facts:
-        return f"it uses {', '.join(facts)}, and they gather no facts for it. {_USE_INVENTORY}"
+        return f"it uses {', '.join(facts)}, and they gather no facts for it", _USE_INVENTORY
 
     if _are_same(own, other):
         for name in sorted(filter(written_values.is_searched, own_usage.names | other_usage.names)):
             if name not in _DIRECTORIES and not _are_same(called.get(name), nightly.get(name)):
-                return f"they do not see this call's value of {name}. {_USE_INVENTORY}"
+                return f"they do not see this call's value of {name}", _USE_INVENTORY
         return _explain_files(templar, own, called, nightly, own_usage)
 
     # A loop or set_fact passes items that Ansible has already evaluated.
     is_comparable = written_values.is_literal(own) and other_usage.lookups <= HARMLESS_LOOKUPS
     if is_comparable and _yields(templar, other, nightly, own):
         return None
-    return f"the role does not pass it as its list has it. {_USE_INVENTORY}, and pass the list unchanged"
+    return "the role does not pass it as its list has it", f"{_USE_INVENTORY}, and pass the list unchanged"
 
 
 def _yields(templar: Any, secret: object, nightly: Mapping[str, Any], expected: object) -> bool:
@@ -161,7 +177,7 @@ def _yields(templar: Any, secret: object, nightly: Mapping[str, Any], expected: 
 
 def _explain_files(
     templar: Any, secret: object, called: Mapping[str, Any], nightly: Mapping[str, Any], usage: Usage
-) -> str | None:
+) -> _Difference | None:
     """Return why a secret that is written the same for both would come from different files."""
     lookups = usage.lookups & _SEARCHING_LOOKUPS
     directories = sorted(usage.names & _DIRECTORIES.keys())
@@ -181,7 +197,7 @@ def _explain_files(
         remedy += f": this call reads {', '.join(existing)}"
     if "password" in lookups:
         remedy += ". At any other path, the lookup password creates a new secret, which does not open the key"
-    return f"it uses {suspects}, and they run in another directory. {remedy}"
+    return f"it uses {suspects}, and they run in another directory", remedy
 
 
 def _try_secret(templar: Any, secret: object, variables: Mapping[str, Any], directory: str | None) -> Trial:

@@ -21,9 +21,9 @@ import importlib
 from dataclasses import dataclass
 from typing import Any
 
-from ansible.utils.display import Display
-
 from ...module_utils._base.errors import AnsibleNotKnown
+from ...module_utils._base.messages import Message
+from ...module_utils._base.remedies import Remedy
 
 #: How every message about a missing name begins.
 CAUSE = "this ansible-core release lacks"
@@ -146,8 +146,11 @@ def has(owner: object, name: str) -> bool:
     if hasattr(owner, name):
         return True
     if NAMES[name].effect is not Effect.SILENT:
-        # Ansible displays each text only once in a run.
-        Display().warning(f"{_describe(name)}. The run continues without that; {_REMEDY}")
+        from . import task_messages  # not at the top: that module uses this one
+
+        # The caller may be outside any task. Ansible displays each text only once in a run.
+        cause = f"{_describe(name)}. The run continues without that"
+        task_messages.display([Message("ansible-lacks-feature", cause, Remedy(_REMEDY))])
     return False
 
 

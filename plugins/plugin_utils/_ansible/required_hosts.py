@@ -14,8 +14,10 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from ...module_utils._base import messages
 from ...module_utils._base.errors import InventoryMistake
-from ...module_utils._base.remedy_rows import offer
+from ...module_utils._base.messages import Message
+from ...module_utils._base.remedies import Remedy, offer
 from .._state.ledger.commands import format_limit
 from .._state.vault.suggestion import list_unknown
 from . import host_patterns, named_hosts, variable_names
@@ -59,8 +61,8 @@ class Run:
     list_variables: Callable[[str], Collection[str]]
 
 
-def require(runs_on: str, run: Run) -> list[str]:
-    """Raise InventoryMistake unless the hosts that a playbook needs exist and are within ``--limit``; return warnings.
+def require(runs_on: str, run: Run) -> None:
+    """Raise InventoryMistake unless the hosts that a playbook needs exist and are within ``--limit``.
 
     Args:
         runs_on: What the playbook needs: ``controller``, ``hosts`` (those that match the user's pattern),
@@ -68,20 +70,19 @@ def require(runs_on: str, run: Run) -> list[str]:
             ``former_hosts`` (the same, but they may have left the inventory).
     """
     if runs_on == "hosts":
-        return _check_hosts(run)
-    if runs_on == "controller":
+        _check_hosts(run)
+    elif runs_on == "controller":
         _require_controller(run)
-        return _check_controller_is_active(run)
-    if runs_on == "controller_and_hosts":
+        _check_controller_is_active(run)
+    elif runs_on == "controller_and_hosts":
         _require_controller_and_hosts(run)
-        return _check_controller_is_active(run)
-    if runs_on == "host":
+        _check_controller_is_active(run)
+    elif runs_on == "host":
         _require_host(run)
     elif runs_on == "named_hosts":
         _require_named_hosts(run)
     elif runs_on == "former_hosts":
         _require_former_hosts(run)
-    return []
 
 
 def excludes_targets(run: Run) -> bool:
@@ -116,14 +117,11 @@ def _require_controller(run: Run) -> None:
         raise _build_error(run, _ON_CONTROLLER, _suggest_limit(run, [_CONTROLLER]))
 
 
-def _check_controller_is_active(run: Run) -> list[str]:
-    """Return a warning if Ansible will skip the plays on localhost, because it has failed in an earlier play."""
-    if _CONTROLLER in run.active or _CONTROLLER not in run.included:
-        return []
-    return [
-        "This playbook cannot do its work, because it runs on localhost, which has failed in an earlier play. "
-        "Run this playbook again on its own."
-    ]
+def _check_controller_is_active(run: Run) -> None:
+    """Warn if Ansible will skip the plays on localhost, because it has failed in an earlier play."""
+    if _CONTROLLER in run.included and _CONTROLLER not in run.active:
+        cause = "This playbook cannot do its work, because it runs on localhost, which has failed in an earlier play"
+        messages.report(Message("controller-failed-earlier", cause))
 
 
 def _require_controller_and_hosts(run: Run) -> None:
@@ -137,20 +135,20 @@ def _require_controller_and_hosts(run: Run) -> None:
         raise _build_error(run, _ON_CONTROLLER, None)
 
 
-def _check_hosts(run: Run) -> list[str]:
-    """Raise InventoryMistake unless ``keyops_hosts`` matches a host. Return a warning if ``--limit`` leaves no work.
+def _check_hosts(run: Run) -> None:
+    """Raise InventoryMistake unless ``keyops_hosts`` matches a host. Warn if ``--limit`` leaves no work.
 
     A host has work if it defines the playbook's input variables (``run.variables``).
     """
     pattern = _read_pattern(run)
     host_patterns.require_match(pattern, run.groups, run.loader)
     if not run.limit:
-        return []
+        return
     matches = list_matches(pattern, run.groups, run.loader)
     included = _list_included(run)
     remaining = [name for name in matches if name in included]
     if _find_host_with_work(run, remaining):
-        return []
+        return
 
     example = _find_host_with_work(run, matches)
     if not remaining:
@@ -158,9 +156,10 @@ def _check_hosts(run: Run) -> list[str]:
     elif example:
         excluded = f"every host that has {' and '.join(run.variables)}"
     else:
-        return []
+        return
     remedy = _offer_limit(_suggest_limit(run, [example or matches[0]]))
-    return [f"This playbook has no work, because the limit {run.limit} excludes {excluded}. {remedy}"]
+    cause = f"This playbook has no work, because the limit {run.limit} excludes {excluded}"
+    messages.report(Message("limit-leaves-no-work", cause, remedy))
 
 
 def _require_host(run: Run) -> None:
@@ -170,11 +169,11 @@ def _require_host(run: Run) -> None:
     """
     host = run.keyops_host
     if host == "":
-        raise InventoryMistake(f"keyops_host is empty. {offer(_NAME_HOST, 'correct')}")
+        raise InventoryMistake("keyops_host is empty", offer(_NAME_HOST, "correct"))
     if host is None and run.inventory_keyops_host is None:
-        raise InventoryMistake(f"keyops_host is missing. {_NAME_HOST}")
+        raise InventoryMistake("keyops_host is missing", Remedy(_NAME_HOST))
     if host is None and run.inventory_keyops_host != _CONTROLLER:
-        raise InventoryMistake(f"keyops_host cannot select a host if it is set in the inventory. {_NAME_HOST}")
+        raise InventoryMistake("keyops_host cannot select a host if it is set in the inventory", Remedy(_NAME_HOST))
     name = _CONTROLLER if host is None else str(host)
     _require_in_inventory(run, [name])
     _require_within_limit(run, [name])
@@ -189,7 +188,7 @@ def _require_named_hosts(run: Run) -> None:
     try:
         _require_in_inventory(run, names)
     except InventoryMistake as error:
-        raise InventoryMistake(f"{error} {_RETIRE_GONE_HOST}") from None
+        raise InventoryMistake(error.cause, error.remedy + f" {_RETIRE_GONE_HOST}") from None
     _require_within_limit(run, names)
 
 
@@ -212,16 +211,16 @@ def _require_former_hosts(run: Run) -> None:
 def _read_names(keyops_host: object, known: Collection[str]) -> list[str]:
     if isinstance(keyops_host, str) and keyops_host.endswith(",") and keyops_host.strip(", "):
         remedy = offer("Separate the names with commas and no spaces", "correct")
-        raise InventoryMistake(f"keyops_host ends with a comma, so Ansible may have cut it at a space. {remedy}")
+        raise InventoryMistake("keyops_host ends with a comma, so Ansible may have cut it at a space", remedy)
     names = named_hosts.parse(keyops_host, known)
     if not names:
-        raise InventoryMistake(f"keyops_host is empty. {offer(_NAME_HOST, 'correct')}")
+        raise InventoryMistake("keyops_host is empty", offer(_NAME_HOST, "correct"))
     return names
 
 
 def _require_in_inventory(run: Run, names: Sequence[str]) -> None:
     if unknown := list_unknown(names, run.groups["all"]):
-        raise InventoryMistake(f"The inventory has no host {', '.join(unknown)}. {offer(_NAME_HOST, 'correct')}")
+        raise InventoryMistake(f"The inventory has no host {', '.join(unknown)}", offer(_NAME_HOST, "correct"))
 
 
 def _require_within_limit(run: Run, names: Sequence[str]) -> None:
@@ -239,7 +238,7 @@ def _read_pattern(run: Run) -> str:
         return _DEFAULT_PATTERN
     if run.keyops_hosts == "":
         remedy = offer("Give a host pattern, or omit the variable to select all hosts", "correct")
-        raise InventoryMistake(f"keyops_hosts is blank, so nothing was done. {remedy}.")
+        raise InventoryMistake("keyops_hosts is blank, so nothing was done", remedy + ".")
     if isinstance(run.keyops_hosts, (list, tuple)):
         return ",".join(map(str, run.keyops_hosts))
     return str(run.keyops_hosts)
@@ -282,11 +281,11 @@ def _suggest_limit(run: Run, missing: Sequence[str]) -> str | None:
 def _build_error(run: Run, excluded: str, suggestion: str | None) -> InventoryMistake:
     """Return the error that ``--limit`` omits the hosts described by ``excluded``; ``suggestion`` is a better limit."""
     return InventoryMistake(
-        f"Nothing was done, because the limit {run.limit} excludes {excluded}. {_offer_limit(suggestion)}"
+        f"Nothing was done, because the limit {run.limit} excludes {excluded}", _offer_limit(suggestion)
     )
 
 
-def _offer_limit(suggestion: str | None) -> str:
+def _offer_limit(suggestion: str | None) -> Remedy:
     """Return the remedy for a limit that is too narrow."""
     remedy = "Run the playbook without --limit"
     if suggestion:

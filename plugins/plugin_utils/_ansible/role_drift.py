@@ -12,10 +12,12 @@ only causes a warning (nightly_differences.py).
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from typing import Any
 
+from ...module_utils._base import messages
 from ...module_utils._base.errors import InventoryMistake, OptionError
+from ...module_utils._base.messages import Message
 from .._items import declarations
 from . import (
     ansible_internals,
@@ -39,7 +41,7 @@ _REMEDY = (
 )
 
 
-def check(templar: Any, variables: Mapping[str, Any], warn: Callable[[str], None]) -> None:
+def check(templar: Any, variables: Mapping[str, Any]) -> None:
     """Compare the keys that a caller passes with those that the inventory's lines yield.
 
     Raises:
@@ -50,10 +52,12 @@ def check(templar: Any, variables: Mapping[str, Any], warn: Callable[[str], None
         return
     nightly = _read_nightly_variables(variables)
     for name in sorted(set(key_lists.list_added(variables)).difference(nightly)):
-        warn(f"{name} is not in the inventory, so the playbooks do not see these keys. Move it there")
+        cause = f"{name} is not in the inventory, so the playbooks do not see these keys"
+        messages.report(Message("list-outside-inventory", cause))
     readable = unreadable_lists.separate_from_caller(templar, nightly, role_files.list_callers(variables))
     for error in readable.errors.values():
-        warn(f"{variables['inventory_hostname']}: the collection's playbooks will fail for {error}")
+        cause = f"the collection's playbooks will fail for {error.cause}"
+        messages.report(Message("role-list-fails-playbooks", cause, error.remedy))
     lists = key_lists.collect(templar, readable.variables)
     if not lists.roles:
         return
@@ -63,9 +67,8 @@ def check(templar: Any, variables: Mapping[str, Any], warn: Callable[[str], None
     lines = _compare_items(called, listed, lists, role_files.list_callers(variables)[:1])
     for line in sorted(lines):
         _compare_settings(called, listed, line)
-        _warn_if_only_next_to_playbook(line, lists.roles[line], variables, warn)
-        for warning in nightly_differences.list_warnings(templar, called, lists, line):
-            warn(warning)
+        _report_if_only_next_to_playbook(line, lists.roles[line], variables)
+        messages.report(*nightly_differences.list_messages(templar, called, lists, line))
     name = _name_passed_keys(variables["inventory_hostname"])
     run_files.write(name, [*(run_files.read(name) or ()), *called.items])
 
@@ -125,7 +128,7 @@ def _compare_item(called: Version, listed: Version, location: str, opening: str)
     try:
         other = listed.read_item(location)
     except OptionError as error:
-        raise InventoryMistake(f"{opening}, because the playbooks cannot evaluate {error}. {_REMEDY}") from None
+        raise InventoryMistake(f"{opening}, because the playbooks cannot evaluate {error.cause}. {_REMEDY}") from None
     different = sorted(name for name in own.keys() | other.keys() if own.get(name) != other.get(name))
     if not different:
         return
@@ -142,20 +145,18 @@ def _compare_settings(called: Version, listed: Version, line: str) -> None:
         try:
             is_same = own == listed.read_setting(name)
         except OptionError as error:
-            raise InventoryMistake(f"{opening}: they cannot evaluate {error}. Set it only in the inventory") from None
+            raise InventoryMistake(
+                f"{opening}: they cannot evaluate {error.cause}. Set it only in the inventory"
+            ) from None
         if not is_same:
             raise InventoryMistake(f"{opening}. Set it only in the inventory")
 
 
-def _warn_if_only_next_to_playbook(
-    line: str, role: role_lists.RoleList, variables: Mapping[str, Any], warn: Callable[[str], None]
-) -> None:
+def _report_if_only_next_to_playbook(line: str, role: role_lists.RoleList, variables: Mapping[str, Any]) -> None:
     try:
         found = role_files.find(role.name, role_files.list_project_directories(variables))
     except OptionError:
         found = None
     if found != role.path:
-        warn(
-            f"{line}: the collection's playbooks will not find {role.path}, which is next to your playbook. Add its "
-            "directory to roles_path in ansible.cfg, or give its path in that line"
-        )
+        cause = f"{line}: the collection's playbooks will not find {role.path}, which is next to your playbook"
+        messages.report(Message("role-next-to-playbook", cause, place=role.path))

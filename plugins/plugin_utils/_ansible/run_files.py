@@ -16,7 +16,7 @@ from typing import Any
 
 from ...module_utils._base.errors import StateError
 from ...module_utils._base.rejected_pins import compute_digest
-from ...module_utils._base.remedy_rows import offer
+from ...module_utils._base.remedies import offer
 from . import run_logins
 
 
@@ -34,7 +34,7 @@ def write(name: str, value: object) -> None:
     except OSError as error:
         remedy = offer("free some space there and run again", "free_space")
         raise StateError(
-            f"the run's state cannot be kept in {os.path.dirname(path)} on the controller ({error.strerror}); {remedy}"
+            f"the run's state cannot be kept in {os.path.dirname(path)} on the controller ({error.strerror})", remedy
         ) from error
 
 

@@ -20,7 +20,7 @@ from ...module_utils._base.errors import OptionError, TokenError
 from ...module_utils._base.formats.names import escape_controls
 from ...module_utils._base.fs import file_locks
 from ...module_utils._base.locations.location import KeyLocation
-from ...module_utils._base.remedy_rows import offer
+from ...module_utils._base.remedies import offer
 from ...module_utils._pki.keys.key_patterns import KeyPattern
 from .._state.ledger.undeclared_keys import Coverage
 from .._state.vault.controller_state import get_state_directory
@@ -130,4 +130,4 @@ def hold(names: Collection[str], check_mode: bool) -> Iterator[None]:
 
 def _build_timeout_error(name: str, holder: str) -> TokenError:
     remedy = offer("Run again when it has finished", "repeat")
-    return TokenError(f"another task on the controller uses the HSM {escape_controls(name)}: {holder}. {remedy}")
+    return TokenError(f"another task on the controller uses the HSM {escape_controls(name)}: {holder}", remedy)

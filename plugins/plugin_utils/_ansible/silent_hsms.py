@@ -18,7 +18,7 @@ from typing import Any
 from ...module_utils._base.errors import TokenError
 from ...module_utils._base.formats.names import escape_controls
 from ...module_utils._base.locations.location import KeyLocation
-from ...module_utils._base.remedy_rows import offer
+from ...module_utils._base.remedies import offer
 from . import run_notes, step_deadlines
 from .failures import Failure
 from .host_reply import HostFailed
@@ -75,7 +75,8 @@ def _explain_silence(hsm: str) -> TokenError:
     remedy = offer(f"Check the HSM and that step's host, or raise {STEP_TIMEOUT}. Then run again", "repeat")
     return TokenError(
         f"the shared HSM {escape_controls(hsm)} was not tried, because another host's step on it has missed its "
-        f"deadline in this play. {remedy}"
+        f"deadline in this play",
+        remedy,
     )
 
 

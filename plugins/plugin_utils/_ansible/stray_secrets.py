@@ -21,7 +21,7 @@ from ...module_utils._base import messages
 from ...module_utils._base.errors import WrongPassphrase
 from ...module_utils._base.formats.names import escape_controls, join_first
 from ...module_utils._base.messages import Message
-from ...module_utils._base.remedy_rows import offer
+from ...module_utils._base.remedies import offer
 
 _PLAYBOOKS = Path(__file__).parents[3] / "playbooks"
 #: Playbooks, and what Ansible itself writes next to them: a list of failed hosts, and the lookup's lock.

@@ -10,7 +10,7 @@ import re
 from collections.abc import Mapping, Sequence
 
 from ...module_utils._base.messages import Message
-from ...module_utils._base.remedy_rows import offer
+from ...module_utils._base.remedies import Remedy, offer
 from . import written_values
 
 _ACCOUNT = re.compile(r"^User ([\w.@-]{1,64}) may run", re.MULTILINE | re.ASCII)
@@ -28,15 +28,15 @@ def explain_failure(result: Mapping[str, object]) -> str | None:
     """Return the cause and the remedy if ``requiretty`` has kept a module from starting."""
     output = f"{result.get('module_stderr')} {result.get('module_stdout')}"
     if "must have a tty to run sudo" in output:
-        return _explain_requiretty(_ANY_ACCOUNT)
+        return _explain_requiretty(_ANY_ACCOUNT).format()
     return None
 
 
-def list_warnings(listing: str) -> list[str]:
-    """Return a warning if the output of ``sudo -l`` has ``requiretty``."""
+def find_requiretty(listing: str) -> Message | None:
+    """Return a message if the output of ``sudo -l`` has ``requiretty``."""
     if _find_enabled(_read_settings(listing), "requiretty"):
-        return [_explain_requiretty(_read_account(listing))]
-    return []
+        return _explain_requiretty(_read_account(listing))
+    return None
 
 
 def find_input_log(listing: str, variables: Mapping[str, object]) -> Message | None:
@@ -55,7 +55,9 @@ def find_input_log(listing: str, variables: Mapping[str, object]) -> Message | N
     if _has_secrets(variables):
         cause = "sudo's input log records every PIN and passphrase that this collection sends to the host"
         return Message("sudo-logs-secrets", cause, offer(remedy, "correct"))
-    return Message("sudo-logs-input", "sudo's input log would record any PIN or passphrase for this host", remedy)
+    return Message(
+        "sudo-logs-input", "sudo's input log would record any PIN or passphrase for this host", Remedy(remedy)
+    )
 
 
 def _has_secrets(variables: Mapping[str, object]) -> bool:
@@ -93,11 +95,12 @@ def _find_enabled(settings: Sequence[str], *names: str) -> str | None:
     return None
 
 
-def _explain_requiretty(account: str) -> str:
-    return (
+def _explain_requiretty(account: str) -> Message:
+    cause = (
         "sudo's setting requiretty refuses this collection's modules, which are pipelined to keep passphrases out of "
-        f"files. {_describe_exemption(account, 'requiretty')}"
+        "files"
     )
+    return Message("sudo-requires-tty", cause, Remedy(_describe_exemption(account, "requiretty")))
 
 
 def _describe_exemption(account: str, flag: str) -> str:

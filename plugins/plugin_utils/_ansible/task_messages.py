@@ -13,7 +13,6 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import replace
 from typing import Any
 
 from ...module_utils._base import messages, remedies
@@ -51,7 +50,7 @@ def publish(result: TaskResult, reported: Iterable[Message], host: str) -> TaskR
     offered = [remedies.read(result)]
     for message in distinct:
         listed = entries.BY_ID[message.id]
-        complete = replace(message, remedy=message.remedy or Remedy(listed.remedy))
+        complete = entries.complete(message)
         if listed.kind is entry.Kind.ADVICE:
             prefix = f"{host}: " if host and listed.is_about_host else ""
             warnings.append(prefix + remedies.break_lines(complete.format()))
@@ -123,5 +122,5 @@ def _read_accepted(templar: Any, variables: Mapping[str, Any], host: str) -> lis
         items = VariableScope(templar, variables).evaluate_fully(variables[_VARIABLE], _VARIABLE)
         return accepted_messages.select(items or [], host, times.now().date())
     except OptionError as error:
-        messages.report(Message("invalid-acceptance", str(error)))
+        messages.report(Message("invalid-acceptance", error.cause, error.remedy))
         return []

@@ -14,9 +14,11 @@ import re
 from collections.abc import Mapping
 from typing import Any
 
+from ...module_utils._base import messages
+from ...module_utils._base.messages import Message
+from ...module_utils._base.remedies import Remedy
 from ...module_utils._protocol.common import TaskResult
 from .._state.ledger.commands import format_option
-from .host_reply import add_warnings
 from .host_vaults import SELECTOR, HostVaults
 
 #: The playbooks that remedies name, and that use the vault of localhost.
@@ -46,8 +48,9 @@ def redirect(result: TaskResult, vaults: HostVaults, is_selected: bool) -> TaskR
     for remedy in _list_steps(redirected):
         if _get_playbook(remedy) in playbooks:
             remedy[SELECTOR] = host
-    warning = f"The inventory has several vaults. For that of {host}, run {' and '.join(playbooks)} with {argument}"
-    return add_warnings(redirected, [warning])
+    advice = Remedy(f"For that of {host}, run {' and '.join(playbooks)} with {argument}")
+    messages.report(Message("remedy-for-other-vault", "The inventory has several vaults", advice))
+    return redirected
 
 
 def _list_steps(result: TaskResult) -> list[dict[str, str]]:

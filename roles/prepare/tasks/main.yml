@@ -41,8 +41,11 @@
   when: __keyops_needs_environment | bool
 
 - name: Name the interpreter for post-quantum keys
-  ansible.builtin.debug:
-    msg: "To use post-quantum keys on {{ inventory_hostname }}, set ansible_python_interpreter: {{ keyops_token_python }} for it in the inventory."
+  keyops.lifecycle._warn:
+    id: environment-not-used
+    details:
+      purpose: use post-quantum keys
+      python: "{{ keyops_token_python }}"
   when: __keyops_needs_new_cryptography | bool and not __keyops_runs_in_environment | bool
 
 - name: Warn of mistakes in the inventory

@@ -23,11 +23,10 @@
 
 - name: Warn that the virtual environment leaves FIPS mode
   keyops.lifecycle._warn:
-    msg: >-
-      This host is in FIPS mode, but post-quantum keys need PyPI's cryptography, which ignores that mode.
-      Modules that run in {{ keyops_token_python }} handle all keys outside the host's FIPS provider (audit finding KL057).
-      To stay in FIPS mode, move the post-quantum keys to another host, set keyops_post_quantum to false,
-      remove {{ __keyops_token_venv }} and run prepare again. Without tokens, also unset ansible_python_interpreter.
+    id: environment-leaves-fips
+    details:
+      python: "{{ keyops_token_python }}"
+      environment: "{{ __keyops_token_venv }}"
   when: __keyops_leaves_fips.rc | default(1) == 0
 
 - name: Upgrade cryptography

@@ -40,7 +40,10 @@
 
     - name: Name the interpreter that has it
       keyops.lifecycle._warn:
-        msg: "To archive or recover keys on this host, set ansible_python_interpreter: {{ keyops_token_python }} for it in the inventory."
+        id: environment-not-used
+        details:
+          purpose: archive or recover keys
+          python: "{{ keyops_token_python }}"
       when: not __keyops_names_environment | bool
   rescue:
     - name: Fail if the host needs it
@@ -55,4 +58,6 @@
 
     - name: Otherwise warn
       keyops.lifecycle._warn:
-        msg: "{{ __keyops_sharing_absence }} {{ ansible_failed_result.msg | default('') }}"
+        id: library-not-installed
+        details:
+          cause: "{{ __keyops_sharing_absence }} {{ ansible_failed_result.msg | default('') }}"

@@ -50,8 +50,10 @@
       when: not __keyops_pip_may_fail | default(false) | bool
 
     - name: Warn that the library is still missing
-      ansible.builtin.debug:
-        msg: "Warning: {{ __keyops_pip_failure }}"
+      keyops.lifecycle._warn:
+        id: library-not-installed
+        details:
+          cause: "{{ __keyops_pip_failure }}"
 
 - name: Report the installation that check mode has skipped
   ansible.builtin.debug:

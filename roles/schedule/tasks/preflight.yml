@@ -59,9 +59,9 @@
 
 - name: Warn of a calendar date that never comes
   keyops.lifecycle._warn:
-    msg: >-
-      keyops_schedule_jobs: the timer of these jobs will never start them, because their on_calendar matches no future
-      date: {{ __keyops_idle_jobs | join(', ') }}. Correct on_calendar, unless you start those jobs yourself.
+    id: timer-never-starts
+    details:
+      jobs: "{{ __keyops_idle_jobs }}"
   when: __keyops_idle_jobs | length > 0
   vars:
     __keyops_idle_jobs: >-

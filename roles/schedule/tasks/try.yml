@@ -27,7 +27,9 @@
 
 - name: Warn of what a job cannot read
   keyops.lifecycle._warn:
-    msg: "{{ __keyops_job_warnings | join(' ') }}"
+    id: job-input-unreadable
+    details:
+      output: "{{ __keyops_job_warnings | join(' ') }}"
   when: __keyops_job_warnings | length > 0
   vars:
     __keyops_job_warnings: "{{ __keyops_schedule_tried.results | map(attribute='stdout', default='') | select | list }}"

@@ -349,6 +349,6 @@ def test_variables_of_the_inventory_select_no_hosts(fleet: Path) -> None:
     inventory["all"]["vars"].update(keyops_host="mail1", keyops_hosts="mail2")
     (fleet / "hosts.json").write_text(json.dumps(inventory))
     arguments = ["--limit", "mail1", "-e", json.dumps({"keyops_request_key_ids": [(fleet / "key-id").read_text()]})]
-    run(fleet, "request", *arguments).assert_refused("set in the inventory. Name a host with -e keyops_host=NAME")
+    run(fleet, "request", *arguments).assert_refused("cannot select a host if it is set in the inventory")
     run(fleet, "request", *arguments, "-e", "keyops_host=mail1").assert_done("changed: [mail1]")
     run(fleet, "provision", "--limit", "mail1").assert_done("login.key")

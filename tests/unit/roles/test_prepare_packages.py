@@ -132,9 +132,9 @@ def played(tmp_path_factory: pytest.TempPathFactory) -> dict[str, list[dict]]:
     for status, name, result in RESULT.findall(done.stdout):
         results[name].append({**json.loads(result), "failed": status == "fatal"})
     assert all(results.values()), done.stdout + done.stderr
-    for name in re.findall(r"post-quantum keys on (\S+), set ansible_python_interpreter", done.stdout):
+    for name in re.findall(r"\[WARNING\]: (\S+): Ansible does not use[^[]+post-quantum\s+keys", done.stderr):
         results[name].append({"failed": False, "names_interpreter": True})
-    for name in re.findall(r'ok: \[(\S+)\] => \{\s+"msg": "Warning: pip install python-pkcs11', done.stdout):
+    for name in re.findall(r"\[WARNING\]: (\S+): pip install python-pkcs11", done.stderr):
         results[name].append({"failed": False, "lacks_pkcs11": True})
     return results
 

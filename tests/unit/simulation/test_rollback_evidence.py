@@ -126,7 +126,7 @@ def test_head_from_an_earlier_task_of_the_run_does_not_replace_the_expected_head
         jobs.open_vault() as second_task,
     ):
         for vault in (first_task, second_task):
-            expected_heads.watch(templar, variables, {}, vault, pytest.fail)
+            expected_heads.watch(templar, variables, {}, vault)
         head = event_log.append(first_task, action="audit", outcome="success", actor="test", host="localhost")
         known_heads.remember(first_task, head)
         with pytest.raises(OptionError, match="heads_of_the_auditor"):

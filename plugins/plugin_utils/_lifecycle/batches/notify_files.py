@@ -12,8 +12,10 @@ from __future__ import annotations
 from collections.abc import Hashable, Mapping
 from typing import Any
 
+from ....module_utils._base import messages
 from ....module_utils._base.errors import OptionError
 from ....module_utils._base.formats.names import join_first
+from ....module_utils._base.messages import Message
 from ..._ansible import controller_paths, host_samples, included_tasks
 from ..._ansible.ansible_internals import evaluate
 
@@ -41,15 +43,14 @@ class NotifyFiles:
             self._answers[definition] = self._search(path)
         return self._answers[definition]
 
-    def list_warnings(self) -> list[str]:
-        """Return a warning, for a run in several batches, if some tasks could not be searched."""
-        if not self._gaps:
-            return []
-        return [
-            f"{_NOTIFY}: this job rotates in batches, but could not read all of your tasks beforehand: "
-            f"{join_first(sorted(self._gaps), _MAX_NAMED_GAPS)}. If a task needs all hosts at once, for example with "
-            "run_once, give the job the variable keyops_serial: 100%"
-        ]
+    def report_gaps(self) -> None:
+        """Warn, in a run of several batches, if some tasks could not be searched."""
+        if self._gaps:
+            cause = (
+                f"{_NOTIFY}: this job rotates in batches, but could not read all of your tasks beforehand: "
+                f"{join_first(sorted(self._gaps), _MAX_NAMED_GAPS)}"
+            )
+            messages.report(Message("unread-notify-tasks", cause))
 
     def _search(self, path: object) -> bool:
         files = _read(path)

@@ -6,6 +6,10 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
+from ....module_utils._base.messages import Message
+from ....module_utils._base.remedies import Remedy
 from . import (
     agents,
     archives,
@@ -44,3 +48,8 @@ ENTRIES = (
     *oversight.ENTRIES,
 )
 BY_ID = {entry.id: entry for entry in ENTRIES}
+
+
+def complete(message: Message) -> Message:
+    """Return a message with its entry's remedy, unless it has its own."""
+    return replace(message, remedy=message.remedy or Remedy(BY_ID[message.id].remedy))

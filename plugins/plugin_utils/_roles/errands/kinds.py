@@ -15,7 +15,9 @@ from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar, TypedDict
 
+from ....module_utils._base import messages
 from ....module_utils._base.errors import HostError
+from ....module_utils._base.messages import Message
 from ..._ansible.ca_inventory import InventoryCa
 from ..._ansible.failures import Failure
 from ..._ansible.module_calls import CallResult
@@ -365,8 +367,8 @@ class RunRevocationTasks(HostErrand[None]):
         }
         result = supplies.call(calls.REVOKE_AT_ISSUER, offer, supplies.select_vault(), issuer_revocation.record_revoked)
         if result.failure:
-            cause = result.failure.message
-            supplies.play.warn(f"a certificate was revoked, but the vault does not note that yet: {cause}")
+            cause = f"a certificate was revoked, but the vault does not note that yet: {result.failure.message}"
+            messages.report(Message("revocation-by-tasks-not-noted", cause, result.failure.remedy))
         return [Answer()]
 
     def describe_failure(self, message: str) -> str:

@@ -10,8 +10,10 @@ import dataclasses
 from collections.abc import Iterable, Mapping
 from typing import Any, TypedDict
 
+from ....module_utils._base import messages
 from ....module_utils._base.errors import HostError, KeyopsError
 from ....module_utils._base.formats.names import escape_controls
+from ....module_utils._base.messages import Message
 from ..._ansible.ansible_internals import is_marked_no_log
 from ..._ansible.failures import Failure
 from ..._ansible.lifecycle_action import HostUnreachable
@@ -86,7 +88,8 @@ def perform(board: Board, number: int, supplies: Supplies) -> None:
     board.record_answers(number, answers)
     first = errands[0]
     if isinstance(first, CaErrand) and any(answer.failure for answer in answers):
-        supplies.play.warn(escape_controls(f"Not done: {first.label}. The hosts that need it report the cause."))
+        cause = f"Not done: {first.label}. The hosts that need it report the cause."
+        messages.report(Message("ca-errand-failed", escape_controls(cause)))
 
 
 def record_failure(board: Board, number: int, failed_result: Mapping[str, Any], is_hidden: bool) -> None:

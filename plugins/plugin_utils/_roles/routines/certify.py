@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, TypedDict
 
+from ....module_utils._base.messages import Message
 from ..._ansible import failures
 from ..._ansible.failures import Failure
 from ..._lifecycle.declaration import declared_keys
@@ -44,7 +45,8 @@ class Certify(Routine[Inputs]):
         declared = declared_keys.read(self.inputs["keys"])
         own = [item for item in declared if not item.role]
         for role in dict.fromkeys(item.role for item in declared if item.role and item.has_request):
-            run.warn(f"{run.play.host}: the keys of the role {role} are skipped; its own call certifies them")
+            cause = f"the keys of the role {role} are skipped; its own call certifies them"
+            run.report(Message("role-keys-not-certified", cause))
         items = declared_keys.select(own, "key_certificate", self.inputs["issuer"], False, run.warn)
         if not items:
             return

@@ -11,8 +11,8 @@ from dataclasses import asdict
 from functools import partial
 from typing import Any
 
-from ....module_utils._base import remedies
 from ....module_utils._base.errors import HostError
+from ....module_utils._base.messages import Message
 from ..._ansible.ca_inventory import InventoryCa
 from ..._ansible.failures import Failure
 from ..._certificates import ca_dependants, crl_renewals
@@ -93,8 +93,8 @@ def renew_delivered(run: Run, issuers: Issuers, has_people: bool, has_exports: b
     distinct = {failure.message: failure for failure in found}
     if distinct and _is_used_crl_due(run, plan["due"], searches):
         return list(distinct.values())
-    for warning in list(distinct) or _warn_of_missing_cas(plan["due"], searches):
-        run.warn(warning)
+    unneeded = [Message("unused-crl-not-renewed", failure.message, failure.remedy) for failure in distinct.values()]
+    run.report(*(unneeded or _list_missing_cas(plan["due"], searches)))
     return []
 
 
@@ -112,7 +112,7 @@ def _is_used_crl_due(run: Run, due: Mapping[str, str], searches: Iterable[_Searc
     for ca_id, hosts in used.values["unknown_users"].items():
         if ca_id in remaining:
             consequence = f"Keys there need {due[ca_id]}, which is due and was not renewed"
-            run.warn(remedies.format_line(*presence.explain_unknown(hosts, consequence)))
+            run.report(Message("due-crl-of-unknown-host", *presence.explain_unknown(hosts, consequence)))
     return False
 
 
@@ -127,15 +127,15 @@ def _describe_failure(host: str, certificate: object) -> str:
     return f"the CA {certificate} on {host or 'the controller'} cannot renew its CRL"
 
 
-def _warn_of_missing_cas(due: Mapping[str, str], searches: Iterable[_Search]) -> list[str]:
-    """Return warnings if no CA that has answered has the key for a due CRL."""
+def _list_missing_cas(due: Mapping[str, str], searches: Iterable[_Search]) -> list[Message]:
+    """Return a message for each due CRL whose key no CA that has answered has, and one for each absent CA."""
     replies = [ticket.answer.reply for _context, ticket in searches if ticket.answer.reply]
     found = {ca_id for reply in replies for ca_id in reply["ca_ids"]}
-    warnings = [
-        f"Delivered certificates need {crl}, which is due, but no declared CA that has answered has that key. "
-        "Keep that CA declared, as an issuer or an item, until they have expired"
+    causes = [
+        f"Delivered certificates need {crl}, which is due, but no declared CA that has answered has that key"
         for ca_id, crl in due.items()
         if ca_id not in found
     ]
-    absences = [reply["absence"] for reply in replies if reply["absence"]]
-    return warnings + absences if warnings else []
+    if causes:
+        causes += [reply["absence"] for reply in replies if reply["absence"]]
+    return [Message("due-crl-without-ca", cause) for cause in causes]

@@ -15,6 +15,7 @@ from typing import Any
 
 from ....module_utils._base.errors import OptionError
 from ....module_utils._base.formats import canonical
+from ....module_utils._base.messages import Message
 from ....module_utils._protocol.issuer_types import RevocationRow
 from ..._ansible.ca_inventory import CaInventory, InventoryCa
 from ..._ansible.declared_cas import build_address, read_address
@@ -79,10 +80,12 @@ def _list_other_cas(run: Run, offers: Sequence[Offer]) -> list[dict[str, Any]]:
         inventory = CaInventory(run.play.templar, run.play.variables, is_local=False)
         declared = inventory.list_all(run.scope)
     except OptionError as error:
-        run.warn(f"only the issuers were asked to revoke: {error}")
+        run.report(
+            Message("ca-not-asked-to-revoke", f"only the issuers were asked to revoke: {error.cause}", error.remedy)
+        )
         return []
     for reason in inventory.skipped:
-        run.warn(f"no revocation was sent to {reason}")
+        run.report(Message("ca-not-asked-to-revoke", f"no revocation was sent to {reason}"))
 
     others = []
     for ca in declared:

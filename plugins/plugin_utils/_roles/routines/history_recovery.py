@@ -12,6 +12,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from ....module_utils._base.errors import OptionError, QuorumNotReached, VaultForbidden
+from ....module_utils._base.messages import Message
 from ....module_utils._protocol._people_keys import HistoryRequest, HistoryResult
 from ..._ansible.module_calls import CallResult
 from ..._state.ledger.history_requests import Needed
@@ -67,14 +68,19 @@ def withdraw_letters(run: Run, needed: Needed) -> None:
     try:
         letters_dir = run.read_options({"letters_dir": "keyops_letters_dir"}, _OPTIONAL_VARIABLES)
     except OptionError as error:  # a nightly job needs that variable for nothing else
-        run.warn(f"letters of a withdrawn order may be open: {error}")
+        run.report(
+            Message(
+                "order-letters-not-withdrawn", f"letters of a withdrawn order may be open: {error.cause}", error.remedy
+            )
+        )
         return
     # The module only supplies its vault and its directory for letters.
     options = calls.LetterOptions(request_id="")
     withdraw = partial(withdraw_history_letters, needed)
     failure = run.call(calls.WITHDRAW_LETTERS, options, "restorer", letters_dir, entry=withdraw).failure
     if failure and failure.error_class not in (OptionError.__name__, VaultForbidden.__name__):
-        run.warn(f"letters of a withdrawn order may be open: {failure.message}. The playbook agents withdraws them")
+        cause = f"letters of a withdrawn order may be open: {failure.message}"
+        run.report(Message("order-letters-not-withdrawn", cause, failure.remedy))
 
 
 def _describe_recovery(request_id: str, history: HistoryRequest) -> calls.RecoveryOptions:
@@ -89,8 +95,8 @@ def _join_letters(
     # The module only supplies its vault and its directory for letters.
     written = run.call(calls.JOIN_LETTERS, options, "restorer", letters_dir, entry=write)
     if written.failure:
-        cause = written.failure.message
-        run.warn(f"the agents get one letter for each request, because no joint letter was written: {cause}")
+        cause = "the agents get one letter for each request, because no joint letter was written"
+        run.report(Message("no-joint-letter", f"{cause}: {written.failure.message}", written.failure.remedy))
         return
     for result in waiting:
         if result["request_id"] in written.values["joined"]:

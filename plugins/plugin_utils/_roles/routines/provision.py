@@ -20,6 +20,7 @@ from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any, TypedDict
 
 from ....module_utils._base.errors import FileMissing, HostError, KeyLost, PolicyRefused
+from ....module_utils._base.messages import Message
 from ....module_utils._protocol.key_certificate import Row, WaitingRow, get_declared_key
 from ..._ansible import failures
 from ..._ansible.failures import Failure
@@ -132,9 +133,8 @@ class Provision(Routine[Inputs]):
         if self.inputs["tokens"] == []:
             return
         if self._unreadable and any(map(_may_erase, self.inputs["tokens"])):
-            self.run.warn(
-                f"{self.run.play.host}: keyops_tokens is skipped, because destroy_objects may erase unknown keys"
-            )
+            cause = "keyops_tokens is skipped, because destroy_objects may erase unknown keys"
+            self.run.report(Message("tokens-skipped", cause))
             return
         declared = declared_keys.read(self._options["keys"])
         items = declared_keys.select(declared, "private_key_info", None, False, self.run.warn)

@@ -13,6 +13,7 @@ from dataclasses import asdict
 from ....module_utils._base.errors import OptionError
 from ....module_utils._base.formats import canonical
 from ....module_utils._base.formats.names import escape_controls
+from ....module_utils._base.messages import Message
 from ....module_utils._protocol.key_certificate import get_declared_key
 from ..._ansible import (
     applied_items,
@@ -41,8 +42,8 @@ def check(run: Run, declared: Sequence[Declaration]) -> None:
     """Refuse a role's call that differs from the inventory's line. Warn if another role has passed the same key."""
 
     def check_once() -> None:
-        role_drift.check(run.play.templar, run.play.variables, run.play.warn)
-        _warn_of_other_roles(run, declared)
+        role_drift.check(run.play.templar, run.play.variables)
+        _report_other_roles(run, declared)
         if late_warnings.has_warnings(run.play.host):  # from an earlier call of apply
             late_warnings.note_declared(run.play.host, declared)
 
@@ -59,7 +60,7 @@ def check_for_apply(run: Run, declared: Sequence[Declaration], disks: object, de
     def check_once() -> None:
         play = run.play
         if declared:
-            role_drift.check(play.templar, play.variables, play.warn)
+            role_drift.check(play.templar, play.variables)
             callers = role_files.list_callers(play.variables)
             caller = f"the role {os.path.basename(callers[0])}" if callers else "the play"
             applied_items.add(play.host, caller, declared, default_issuer)
@@ -114,7 +115,7 @@ def verify_names(
     return refusals
 
 
-def _warn_of_other_roles(run: Run, declared: Sequence[Declaration]) -> None:
+def _report_other_roles(run: Run, declared: Sequence[Declaration]) -> None:
     callers = role_files.list_callers(run.play.variables)
     if not callers:
         return
@@ -125,12 +126,9 @@ def _warn_of_other_roles(run: Run, declared: Sequence[Declaration]) -> None:
         digest = _hash_options(item)
         other_role, other_digest = earlier.setdefault(item.location.identity, [role, digest])
         if other_role != role and other_digest != digest:
-            run.play.warn(
-                escape_controls(
-                    f"{run.play.host}: the roles {other_role} and {role} declare {item.location.identity} "
-                    "differently, so each undoes the other's work. Give each role a key of its own, or declare it once"
-                )
-            )
+            key = escape_controls(item.location.identity)
+            cause = f"the roles {other_role} and {role} declare {key} differently, so each undoes the other's work"
+            run.report(Message("roles-share-key", escape_controls(cause), place=key))
     run_files.write(name, earlier)
 
 

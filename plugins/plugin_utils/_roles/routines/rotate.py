@@ -19,6 +19,7 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING, NoReturn, TypedDict
 
 from ....module_utils._base.errors import HostError, OptionError
+from ....module_utils._base.messages import Message
 from ....module_utils._protocol.key_certificate import WaitingRow
 from ..._ansible import failures
 from ..._ansible.failures import Failure
@@ -268,7 +269,7 @@ class Rotate(Routine[Inputs]):
         if self._crl_tickets:
             self.run.wait()
         for failure in [*crls.list_failures(self._crl_tickets or ()), *self._renew_delivered_crls()]:
-            self.run.warn(f"{self.run.play.host}: {failure.message}")
+            self.run.report(Message("crl-not-renewed-before-failure", failure.message, failure.remedy))
 
     def _await_crls(self, ends_routine: bool) -> None:
         """Wait for the CRL renewals that are still pending. A host without other work then usually needs no task."""

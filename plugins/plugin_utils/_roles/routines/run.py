@@ -17,7 +17,9 @@ import json
 from collections.abc import Callable, Collection, Iterable, Mapping
 from typing import Any, Generic, TypeVar
 
+from ....module_utils._base import messages
 from ....module_utils._base.errors import OptionError, StateError
+from ....module_utils._base.messages import Message
 from ....module_utils._protocol.common import TaskResult
 from ..._ansible.failures import Failure
 from ..._ansible.lifecycle_action import HostUnreachable
@@ -140,6 +142,11 @@ class Run:
         if self._position == len(self._journal):
             self.play.warn(warning)
 
+    def report(self, *reported: Message) -> None:
+        """Report messages, but not again when a later task replays this step."""
+        if self._position == len(self._journal):
+            messages.report(*reported)
+
     def show(self, line: str) -> None:
         """Display a line, but not again when a later task replays this step."""
         if self._position == len(self._journal):
@@ -150,7 +157,9 @@ class Run:
         scope = VariableScope(self.play.templar, self.play.variables)
         unset = [name for name in optional if scope.uses_undefined(name)]
         for name in unset:
-            self.warn(f"{name} uses an undefined value, so it counts as not set. Define that value, or give a default")
+            self.report(
+                Message("undefined-optional-variable", f"{name} uses an undefined value, so it counts as not set")
+            )
         return unset
 
     def read_options(self, variables: Mapping[str, str], optional: Collection[str]) -> dict[str, str]:

@@ -68,7 +68,7 @@ class InventoryAction(LifecycleAction):
             # The first host with work ends the search.
             names = sorted(inventory_hosts, key=lambda name: name not in included)
             warnings += inventory_mistakes.require_variables(run.variables, self._read_hosts(names), is_partial)
-        warnings += required_hosts.require(runs_on, run)
+        required_hosts.require(runs_on, run)
         if station_lists.VARIABLE in variables:
             targets = iterate_host_variables(required_hosts.list_targets(runs_on, run), self._variables)
             warnings += station_lists.require_any(self._templar, (written for _name, written, _own in targets))

@@ -81,7 +81,7 @@ def test_only_the_selected_login_is_evaluated(tmp_path: Path) -> None:
     output = Controller(tmp_path).start_file(host, playbook, "-vvvv").finish()
 
     messages = [message for _duty, _vault, message in REFUSED]
-    messages.append("vault.logins: a module takes a single login. Select one with lookup(")
+    messages.append("vault.logins: a module takes a single login. Only keyops_vault may have logins")
     for message, failure in zip(messages, output.split("\nfatal: ")[1:], strict=True):
         assert message in failure.partition("...ignoring")[0]
     assert SECRET not in output

@@ -69,7 +69,7 @@ def test_a_selection_is_needed_unless_the_controller_finds_the_vault(default, ne
     assert compare(STAGING, "stage1", localhost=default, stage1=STAGING, web1=neighbour).find_selector() == selector
 
 
-def test_only_the_playbooks_of_the_controller_get_the_selection():
+def test_only_the_playbooks_of_the_controller_get_the_selection(reported):
     command = "ansible-playbook -i '/our fleet/hosts' keyops.lifecycle."
     remedies = [{"text": name, "action": "run", "playbook": name} for name in ("merge", "archive")]
     result = {"msg": f"{command}merge -e a=b, and {command}archive", "remedies": remedies}
@@ -79,7 +79,7 @@ def test_only_the_playbooks_of_the_controller_get_the_selection():
 
     assert redirected["msg"] == f"{command}merge -e keyops_vault_of=stage1 -e a=b, and {command}archive"
     assert [remedy.get("keyops_vault_of") for remedy in redirected["remedies"]] == ["stage1", None]
-    assert "run merge with -e keyops_vault_of=stage1" in redirected["warnings"][0]
+    assert "run merge with -e keyops_vault_of=stage1" in reported[0].remedy.text
 
 
 def look_up(current, selected, duty="auditor", **of_stage1):

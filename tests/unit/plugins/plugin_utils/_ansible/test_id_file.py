@@ -23,8 +23,10 @@ def test_ids_are_appended_except_in_check_mode(tmp_path: Path, monkeypatch: pyte
     assert file.stat().st_mode & 0o777 == 0o600
 
 
-def test_a_link_is_not_followed_and_stops_no_recovery(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_link_is_not_followed_and_stops_no_recovery(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, reported: list
+) -> None:
     (tmp_path / "link").symlink_to(tmp_path / "target")
     monkeypatch.setenv("KEYOPS_ID_FILE", str(tmp_path / "link"))
-    path, warnings = id_file.record("recovery_request", "mail1", {"request_id": "first"}, False)
-    assert (path, len(warnings), (tmp_path / "target").exists()) == (None, 1, False)
+    path = id_file.record("recovery_request", "mail1", {"request_id": "first"}, False)
+    assert (path, len(reported), (tmp_path / "target").exists()) == (None, 1, False)

@@ -12,12 +12,14 @@ from ansible.vars.hostvars import HostVars
 from ansible.vars.manager import VariableManager
 from plays.project import Project
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import messages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import InventoryMistake, OptionError
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import (
     ansible_internals,
     host_samples,
     key_lists,
     role_drift,
+    task_messages,
     unreadable_lists,
     variable_names,
 )
@@ -61,9 +63,9 @@ class Run:
         """Run the guard of the role shop's own call, and return its warnings."""
         own = {"shop_name": "shop.example.com", "keyops_keys": [TLS], **of_play}
         variables = self.read_variables(ansible_parent_role_paths=[f"{self._project.directory}/roles/shop"], **own)
-        warnings = []
-        role_drift.check(self.templar, variables, warnings.append)
-        return warnings
+        with messages.hold() as reported:
+            role_drift.check(self.templar, variables)
+        return task_messages.publish({}, reported, variables["inventory_hostname"]).get("warnings", [])
 
     def validate(self):
         variables = self.read_variables()

@@ -66,7 +66,7 @@ class Server:
     def __init__(self, name: str) -> None:
         self.name, self.closed = name, False
 
-    def warnings(self) -> list[str]:
+    def list_messages(self) -> list:
         return []
 
     def close(self) -> None:

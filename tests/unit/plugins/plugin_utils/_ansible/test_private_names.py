@@ -311,7 +311,7 @@ def test_a_module_needs_no_log_values_unless_ansible_registers_secrets():
 def test_a_module_logs_nothing_that_it_cannot_mask():
     result, log = run_on_host_without("_log_invocation")
     assert (result["changed"], log) == (True, "")
-    assert_explains(json.dumps(result["warnings"]), "_log_invocation")
+    assert_explains(json.dumps(result["messages"]), "_log_invocation")
 
 
 def test_a_module_returns_its_diff_if_it_cannot_see_whether_that_is_wanted():

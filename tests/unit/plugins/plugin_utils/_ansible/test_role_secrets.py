@@ -14,7 +14,7 @@ from ansible.vars.manager import VariableManager
 from cryptography.hazmat.primitives.asymmetric import ec
 from plays.project import Project
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._base import withheld_secrets
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import messages, withheld_secrets
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
     OptionError,
     WrongPassphrase,
@@ -31,6 +31,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import (
     lookup_trials,
     nightly_differences,
     role_drift,
+    task_messages,
 )
 
 SECRET = "the-real-one-0123456789"
@@ -81,8 +82,9 @@ def call_role(project, **of_play):
     play = project.write("play.yml", {"keyops_keys": "{{ shop_keyops_keys }}", **of_play})
     defaults = ansible_internals.load_variables(f"{project.directory}/roles/shop/defaults/main.yml", DataLoader())
     own = {**defaults, **variables, **ansible_internals.load_variables(str(play), DataLoader())}
-    warnings = []
-    role_drift.check(templar, own, warnings.append)
+    with messages.hold() as reported:
+        role_drift.check(templar, own)
+    warnings = task_messages.publish({}, reported, own["inventory_hostname"]).get("warnings", [])
     assert SECRET not in str(warnings)
     return warnings
 

@@ -57,7 +57,7 @@ def test_only_an_undefined_value_makes_a_variable_count_as_unset():
     variables = {"undefined": UNDEFINED, "invalid": trust("{{ 1 + }}"), "plain": "helpdesk.pem"}
     run = Mock(play=Mock(templar=TEMPLAR, variables=variables))
     assert Run.find_unset(run, [*variables, "absent"]) == ["undefined"]
-    run.warn.assert_called_once()
+    run.report.assert_called_once()
 
 
 def test_an_order_is_not_dropped_because_every_list_is_undefined():

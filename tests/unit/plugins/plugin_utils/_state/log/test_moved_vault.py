@@ -182,7 +182,9 @@ def test_which_vault_is_the_old_one(place: str, is_left: bool) -> None:
         ("other", None, "invalid", False),
     ],
 )
-def test_a_signed_log_names_only_a_verified_destination(tmp_path, signer, own_key, certificate, is_named) -> None:
+def test_a_signed_log_names_only_a_verified_destination(
+    tmp_path, signer, own_key, certificate, is_named, reported
+) -> None:
     keys, certificates = {}, {"invalid": "no PEM"}
     for name in ("job", "other"):
         story.create_key_and_certificate(
@@ -191,8 +193,8 @@ def test_a_signed_log_names_only_a_verified_destination(tmp_path, signer, own_ke
         keys[name] = load_pem_private_key((tmp_path / name).read_bytes(), None)
         certificates[name] = [(tmp_path / f"{name}.pem").read_text()]
     scope = VariableScope(Templar(DataLoader()), {"keyops_log_signing_certificates": certificates.get(certificate, [])})
-    vault, warnings = Counting(), []
-    vault.evidence.is_authentic = partial(log_signers.is_authentic, scope, keys.get(own_key), warnings.append)
+    vault = Counting()
+    vault.evidence.is_authentic = partial(log_signers.is_authentic, scope, keys.get(own_key))
     append = partial(event_log.append, vault, outcome="success", actor="ops", host="h")
     append(action="migrate", detail=moved_vault.format_migration_detail(SERVER, FILE, 7), signing_key=keys.get(signer))
 
@@ -202,7 +204,7 @@ def test_a_signed_log_names_only_a_verified_destination(tmp_path, signer, own_ke
         assert (SERVER in str(refusal.value)) == is_named
         assert ("not signed" in str(refusal.value)) != is_named
         append(action="recover", signing_key=keys["job"])  # a signed reference does not vouch for the migration
-    assert bool(warnings) == (certificate == "invalid")
+    assert bool(reported) == (certificate == "invalid")
 
 
 def test_a_real_migration_repairs_a_forged_one(scene: story.Scene, tmp_path: Path) -> None:
