@@ -136,6 +136,8 @@ class InspectionRow(CurrentCertificate):
     needs_archive: bool
     #: Why a switch would be refused or fail, with the remedy, as far as that does not depend on the successor.
     obstacle: str | None
+    #: The steps that the obstacle offers.
+    remedies: list[dict[str, str]]
     #: The obstacle is permanent: its store can give no other key this location.
     has_fixed_name: bool
     #: Its store cannot keep the key in use as a predecessor.

@@ -25,7 +25,7 @@ from .._base.errors import OptionError
 from .._base.host_task import AnyFlowResult, FlowResult, HostTask
 from .._base.locations.batches import StoreContext, map_by_kind
 from .._base.locations.location import KeyLocation, StoreKind
-from .._base.remedy_rows import offer
+from .._base.remedies import offer
 from .._lifecycle.rotation import key_inspection, key_switch, rotation_lock, rotation_relay, switch_files
 from .._lifecycle.rotation.store import RotatingStore, Rotation
 from .._protocol import key_rotation as protocol
@@ -72,7 +72,7 @@ def _inspect_keys(task: _Task, items: Sequence[protocol.KeyItem], state_dir: str
     keys = map_by_kind(items, lambda item: KeyLocation.of_item(item).kind, inspect_kind)
     paths = [rotation.location for _store, rotation in keys if KeyLocation.parse(rotation.location).file]
     if len(set(paths)) != len(paths):
-        raise OptionError(f"keys: two items name the same file; {offer('name it once', 'correct')}")
+        raise OptionError("keys: two items name the same file", offer("name it once", "correct"))
     return keys
 
 
@@ -82,28 +82,25 @@ def _add_facts(keys: _Keys, facts: protocol.OldKeyFacts) -> _Keys:
 
 def _report(task: _Task, keys: _Keys, state_dir: str) -> FlowResult[protocol.InspectionReply, protocol.InspectionRow]:
     """Describe the keys for the controller."""
-    warnings: list[str] = []
-    rows = [key_inspection.build_row(store, rotation, state_dir, warnings) for store, rotation in keys]
+    rows = [key_inspection.build_row(store, rotation, state_dir) for store, rotation in keys]
     reply = rotation_relay.build_inspection_reply(task, rows, state_dir)
-    return FlowResult(False, rows, relay=reply, warnings=warnings)
+    return FlowResult(False, rows, relay=reply)
 
 
 def _agree(keys: _Keys, state_dir: str, check_mode: bool) -> FlowResult[None, protocol.Row]:
     """Record that this host is ready for the successors of shared keys."""
-    warnings: list[str] = []
-    rows = [key_switch.agree(store, rotation, state_dir, check_mode, warnings) for store, rotation in keys]
-    return FlowResult(any(row["changed"] for row in rows), rows, warnings=warnings)
+    rows = [key_switch.agree(store, rotation, state_dir, check_mode) for store, rotation in keys]
+    return FlowResult(any(row["changed"] for row in rows), rows)
 
 
 def _switch(keys: _Keys, state_dir: str, controller_time: str) -> FlowResult[None, protocol.Row]:
     """Activate the successors that are ready, and resume interrupted switches."""
     keys = [(store, replace(rotation, controller_time=controller_time)) for store, rotation in keys]
-    warnings: list[str] = []
-    rows = [key_switch.switch(store, rotation, state_dir, warnings) for store, rotation in keys]
+    rows = [key_switch.switch(store, rotation, state_dir) for store, rotation in keys]
     for (_store, rotation), row in zip(keys, rows):
         if row["changed"]:
             rotation_relay.relocate_receipts(rotation.item, row, state_dir)
-    return FlowResult(True, rows, warnings=warnings)
+    return FlowResult(True, rows)
 
 
 def _finish(keys: _Keys, request: protocol.AnnouncedRequest, state_dir: str) -> FlowResult[None, protocol.Row]:
@@ -111,6 +108,5 @@ def _finish(keys: _Keys, request: protocol.AnnouncedRequest, state_dir: str) -> 
     for store, rotation in keys:
         key_switch.check_may_finish(store, rotation)
 
-    warnings: list[str] = []
-    rows = [key_switch.finish(store, rotation, state_dir, request, warnings) for store, rotation in keys]
-    return FlowResult(any(row["changed"] for row in rows), rows, warnings=warnings)
+    rows = [key_switch.finish(store, rotation, state_dir, request) for store, rotation in keys]
+    return FlowResult(any(row["changed"] for row in rows), rows)

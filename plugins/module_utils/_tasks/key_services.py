@@ -108,13 +108,10 @@ def _confirm(task: _Task, state_dir: str) -> FlowResult[None, protocol.Confirmat
     # Not at the top: most runs notify no service.
     from .._lifecycle.rotation import service_checks
 
-    warnings: list[str] = []
     with contextlib.ExitStack() as stack:
         open_store = partial(_open_store, state_dir, stack)
-        rows = service_checks.confirm(
-            task.params["keys"], task.read_relay(protocol.CONFIRM), open_store, state_dir, warnings
-        )
-    return FlowResult(False, rows, warnings=warnings)
+        rows = service_checks.confirm(task.params["keys"], task.read_relay(protocol.CONFIRM), open_store, state_dir)
+    return FlowResult(False, rows)
 
 
 def _restore(task: _Task, state_dir: str) -> FlowResult[protocol.UpdateReply, protocol.Row]:
@@ -124,18 +121,17 @@ def _restore(task: _Task, state_dir: str) -> FlowResult[protocol.UpdateReply, pr
 
     versions = task.read_relay(protocol.RESTORE)
     failed_rows = {}
-    warnings: list[str] = []
     for item in task.params["keys"]:
         try:
             with contextlib.ExitStack() as stack:
                 open_store = partial(_open_store, state_dir, stack)
-                service_checks.restore(item, versions[item["key"]], open_store, state_dir, warnings)
+                service_checks.restore(item, versions[item["key"]], open_store, state_dir)
         except KeyopsError as error:
             failed_rows[item["key"]] = service_updates.build_failed_row(item, error)
 
     updated = service_updates.run(task)
     rows = [failed_rows.get(row["key"], row) for row in updated.results]
-    return replace(updated, changed=True, results=rows, warnings=[*warnings, *updated.warnings])
+    return replace(updated, changed=True, results=rows)
 
 
 def _open_store(state_dir: str, stack: contextlib.ExitStack, item: protocol.KeyItem) -> RestoringStore:

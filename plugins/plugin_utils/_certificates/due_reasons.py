@@ -16,10 +16,11 @@ import enum
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass
 
+from ...module_utils._base import remedies
 from ...module_utils._base.formats import periods, times
 from ...module_utils._base.formats.names import escape_controls
 from ...module_utils._base.playbook_names import ROTATE
-from ...module_utils._base.remedy_rows import offer
+from ...module_utils._base.remedies import Remedy, offer
 from .._state.ledger.archive_defects import ArchiveDefect
 from .._state.ledger.certificate_standing import RevocationCause
 from .._state.ledger.commands import format_option, format_renewal_options, format_rotation_option
@@ -105,12 +106,14 @@ class Reason:
     Attributes:
         is_overdue: A scheduled rotation should have acted on this expiry by now.
         futility: Why a renewal would not help, with the remedy; empty if it would.
+        remedy: What ends the futility.
     """
 
     check: Check
     text: str
     is_overdue: bool = False
     futility: str = ""
+    remedy: Remedy = remedies.NONE
 
 
 def find(key: KeyFacts, criteria: Criteria) -> list[Reason]:

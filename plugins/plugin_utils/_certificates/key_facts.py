@@ -10,8 +10,10 @@ import datetime
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
+from ...module_utils._base import remedies
 from ...module_utils._base.errors import KeyopsError
 from ...module_utils._base.formats import clocks
+from ...module_utils._base.remedies import Remedy
 from .._state.ledger.archive_defects import ArchiveDefect
 from .._state.ledger.certificate_standing import RevocationCause
 from . import due_dates
@@ -151,6 +153,7 @@ class HostFacts:
         has_public_files: Its certificate or CSR exists, so a missing key was provisioned.
         has_other_certificate: The certificate is another key's, and not because a switch was interrupted.
         obstacle: Why the host would refuse to switch this key, with the remedy.
+        obstacle_remedy: The steps that ``obstacle`` offers.
         has_fixed_name: The obstacle is permanent: the store can give no other key this location.
     """
 
@@ -165,6 +168,7 @@ class HostFacts:
     has_public_files: bool = False
     has_other_certificate: bool = False
     obstacle: str | None = None
+    obstacle_remedy: Remedy = remedies.NONE
     has_fixed_name: bool = False
     supplied: SuppliedCertificate | None = None
     #: The key is itself an old one, because its store uses a key that the collection cannot read.

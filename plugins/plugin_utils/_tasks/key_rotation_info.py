@@ -15,6 +15,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING
 
+from ...module_utils._base import messages, remedies
 from ...module_utils._base.formats import age_locations, times
 from ...module_utils._base.locations.location import KeyLocation
 from ...module_utils._protocol import key_rotation_info as protocol
@@ -56,16 +57,18 @@ def run(task: ControllerTask[protocol.Options, Vault | None]) -> TaskResult:
         inspected, criteria, task.vault, task.host, task.hosts, task.read_shared_keys, task.is_issuer
     )
 
-    warnings = list(reply.warnings)
     for key in planned:
-        warnings += key.warnings
-    warnings += kept_predecessors.keep_unrecoverable(
+        messages.report(*key.messages)
+    kept_predecessors.keep_unrecoverable(
         task.vault, task.params["recovery_groups"], task.read_inventory_groups, planned, criteria.compromised
     )
-    warnings += acme_warnings
+    warnings = acme_warnings
 
     result = {**reply.raw, "changed": False, "results": [key.build_result_row() for key in planned]}
     result["lost"] = describe_lost(task, find_lost(task, reply, planned))
+    offered = [key.reported_problem.remedy for key in planned if key.reported_problem]
+    if steps := remedies.list_steps(offered):
+        result["remedies"] = steps
     result["key_ids"] = find_known_key_ids(task, reply, sorted(criteria.key_ids))
     if warnings:
         result["warnings"] = warnings

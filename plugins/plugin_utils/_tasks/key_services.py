@@ -19,8 +19,10 @@ from collections.abc import Collection, Mapping
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
+from ...module_utils._base import messages, remedies
 from ...module_utils._base.errors import FormatError
-from ...module_utils._base.remedy_rows import offer
+from ...module_utils._base.messages import Message
+from ...module_utils._base.remedies import Remedy, offer
 from ...module_utils._protocol import key_services as protocol
 from ...module_utils._protocol.common import TaskResult
 from .._ansible.controller_task import ControllerTask
@@ -131,17 +133,19 @@ def _record_attempt(task: _Task, notification: Notification, observed: Mapping[s
     actions = earlier_actions.settle(notification, planned, reply.results, observed["before"])
     notified = {action["name"] for action in planned}
     reached = service_outcomes.list_reached_units(planned, observed["before"])
-    warnings = service_outcomes.note_unreached_parts(notification, reached)
+    service_outcomes.note_unreached_parts(notification, reached)
     for name in request["failed"]:
         if name not in notified:
-            warnings.append(f"{task.host}: {name} had failed before its key changed, and is not started")
+            messages.report(
+                Message("failed-service-not-started", f"{name} had failed before its key changed, and is not started")
+            )
     for name in service_outcomes.list_unverified_services(notification):
         if not (service_states.has_process(observed["before"][name]) or notification["parts"].get(name)):
-            warnings.append(
-                f"{task.host}: systemd tracks no process for {name}, so only verify can prove that the service works "
-                "with a new key. Set verify for its keys, or name the unit that runs the service"
+            cause = (
+                f"systemd tracks no process for {name}, so only verify can prove that the service works with a new key"
             )
-    return {"changed": False, "results": notification["pending"], "actions": actions, "warnings": warnings}
+            messages.report(Message("service-without-process", cause))
+    return {"changed": False, "results": notification["pending"], "actions": actions}
 
 
 def _conclude(task: _Task, notification: Notification, observed: Mapping[str, Any]) -> TaskResult:
@@ -150,11 +154,13 @@ def _conclude(task: _Task, notification: Notification, observed: Mapping[str, An
     notification["pending"] = []
     if task.check_mode:
         for name, message in notification["unknown"].items():
-            task.warn(f"{task.host}: the service {name} cannot be notified ({message})")
+            messages.report(Message("unknown-service", f"the service {name} cannot be notified ({message})"))
         for name in notification["busy"].keys() - notification["unknown"].keys():
-            task.warn(f"{task.host}: the service {name} cannot be notified (it {notification['busy'][name]})")
+            cause = f"the service {name} cannot be notified (it {notification['busy'][name]})"
+            messages.report(Message("busy-service", cause))
         for name in notification["failed_earlier"]:
-            task.warn(f"{task.host}: the last reload or restart of {name} has failed, so its key would be restored")
+            cause = f"the last reload or restart of {name} has failed, so its key would be restored"
+            messages.report(Message("earlier-reload-failed", cause))
         return {"changed": False, "results": rows}
 
     finished_round = service_outcomes.read_round(observed)
@@ -177,12 +183,12 @@ def _conclude(task: _Task, notification: Notification, observed: Mapping[str, An
         if [row["key"] for row in reply.results] != list(verdicts):
             raise FormatError("the keys do not match the task")
 
-    warnings = reply.warnings
     to_restore = {}
     untried = []
     for row, outcome in zip(rows, reply.results, strict=True):
         if not outcome["is_same_version"]:
-            warnings.append(f"{outcome['key']}: another run has changed it meanwhile, and notifies its services")
+            cause = f"{outcome['key']}: another run has changed it meanwhile, and notifies its services"
+            messages.report(Message("overtaken-by-another-run", cause, place=outcome["key"]))
             continue
         if _needs_attempt(task, notification, outcome):
             untried.append(row)
@@ -191,13 +197,13 @@ def _conclude(task: _Task, notification: Notification, observed: Mapping[str, An
         if previous:
             to_restore[outcome["key"]] = previous
     if to_restore:
-        warnings += _restore(task, notification, to_restore)
+        _restore(task, notification, to_restore)
     notification["pending"] += untried
     notification["ended"] = [name for name in observed["actions"] if name not in finished_round.overdue]
     notification["busy"] = {}
     notification["failed_earlier"] = {}
     notified = [outcome["key"] for outcome in reply.results if outcome["is_same_version"]]
-    warnings += _record_observations(task, notification, notified, to_restore)
+    warnings = _record_observations(task, notification, notified, to_restore)
     return {"changed": bool(to_restore), "results": rows, "warnings": warnings}
 
 
@@ -288,46 +294,54 @@ def _record_outcome(
         notification["recovered" if was_restored else "confirmed"].append(key)
         if was_restored:
             recovery = "The services work with them now; the failure was before the restore"
-            add_error(notification, key, f"{recovery}. {_offer_retry(key)}")
+            add_error(notification, key, f"{recovery}", _offer_retry(key))
         return None
     if was_restored:
         notification["down"] |= bool(outcome["problem"])
         finding = "THE SERVICES STILL FAIL"
         if verdict.is_undecided and not outcome["problem"]:
             finding = "It is not known yet whether the services work with them, so check them now"
-        add_error(notification, key, f"{finding}: {'; '.join(failures)}. {_offer_retry(key)}")
+        add_error(
+            notification,
+            key,
+            f"{finding}: {'; '.join(failures)}",
+            Remedy(steps=verdict.remedy.steps) + _offer_retry(key),
+        )
         return None
 
-    add_error(notification, key, "; ".join(failures))
+    add_error(notification, key, "; ".join(failures), Remedy(steps=verdict.remedy.steps))
     if not (verdict.blames_key or outcome["problem"]):
-        add_error(notification, key, f"The present key and certificate stay in place. {_offer_retry(key)}")
+        add_error(notification, key, "The present key and certificate stay in place", _offer_retry(key))
         return None
     previous = outcome["previous"]
     obstacle = service_outcomes.find_restore_obstacle(previous, task.vault) if previous else outcome["obstacle"]
     if obstacle:
         notification["down"] |= bool(outcome["problem"])
         add_error(
-            notification, key, f"The present key and certificate stay in place, because {obstacle}. {_offer_retry(key)}"
+            notification, key, f"The present key and certificate stay in place, because {obstacle}", _offer_retry(key)
         )
         return None
     return previous
 
 
-def _offer_retry(key: str) -> str:
+def _offer_retry(key: str) -> Remedy:
     """Return the remedy for a key whose services have failed."""
     remedy = offer("Fix the cause, and run this again", "repair_service", key=key)
-    return f"{remedy}; nothing is generated or ordered twice"
+    return remedy + "; nothing is generated or ordered twice"
 
 
-def _restore(task: _Task, notification: Notification, to_restore: Mapping[str, protocol.Previous]) -> list[str]:
-    """Have the host restore these previous versions, begin the second round for them, and return warnings."""
+def _restore(task: _Task, notification: Notification, to_restore: Mapping[str, protocol.Previous]) -> None:
+    """Have the host restore these previous versions, and begin the second round for them."""
     versions = {key: previous["version"] for key, previous in to_restore.items()}
     reply = task.call(protocol.RESTORE, versions, keys=_select_items(task, versions), observed=None)
     for row in reply.results:
         if row["error"]:
             notification["down"] = True
             add_error(
-                notification, row["key"], f"RESTORING FAILED: {row['error']['message']}. {_offer_retry(row['key'])}"
+                notification,
+                row["key"],
+                f"RESTORING FAILED: {row['error']['message']}",
+                remedies.read(row["error"]) + _offer_retry(row["key"]),
             )
             continue
         notification["pending"].append(row)
@@ -336,13 +350,13 @@ def _restore(task: _Task, notification: Notification, to_restore: Mapping[str, p
     notification["expected"] = {}
 
     if task.vault is None or isinstance(task.vault, EmptyVault) or not notification["pending"]:
-        return reply.warnings
+        return
     restored = [(to_restore[key]["key_id"], f"restored: {key}") for key in notification["restored"]]
     # The services must get the restored keys even if the vault fails.
     failure = Outcome.attempt(lambda: _log_restored(task, restored)).failure
     if failure:
-        return [*reply.warnings, f"the restore is not in the event log: {failure.message}"]
-    return reply.warnings
+        cause = f"the restore is not in the event log: {failure.message}"
+        messages.report(Message("restore-not-logged", cause, Remedy(steps=tuple(failure.remedies))))
 
 
 def _log_restored(task: _Task, restored: list[tuple[str, str]]) -> None:

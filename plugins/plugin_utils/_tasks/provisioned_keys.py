@@ -24,8 +24,10 @@ from ...module_utils._base.errors import OptionError, PolicyRefused
 from ...module_utils._base.formats import times
 from ...module_utils._base.formats.names import escape_controls
 from ...module_utils._base.locations.location import KeyLocation
+from ...module_utils._base.messages import Message
 from ...module_utils._base.option_specs import KEYS_OPTION_BY_MODULE
 from ...module_utils._base.playbook_names import PROVISION, ROTATE
+from ...module_utils._base.remedies import Remedy
 from ...module_utils._protocol import disk_keys, key_archive
 from ...module_utils._protocol.common import ErrorRow, TaskResult
 from ...module_utils._protocol.provisioned_keys import ApplyOptions, Options
@@ -147,11 +149,11 @@ def _run_for_keys(
     values["changed_keys"] = _list_changed_keys(outcome, task.check_mode)
 
     certificates = {**connection.certificates, **outcome.certified.installed}
-    warnings = _warn_of_due_certificates(task, connection.certificates, outcome, ahead)  # 3
+    _warn_of_due_certificates(task, connection.certificates, outcome, ahead)  # 3
     _record_managed_keys(task)
-    warnings += _record_observations(task, provisioned, certificates, owned)
-    warnings += compare_addresses(task, [*task.params["generate"], *task.params["certify"]])
-    warnings += _warn_of_clones(task, outcome, certificates)
+    warnings = _record_observations(task, provisioned, certificates, owned)
+    compare_addresses(task, [*task.params["generate"], *task.params["certify"]])
+    _warn_of_clones(task, outcome, certificates)
     _record_owners(task, owned, outcome)
     return outcome, add_warnings({**result, **values}, warnings)
 
@@ -328,19 +330,18 @@ def _list_changed_keys(outcome: PassOutcome, check_mode: bool) -> list[str]:
 
 def _warn_of_due_certificates(
     task: _Task, certificates: Mapping[str, str], outcome: PassOutcome, ahead: datetime.timedelta
-) -> list[str]:
-    """Return a warning for each certificate that is due, and that this run does not replace."""
+) -> None:
+    """Warn of each certificate that is due, and that this run does not replace."""
     if task.params["_apply"] is not None:  # its rotation renews them
-        return []
+        return
     replaced = {row["key"] for row in outcome.certificate_rows if row["problem"]}
     kept = {key: text for key, text in certificates.items() if text and key not in replaced}
     revoked = {} if outcome.fatal else due_warnings.find_revoked(task.vault, kept)
-    warnings = []
     for key, text in kept.items():
         reasons = due_warnings.describe_if_due(key, text, ahead, revoked.get(key))
         if reasons:
-            warnings.append(f"{key} is due for renewal: {reasons}. Run {ROTATE.playbook}, and schedule it")
-    return warnings
+            remedy = Remedy(f"Run {ROTATE.playbook}, and schedule it")
+            messages.report(Message("renewal-is-due", f"{key} is due for renewal: {reasons}", remedy, place=key))
 
 
 def _record_managed_keys(task: _Task) -> None:
@@ -369,16 +370,16 @@ def _record_observations(
     return observations.record(task.vault, task.host, task.playbook_dir, owned)
 
 
-def _warn_of_clones(task: _Task, outcome: PassOutcome, certificates: Mapping[str, str]) -> list[str]:
+def _warn_of_clones(task: _Task, outcome: PassOutcome, certificates: Mapping[str, str]) -> None:
     context = cloned_keys.Context(
         task.vault, task.host, task.hosts, task.inventory, task.list_key_locations, task.read_shared_keys
     )
-    return cloned_keys.warn(context, task.params["generate"], outcome, certificates)
+    cloned_keys.warn(context, task.params["generate"], outcome, certificates)
 
 
-def compare_addresses(task: ControllerTask[object, Vault | None], items: Iterable[Mapping[str, object]]) -> list[str]:
-    """Return a warning for each of the host's email addresses for which another host has another decryption key."""
+def compare_addresses(task: ControllerTask[object, Vault | None], items: Iterable[Mapping[str, object]]) -> None:
+    """Report each of the host's email addresses for which another host has another decryption key."""
     if task.vault is None:
-        return []
+        return
     context = split_addresses.Context(task.vault, task.host, task.hosts, task.inventory, task.check_mode)
-    return split_addresses.warn(context, items)
+    split_addresses.warn(context, items)

@@ -29,11 +29,14 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 
+from ...module_utils._base import messages, remedies
 from ...module_utils._base.errors import KeyLost, KeyopsError, PolicyRefused
 from ...module_utils._base.formats.names import escape_controls
 from ...module_utils._base.formats.record import check_id
 from ...module_utils._base.locations.location import KeyLocation
+from ...module_utils._base.messages import Message
 from ...module_utils._base.playbook_names import PROVISION
+from ...module_utils._base.remedies import Remedy
 from ...module_utils._protocol import disk_keys
 from ...module_utils._protocol.common import TaskResult
 from ...module_utils._protocol.disk_keys import DiskItem
@@ -109,15 +112,14 @@ def run(
     state.read_trusted_roots = read_trusted_roots
     _attempt(state, lambda: _change_passphrases(state))
     before_survey = rotation_results.build_changes(state)
-    _attempt(state, lambda: _repeat_if_overtaken(state, lambda _is_repeated: rotation_survey.survey(state, peers)))  # 1
-    plan = apply_plans.build(state) if (task.params["_apply"] or {}).get("plans") else None
-    if plan and not plan["is_idle"]:  # the survey's warnings are left to the pass after provisioning
+    plan = _survey(state, peers)  # 1
+    if plan and not plan["is_idle"]:
         return {**before_survey, "changed": state.changed, "_plan": plan}
     _attempt(state, lambda: _advance(task, state, peers))
 
     state.warnings += rotation_observations.record(state)
     state.warnings += _check_undeclared_keys(state)  # 8
-    state.warnings += provisioned_keys.compare_addresses(task, state.items.rotated.values())
+    provisioned_keys.compare_addresses(task, state.items.rotated.values())
     values, failure = rotation_results.conclude(state)
     # The playbook compromise updates these files itself, after its revocations.
     if not task.params["compromised"] and any(item.has_trust_files for item in declared):
@@ -126,8 +128,24 @@ def run(
         values["_plan"] = plan
     result = {**rotation_results.build_changes(state), **values}
     if failure:
-        raise KeysFailed({**result, **failure.build_result()})
+        raise KeysFailed({**failure.build_result(), **result})  # its remedies include the failure's
     return result
+
+
+def _survey(state: RotationState, peers: Peers) -> apply_plans.ApplyPlan | None:
+    """Inspect and plan the keys. Return the plan for the role apply, if that asks for one."""
+    found: list[Message] = []
+    plan = None
+    try:
+        with messages.hold() as found:
+            work = partial(_repeat_if_overtaken, state, lambda _is_repeated: rotation_survey.survey(state, peers))
+            _attempt(state, work)
+            if (state.params["_apply"] or {}).get("plans"):
+                plan = apply_plans.build(state)
+    finally:
+        if plan is None or plan["is_idle"]:  # otherwise the survey after provisioning reports what is still true
+            messages.report(*found)
+    return plan
 
 
 def _attempt(state: RotationState, work: Callable[[], None]) -> None:
@@ -185,7 +203,8 @@ def _stop_refused(task: _Task, items: RotationItems, progress: Progress) -> None
     """Fail the keys whose items are refused. An incident only warns of them: its own search reports a stolen one."""
     for key, error in refused_items.find(map(items.get_declaration, items.rotated)).items():
         if task.params["compromised"]:
-            task.warn(escape_controls(f"{task.host}: {key} is skipped: {error['message']}"))
+            cause = escape_controls(f"{key} is skipped: {error['message']}")
+            messages.report(Message("key-skipped-in-incident", cause, remedies.read(error), place=key))
             progress.of(key).is_stopped = True
         else:
             progress.fail(key, error)
@@ -359,10 +378,11 @@ def _record_findings(task: _Task, state: RotationState) -> None:
         for settled_key in settled:
             if settled_key.row["key_id"]:
                 hsm_sharers.join(state.host, settled_key.inspected.item)
-    state.warnings += kept_predecessors.keep_unrecoverable(
+    kept_predecessors.keep_unrecoverable(
         task.vault, task.params["recovery_groups"], task.read_inventory_groups, planned, state.criteria.compromised
     )
     progress.results = [key.build_result_row() for key in planned]
+    progress.remedies += remedies.list_steps(key.reported_problem.remedy for key in planned if key.reported_problem)
     progress.unrecorded = _list_unrecorded(planned, task.expected or {})
     reply = state.inspections.build_reply(keys)
     progress.key_ids = key_rotation_info.find_known_key_ids(task, reply, sorted(state.criteria.key_ids))
@@ -372,8 +392,8 @@ def _record_findings(task: _Task, state: RotationState) -> None:
     lost_files = {location_notes.normalize(KeyLocation.parse(location).file or location) for location in lost}
     for key in keys:
         if location_notes.normalize(key) in lost_files:
-            state.warnings += state.planned[key].warnings
-            progress.fail(key, KeyLost(progress.lost))
+            messages.report(*state.planned[key].messages)
+            progress.fail(key, KeyLost(str(progress.lost)))
     _report_missing_keys(state)
     for renewed in state.select(NextStep.CERTIFY):
         if renewed.inspected.options.is_unarchivable:
@@ -412,14 +432,13 @@ def _report_missing_keys(state: RotationState) -> None:
     for key in missing:
         problem = key.plan.problem
         if problem and advice:  # otherwise, accepting the plan reports it
-            state.warnings += key.warnings
-            state.progress.fail(key.key, type(problem)(f"{advice}{problem}"))
+            messages.report(*key.messages)
+            state.progress.fail(key.key, type(problem)(f"{advice}{problem.cause}", problem.remedy))
         elif key.plan.state == "missing" and not problem and state.items.get_declaration(key.key).role:
             role_keys.warn_of_missing(state, key.key)
         elif key.plan.state == "missing" and not problem:
-            state.warnings.append(
-                f"{state.host.name}: {advice}{key.key} does not exist. Generate it with {PROVISION.playbook}"
-            )
+            remedy = Remedy(f"Generate it with {PROVISION.playbook}")
+            messages.report(Message("key-not-generated-yet", f"{advice}{key.key} does not exist", remedy, key.key))
 
 
 def _explain_required_archive(key: str, usage: str | None) -> KeyopsError:

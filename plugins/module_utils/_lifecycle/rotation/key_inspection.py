@@ -8,9 +8,10 @@ from __future__ import annotations
 import os
 from dataclasses import replace
 
-from ..._base import receipt_files
+from ..._base import messages, receipt_files
 from ..._base.formats import times
 from ..._base.locations.location import KeyLocation, normalize
+from ..._base.messages import Message
 from ..._protocol.key_rotation import InspectionRow, KeyItem
 from . import predecessors, replaced_keys, rotation_certificates, rotation_files, switch_obstacles
 from .store import RotatingStore, Rotation
@@ -44,13 +45,13 @@ def inspect(store: RotatingStore, item: KeyItem, state_dir: str) -> Rotation:
     return replace(rotation, problem=problem)
 
 
-def build_row(store: RotatingStore, rotation: Rotation, state_dir: str, warnings: list[str]) -> InspectionRow:
+def build_row(store: RotatingStore, rotation: Rotation, state_dir: str) -> InspectionRow:
     """Describe the key in use, its successor and its predecessors."""
     item = rotation.item
     current = rotation.current
     successor = rotation.successor
     switch = rotation.active_switch
-    _warn_of_stray_successor(rotation, warnings)
+    _warn_of_stray_successor(rotation)
     replacements = replaced_keys.read(state_dir, rotation.location)
     replacement_times = [replacement.on_host for replacement in replacements.values()]
 
@@ -66,6 +67,7 @@ def build_row(store: RotatingStore, rotation: Rotation, state_dir: str, warnings
     certificate = rotation_certificates.describe_current(item, key_id, state_dir)
     switch_times = [replacement.on_controller for replacement in replacements.values()]
 
+    obstacle = switch_obstacles.find(store, rotation, current) if current and not switch else None
     return {
         "archived": predecessors.read_sealed_key_digest(current.facts, state_dir) if current else None,
         "key": item["key"],
@@ -91,11 +93,12 @@ def build_row(store: RotatingStore, rotation: Rotation, state_dir: str, warnings
         "next_issuer_id": rotation_certificates.read_successor_issuer_id(item, next_key_id, state_dir),
         "next_archived": next_receipt.sealed_key if next_receipt else None,
         "needs_archive": needs_archive(rotation),
-        "obstacle": switch_obstacles.find(store, rotation, current) if current and not switch else None,
+        "obstacle": str(obstacle) if obstacle else None,
+        "remedies": list(obstacle.remedy.steps) if obstacle else [],
         "has_fixed_name": current is not None and store.has_fixed_name(rotation),
         "is_lost_at_switch": unkept is not None,
         "is_ca": unkept is not None and predecessors.inspect_removal(unkept, item, state_dir).is_ca,
-        "old": predecessors.build_rows(store, rotation, replacements, state_dir, warnings),
+        "old": predecessors.build_rows(store, rotation, replacements, state_dir),
     }
 
 
@@ -105,10 +108,11 @@ def needs_archive(rotation: Rotation) -> bool:
     return bool(rotation.successor and item["archive"] and rotation.successor.may_encrypt(item["usage"]))
 
 
-def _warn_of_stray_successor(rotation: Rotation, warnings: list[str]) -> None:
+def _warn_of_stray_successor(rotation: Rotation) -> None:
     """Warn of a successor's file that was generated before the item had a ``rotation_dir``."""
     if not rotation.item["rotation_dir"]:
         return
     path = KeyLocation.parse(KeyLocation.parse(rotation.location).locate_successor()).file
     if path and os.path.lexists(path):
-        warnings.append(f"{path}: this successor is outside rotation_dir, and is ignored. {predecessors.HOW_TO_REMOVE}")
+        cause = f"{path}: this successor is outside rotation_dir, and is ignored"
+        messages.report(Message("stray-successor", cause, predecessors.HOW_TO_REMOVE, place=path))

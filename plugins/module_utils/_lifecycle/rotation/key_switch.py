@@ -36,7 +36,8 @@ from ..._base import messages, receipt_files
 from ..._base.errors import KeyExists, NotArchivedRefused
 from ..._base.fs import safe_files
 from ..._base.locations.location import KeyLocation, build_predecessor_name
-from ..._base.remedy_rows import offer
+from ..._base.messages import Message
+from ..._base.remedies import Remedy, offer
 from ..._protocol.key_rotation import AnnouncedRequest, Row
 from ..key_access import removal_reasons
 from ..key_access.removal_evidence import ProvenSuccessor
@@ -69,11 +70,11 @@ def check_may_switch(store: RotatingStore, rotation: Rotation, state_dir: str, c
         )
     key_id = successor.facts.key_id
     if key_id == current.facts.key_id:
-        remedy = "remove this copy and run again"
+        remedy = Remedy("remove this copy and run again")
         if KeyLocation.parse(successor.location).file:
-            remedy = offer(remedy, "remove_file", path=successor.location)
+            remedy = offer(remedy.text, "remove_file", path=successor.location)
         raise KeyExists(
-            f"{successor.location}: is a copy of the current key {rotation.location}, not a successor; {remedy}"
+            f"{successor.location}: is a copy of the current key {rotation.location}, not a successor", remedy
         )
 
     switch_obstacles.check(store, rotation, current)
@@ -88,7 +89,7 @@ def check_may_switch(store: RotatingStore, rotation: Rotation, state_dir: str, c
             )
 
 
-def agree(store: RotatingStore, rotation: Rotation, state_dir: str, check_mode: bool, warnings: list[str]) -> Row:
+def agree(store: RotatingStore, rotation: Rotation, state_dir: str, check_mode: bool) -> Row:
     """Prepare the files of a successor that is ready, so that any host of its shared HSM may activate it."""
     row = _build_unchanged_row(rotation)
     if rotation.current is None or rotation.successor is None or rotation.state != "ready":
@@ -98,13 +99,13 @@ def agree(store: RotatingStore, rotation: Rotation, state_dir: str, check_mode: 
     agreed = PendingSwitch(location, rotation.successor.facts.key_id, rotation.current.facts.key_id)
     is_new = agreed != rotation.agreed_switch
     if not check_mode:
-        warnings += _prepare_successor(store, rotation, rotation.current, rotation.successor)  # 1
+        _prepare_successor(store, rotation, rotation.current, rotation.successor)  # 1
         if is_new:
             rotation_files.write_agreed_switch(state_dir, agreed)
     return {**row, "changed": is_new, "key_id": agreed.key_id, "old_key_id": agreed.old_key_id}
 
 
-def switch(store: RotatingStore, rotation: Rotation, state_dir: str, warnings: list[str]) -> Row:
+def switch(store: RotatingStore, rotation: Rotation, state_dir: str) -> Row:
     """Replace a key, its certificate and its CSR with the new ones if those are ready, or resume doing so."""
     item = rotation.item
     pending = rotation.active_switch
@@ -113,12 +114,12 @@ def switch(store: RotatingStore, rotation: Rotation, state_dir: str, warnings: l
             return _build_unchanged_row(rotation)
         location = rotation.pending_switch.key if rotation.pending_switch else rotation.location
         pending = PendingSwitch(location, rotation.successor.facts.key_id, rotation.current.facts.key_id)
-        warnings += _prepare_successor(store, rotation, rotation.current, rotation.successor)  # 1
+        _prepare_successor(store, rotation, rotation.current, rotation.successor)  # 1
         _record_switch(store, rotation, pending, state_dir)  # 2
         switch_files.preserve_public_files(item, pending.old_key_id)  # 3
         store.activate_successor(rotation, pending)  # 4
     elif _has_lost_files(store, rotation, pending):
-        return _end_in_store(store, rotation, pending, warnings)
+        return _end_in_store(store, rotation, pending)
     elif pending == rotation.agreed_switch:
         _record_switch(store, rotation, pending, state_dir)
     _complete_switch(store, rotation, pending)  # 5
@@ -131,12 +132,11 @@ def switch(store: RotatingStore, rotation: Rotation, state_dir: str, warnings: l
     return _build_changed_row(rotation, "switched", pending, has_old_key)
 
 
-def _prepare_successor(store: RotatingStore, rotation: Rotation, current: StoredKey, successor: StoredKey) -> list[str]:
-    """Give the successor and its files the form and the permissions of the old ones, and return warnings."""
-    warnings = rotation_certificates.convert_successor(rotation.item, successor.facts.key_id)
+def _prepare_successor(store: RotatingStore, rotation: Rotation, current: StoredKey, successor: StoredKey) -> None:
+    """Give the successor and its files the form and the permissions of the old ones."""
+    rotation_certificates.convert_successor(rotation.item, successor.facts.key_id)
     store.prepare_successor(rotation, current, successor)
     rotation_certificates.copy_attributes_to_successor(rotation.item)
-    return warnings
 
 
 def _record_switch(store: RotatingStore, rotation: Rotation, pending: PendingSwitch, state_dir: str) -> None:
@@ -157,13 +157,14 @@ def _has_lost_files(store: RotatingStore, rotation: Rotation, pending: PendingSw
     return bool(item["certificate"]) and not rotation_certificates.has_certificate(item, pending.key_id)
 
 
-def _end_in_store(store: RotatingStore, rotation: Rotation, pending: PendingSwitch, warnings: list[str]) -> Row:
+def _end_in_store(store: RotatingStore, rotation: Rotation, pending: PendingSwitch) -> Row:
     """Leave only the new key at the location in use. The services are not notified, because they could not load it."""
     store.complete_activation(rotation, pending)
-    warnings.append(
+    cause = (
         f"{rotation.location}: an interrupted rotation had put the key {pending.key_id[:16]}... in use. This host no "
         "longer has its certificate"
     )
+    messages.report(Message("switched-key-lacks-certificate", cause, place=rotation.location, key_id=pending.key_id))
     has_old_key = pending.old_key_id[:16] in store.list_predecessor_ids(rotation)
     return _build_changed_row(rotation, "current", pending, has_old_key)
 
@@ -185,15 +186,13 @@ def check_may_finish(store: RotatingStore, rotation: Rotation) -> None:
         store.validate_rotated_key(rotation, rotation.current)
 
 
-def finish(
-    store: RotatingStore, rotation: Rotation, state_dir: str, request: AnnouncedRequest, warnings: list[str]
-) -> Row:
+def finish(store: RotatingStore, rotation: Rotation, state_dir: str, request: AnnouncedRequest) -> Row:
     """End a pending switch whose new key the services use, and remove the old key if it has only signed."""
     pending = rotation.active_switch
     if pending is None:
         return _build_unchanged_row(rotation)
     if _has_lost_files(store, rotation, pending):
-        return _end_in_store(store, rotation, pending, warnings)
+        return _end_in_store(store, rotation, pending)
 
     if pending == rotation.agreed_switch:
         _record_switch(store, rotation, pending, state_dir)
@@ -203,10 +202,10 @@ def finish(
     if old is not None and rotation.item["old_keys"] != "keep" and not is_left_to_sharers:
         reason = _find_reason_to_keep(pending, old.facts.key_id, state_dir, request)
         if reason is not None:
-            _warn_of_kept_key(rotation, old, reason, warnings)
+            _warn_of_kept_key(rotation, old, reason)
         else:
             successor = ProvenSuccessor(pending.old_key_id, pending.key_id)  # check_may_finish has validated it
-            if _remove_signing_key(store, rotation, old, successor, state_dir, warnings):
+            if _remove_signing_key(store, rotation, old, successor, state_dir):
                 old = None
     rotation_files.remove_pending_switch(state_dir, pending.key)
     return _build_changed_row(rotation, "current", pending, old is not None)
@@ -227,10 +226,11 @@ def _find_reason_to_keep(pending: PendingSwitch, key_id: str, state_dir: str, re
     return None
 
 
-def _warn_of_kept_key(rotation: Rotation, old: StoredKey, reason: str, warnings: list[str]) -> None:
+def _warn_of_kept_key(rotation: Rotation, old: StoredKey, reason: str) -> None:
     """Warn that an old key stays, unless that is expected because it decrypts."""
     if not old.may_encrypt(rotation.item["usage"]):
-        warnings.append(f"{old.location}: the old key is kept, although it is declared as a signing key: {reason}")
+        cause = f"{old.location}: the old key is kept, although it is declared as a signing key: {reason}"
+        messages.report(Message("replaced-signing-key-kept", cause, place=old.location, key_id=old.facts.key_id))
 
 
 def _remove_signing_key(
@@ -239,12 +239,11 @@ def _remove_signing_key(
     old: StoredKey,
     successor: ProvenSuccessor,
     state_dir: str,
-    warnings: list[str],
 ) -> bool:
     """Remove a replaced key and its CSR if that is permitted, and return whether they are removed."""
     removal = predecessors.inspect_removal(old, rotation.item, state_dir)
     if removal.reason is not None:
-        _warn_of_kept_key(rotation, old, removal.reason, warnings)
+        _warn_of_kept_key(rotation, old, removal.reason)
         return False
     permit = rotation.authorize_removal(removal, [successor])
     if permit is None:

@@ -11,11 +11,11 @@ from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
 
-from ..._base import receipt_files
+from ..._base import receipt_files, remedies
 from ..._base.errors import FileError, KeyExists, KeyopsError
 from ..._base.fs import safe_directories, safe_files
 from ..._base.locations.location import KeyLocation
-from ..._base.remedy_rows import offer
+from ..._base.remedies import offer
 from ..._protocol import csr, private_key
 from ..._protocol.common import ErrorRow
 from ..._protocol.provisioned_keys import HeldKey, NewKeyCheck, Options
@@ -55,7 +55,10 @@ def find_held(checks: Sequence[NewKeyCheck], params: Options, check_possession: 
 def _build_row(check: NewKeyCheck, errors: Sequence[KeyopsError]) -> HeldKey:
     problem: ErrorRow | None = None
     if errors:
-        problem = {"class": type(errors[0]).__name__, "message": "; ".join(dict.fromkeys(map(str, errors)))}
+        steps = remedies.list_steps(error.remedy for error in errors)
+        problem = {**errors[0].build_row(), "message": "; ".join(dict.fromkeys(map(str, errors)))}
+        if steps:
+            problem["remedies"] = steps
     return HeldKey(key=check["key"], error=problem, has_certificate=os.path.exists(check["certificate"]))
 
 
@@ -138,10 +141,10 @@ def publish(final_paths: Mapping[str, str]) -> None:
 
     for staged_path, final_path in final_paths.items():
         if not os.path.lexists(staged_path):
-            raise FileError(f"{staged_path}: another process has moved it meanwhile; {offer('run again', 'repeat')}")
+            raise FileError(f"{staged_path}: another process has moved it meanwhile", offer("run again", "repeat"))
         if os.path.lexists(final_path):
             remedy = offer("Remove the unused key", "remove_file", path=staged_path)
-            raise KeyExists(f"{final_path}: another process has put a key there meanwhile. {remedy} {staged_path}")
+            raise KeyExists(f"{final_path}: another process has put a key there meanwhile", remedy + f" {staged_path}")
         rotation_files.move(staged_path, final_path)
         with contextlib.suppress(OSError):  # another key is still staged there
             os.rmdir(os.path.dirname(staged_path))

@@ -14,10 +14,12 @@ import os
 from collections.abc import Mapping
 from dataclasses import replace
 
-from ..._base import receipt_files
+from ..._base import messages, receipt_files
 from ..._base.errors import StateError
 from ..._base.locations.location import KeyLocation, build_predecessor_name
+from ..._base.messages import Message
 from ..._base.model import KeyFacts
+from ..._base.remedies import Remedy
 from ..._pki.ca import ca_history
 from ..._protocol.key_rotation import KeyItem, PredecessorRow
 from ..key_access import key_removal
@@ -25,7 +27,7 @@ from . import rotation_files
 from .replaced_keys import Replacement
 from .store import RotatingStore, Rotation, StoredKey
 
-HOW_TO_REMOVE = (
+HOW_TO_REMOVE = Remedy(
     "To remove it, use private_key with state: absent, which refuses if it is the only copy of a decryption key"
 )
 #: For a key whose store records no time, so that a rotation by date includes it once. The vault has better times.
@@ -37,7 +39,6 @@ def build_rows(
     rotation: Rotation,
     replacements: Mapping[str, Replacement],
     state_dir: str,
-    warnings: list[str],
 ) -> list[PredecessorRow]:
     """Describe each predecessor. ``replacements`` has, by key ID, those that this host has recorded."""
     needs_record = not KeyLocation.of_item(rotation.item).capabilities.holds_key_history
@@ -51,11 +52,10 @@ def build_rows(
         # The host of a shared HSM may have joined later, and the controller names a CA's key.
         lacks_record = replaced is None and needs_record and not rotation.item["shared_hsm"] and not is_ca
         if lacks_record and not (sealed_key and _was_overwritten(old, rotation.location, state_dir)):
-            warnings.append(
-                f"{old.location}: this host has no record that a rotation replaced it, so it is kept. {HOW_TO_REMOVE}"
-            )
+            cause = f"{old.location}: this host has no record that a rotation replaced it, so it is kept"
+            messages.report(Message("unrecorded-predecessor", cause, HOW_TO_REMOVE, old.location, old.facts.key_id))
         if is_ca:
-            warnings += _warn_of_hidden_ca_key(rotation.item, old.facts.key_id)
+            _warn_of_hidden_ca_key(rotation.item, old.facts.key_id)
         row = PredecessorRow(
             key=old.location,
             key_id=old.facts.key_id,
@@ -78,19 +78,20 @@ def _was_overwritten(old: StoredKey, location: str, state_dir: str) -> bool:
     return receipt is not None and receipt.place == receipt_files.normalize_location(location)
 
 
-def _warn_of_hidden_ca_key(item: KeyItem, key_id: str) -> list[str]:
+def _warn_of_hidden_ca_key(item: KeyItem, key_id: str) -> None:
     """Warn of a CA's former key in ``rotation_dir`` that lacks the note through which the CA finds it."""
     path = item["certificate"]
     if not (path and item["rotation_dir"]) or ca_history.has_kept_key(path, key_id):
-        return []
+        return
     if not os.path.lexists(build_predecessor_name(rotation_files.build_base_path(item, "certificate"), key_id)):
-        return []
+        return
     expected = KeyLocation.of_item(item).locate_predecessor(key_id)
-    return [
-        f"A CA's former key neither revokes nor signs its CRL, because the CA does not know of it. Move its files out "
-        f"of {item['rotation_dir']}, so that the key is {expected} and its certificate "
+    cause = "A CA's former key neither revokes nor signs its CRL, because the CA does not know of it"
+    remedy = Remedy(
+        f"Move its files out of {item['rotation_dir']}, so that the key is {expected} and its certificate "
         f"{build_predecessor_name(path, key_id)}"
-    ]
+    )
+    messages.report(Message("hidden-former-ca-key", cause, remedy, item["key"], key_id))
 
 
 def inspect_removal(old: StoredKey, item: KeyItem, state_dir: str) -> key_removal.Removal:

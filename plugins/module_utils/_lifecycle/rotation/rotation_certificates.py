@@ -14,11 +14,13 @@ import re
 from collections.abc import Iterable
 from typing import cast
 
+from ..._base import messages
 from ..._base.errors import FileError, FormatError
 from ..._base.formats import canonical, times, x509_loading
 from ..._base.fs import safe_files
 from ..._base.locations.location import build_successor_name
-from ..._base.remedy_rows import offer
+from ..._base.messages import Message
+from ..._base.remedies import offer
 from ..._pki.ca import ca_replies
 from ..._pki.discovery import describe
 from ..._pki.keys import certificate_parts, pem
@@ -64,7 +66,7 @@ def find_problem(item: KeyItem) -> str | None:
     if verdict is None:
         return None
     if verdict.get("digest") != certificate_file.digest:
-        return f"{path}: the file changed after it was validated; {offer('run again', 'repeat')}"
+        return f"{path}: the file changed after it was validated; run again"
     return verdict.get("problem")
 
 
@@ -96,18 +98,18 @@ def describe_successor(item: KeyItem, key_id: str, is_in_use: bool = False) -> N
     }
 
 
-def convert_successor(item: KeyItem, key_id: str) -> list[str]:
-    """Rewrite the successor's certificate in the form of the current one; return warnings about what it lacks.
+def convert_successor(item: KeyItem, key_id: str) -> None:
+    """Rewrite the successor's certificate in the form of the current one, and warn of what it lacks.
 
     That form is DER, or PEM with the chain and any DH parameters. If the CA has sent no chain, the current one is kept
     where it verifies the new certificate.
     """
     if not item["certificate"]:
-        return []
+        return
     path = get_successor_path(item)
     ca_reply = certificate_files.read_ca_reply(path)
     if ca_reply is None:
-        return []
+        return
     chain = ca_reply.select_chain(key_id)
     current = _read_current(item)
     ders = certificate_files.complete_chain([part.der for part in chain.parts], current)
@@ -124,13 +126,13 @@ def convert_successor(item: KeyItem, key_id: str) -> list[str]:
         protection = safe_files.choose_replacement_protection(chain.file, None, None, None)
         safe_files.replace(safe_files.NewFile(path, content, **protection))
 
-    warnings = warn_of_dropped_names(item)
+    warn_of_dropped_names(item)
     if len(ders) == 1 and current and len(current.certificates) > 1:
-        warnings.append(
+        cause = (
             f"{item['certificate']}: the new certificate came without a chain, and the old chain has expired or does "
-            "not verify it; append its issuers' certificates, unless a root issued it"
+            "not verify it"
         )
-    return warnings
+        messages.report(Message("successor-lacks-chain", cause, place=item["key"], key_id=key_id))
 
 
 def _build_pem(chain: CertificateFile, kept_ders: list[bytes]) -> bytes:
@@ -199,7 +201,7 @@ def read_supplied(item: KeyItem, key_id: str, digest: str) -> CertificateFile:
     supplied = _read_successor_chain(item, key_id)
     if supplied is None or supplied.digest != digest:
         remedy = offer("run again", "repeat")
-        raise FileError(f"{get_successor_path(item)}: the file changed after it was validated; {remedy}")
+        raise FileError(f"{get_successor_path(item)}: the file changed after it was validated", remedy)
     return supplied
 
 
@@ -316,16 +318,16 @@ def _read_current(item: KeyItem) -> CertificateFile | None:
     return certificate_files.read(item["certificate"], item["passphrase"])
 
 
-def warn_of_dropped_names(item: KeyItem) -> list[str]:
-    """Return a warning if the successor key's certificate lacks a subject alternative name of the current one."""
+def warn_of_dropped_names(item: KeyItem) -> None:
+    """Warn if the successor key's certificate lacks a subject alternative name of the current one."""
     old = _read_current(item)
     if old is None:
-        return []
+        return
     new = certificate_files.read(get_successor_path(item))
     if new is None or not old.certificates or not new.certificates:
-        return []
+        return
     if _read_encoded_names(old.certificates[0]) == _read_encoded_names(new.certificates[0]):
-        return []
+        return
 
     # Not at the top: most certificates keep their names.
     from ..._pki.usage.csr_profiles import list_alt_names
@@ -335,14 +337,16 @@ def warn_of_dropped_names(item: KeyItem) -> list[str]:
             old_names = set(list_alt_names(x509_loading.load_certificate(old.certificates[0].der)))
             new_names = set(list_alt_names(x509_loading.load_certificate(new.certificates[0].der)))
     except FormatError:
-        return [f"{item['certificate']}: its names cannot be compared with those of its successor"]
+        cause = f"{item['certificate']}: its names cannot be compared with those of its successor"
+        messages.report(Message("successor-names-not-compared", cause, place=item["key"]))
+        return
 
     new_hosts = {name.lower() for name in new_names if name.startswith("DNS:")}
     lacking = [name for name in old_names - new_names if name.lower() not in new_hosts]
     dropped = describe.escape_for_display(", ".join(sorted(lacking)))
-    if not dropped:
-        return []
-    return [f"{item['certificate']}: the new certificate lacks {dropped}, which the old one had"]
+    if dropped:
+        cause = f"{item['certificate']}: the new certificate lacks {dropped}, which the old one had"
+        messages.report(Message("successor-lacks-names", cause, place=item["key"]))
 
 
 def _read_encoded_names(certificate: CertificateFacts) -> bytes | None:

@@ -31,7 +31,7 @@ from ..._base.formats import canonical, times
 from ..._base.formats.canonical import check_digest
 from ..._base.fs import safe_directories, safe_files, selinux_labels
 from ..._base.locations.location import build_predecessor_name, build_rotation_base, build_successor_name
-from ..._base.remedy_rows import offer
+from ..._base.remedies import offer
 from ..key_access import key_bundles
 from . import state_files
 
@@ -248,10 +248,8 @@ def check_reserved_name(path: str, new_path: str) -> None:
     are_regular = stat.S_ISREG(os.lstat(path).st_mode) and stat.S_ISREG(os.lstat(new_path).st_mode)
     if not are_regular or safe_files.read_file(path) != safe_files.read_file(new_path):
         remedy = offer("move it away, and keep it", "move_file", path=new_path)
-        raise FileError(
-            f"{new_path}: another file has this name, which is reserved for {path}; {remedy}: it may be the only copy "
-            "of a key"
-        )
+        cause = f"{new_path}: another file has this name, which is reserved for {path}"
+        raise FileError(cause, remedy + ": it may be the only copy of a key")
 
 
 def create_hard_link(path: str, new_path: str) -> None:

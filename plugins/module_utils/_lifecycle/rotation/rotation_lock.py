@@ -16,7 +16,7 @@ from ..._base.errors import FileError
 from ..._base.formats import canonical
 from ..._base.fs import file_locks
 from ..._base.locations.location import KeyLocation, build_successor_name
-from ..._base.remedy_rows import offer
+from ..._base.remedies import offer
 from ..._pki.keys import reference
 from . import replaced_keys, rotation_files
 
@@ -42,7 +42,7 @@ def hold(state_dir: str, check_mode: bool) -> Iterator[None]:
 
 def _build_timeout_error(_subject: str, holder: str) -> FileError:
     remedy = offer("Run again when it has finished", "repeat")
-    return FileError(f"another run is changing this host's keys: {holder}. {remedy}")
+    return FileError(f"another run is changing this host's keys: {holder}", remedy)
 
 
 def compute_fingerprint(item: rotation_files.RotationPaths, state_dir: str) -> str:

@@ -8,6 +8,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 
 from ..._base.locations.location import KeyLocation
+from ..._base.messages import Message
 from ..._pki.keys import reference
 from ..._protocol.key_services import KeyItem
 from ..certification import certificate_files
@@ -25,7 +26,7 @@ class ServedKey:
         version: The digest of the key ID and the certificates; empty unless services could load them.
         usage: The usage that is stored in the key, or else the item's.
         switch: The rotation that has activated this key and is not finished.
-        mismatch: A warning if the certificate is another key's.
+        mismatch: A message if the certificate is another key's.
         is_half_switched: Whether an unfinished rotation explains that mismatch.
     """
 
@@ -35,7 +36,7 @@ class ServedKey:
     usage: str | None = None
     certificate: CertificateFile | None = None
     switch: PendingSwitch | None = None
-    mismatch: str | None = None
+    mismatch: Message | None = None
     is_half_switched: bool = False
 
     @property
@@ -66,7 +67,8 @@ def read(item: KeyItem, state_dir: str) -> ServedKey:
     if not key_id or (item["certificate"] and not certificates):
         return ServedKey(item, key_id)
     if certificates and certificates[0].key_id != key_id:
-        mismatch = f"{item['certificate']}: it is not the certificate of {item['key']}, so no service is notified"
+        cause = f"{item['certificate']}: it is not the certificate of {item['key']}, so no service is notified"
+        mismatch = Message("mismatched-pair-not-served", cause, place=item["key"], key_id=key_id)
         return ServedKey(item, key_id, mismatch=mismatch, is_half_switched=switch is not None)
 
     version = served_notes.compute_version(key_id, [certificate.der for certificate in certificates])

@@ -13,10 +13,13 @@ from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 
+from ..._base import messages, remedies
 from ..._base.algorithms import SIGNING
 from ..._base.errors import KeyopsError, StateError
 from ..._base.locations.location import KeyLocation, build_successor_name
+from ..._base.messages import Message
 from ..._base.playbook_names import ROTATE
+from ..._base.remedies import Remedy
 from ..._pki.keys import pem
 from ..._protocol.key_services import Confirmation, ConfirmationRow, KeyItem, Previous
 from ..certification import certificate_restore, served_certificates, uninstalled_certificates
@@ -39,12 +42,11 @@ def confirm(
     confirmations: dict[str, Confirmation],
     open_store: StoreOpener,
     state_dir: str,
-    warnings: list[str],
 ) -> list[ConfirmationRow]:
     """Verify the services of the notified keys, and record the versions that they have loaded."""
 
     def confirm_one(item: KeyItem) -> ConfirmationRow:
-        return _verify(served_keys.read(item, state_dir), confirmations[item["key"]], state_dir, warnings)
+        return _verify(served_keys.read(item, state_dir), confirmations[item["key"]], state_dir)
 
     with ThreadPoolExecutor(_MAX_THREADS) as pool:
         rows = list(pool.map(confirm_one, items))
@@ -55,7 +57,7 @@ def confirm(
     return rows
 
 
-def _verify(key: ServedKey, confirmation: Confirmation, state_dir: str, warnings: list[str]) -> ConfirmationRow:
+def _verify(key: ServedKey, confirmation: Confirmation, state_dir: str) -> ConfirmationRow:
     """Run a key's option ``verify``, if the controller asks for that, and return the key's row."""
     item = key.item
     row = ConfirmationRow(key=item["key"], is_same_version=True, problem=None, previous=None, obstacle=None)
@@ -66,7 +68,8 @@ def _verify(key: ServedKey, confirmation: Confirmation, state_dir: str, warnings
     # A stopped service cannot be observed. If its port answers, however, another process may still use the old key.
     if confirmation["is_stopped"]:
         if verify["port"] is None:
-            warnings.append(f"{item['key']}: its services are stopped, so verify.command was not run")
+            cause = f"{item['key']}: its services are stopped, so verify.command was not run"
+            messages.report(Message("stopped-service-not-verified", cause, place=item["key"]))
             return row
         if not served_certificates.is_listening(verify["address"], verify["port"]):
             return row
@@ -80,10 +83,8 @@ def _verify(key: ServedKey, confirmation: Confirmation, state_dir: str, warnings
     if problem and confirmation["is_stopped"]:
         problem += "; the services in reload and restart are stopped, so name the service that uses this port"
     if problem and is_first:
-        warnings.append(
-            f"{item['key']}: its first certificate is not served yet ({problem}). Configure the service to use it, or "
-            "correct verify: a renewal fails if this check does"
-        )
+        cause = f"{item['key']}: its first certificate is not served yet ({problem})"
+        messages.report(Message("first-certificate-not-served", cause, place=item["key"]))
     else:
         row["problem"] = problem
     return row
@@ -138,7 +139,7 @@ def _to_certificate_item(item: KeyItem) -> certificate_restore.Item:
     )
 
 
-def restore(item: KeyItem, version: str, open_store: StoreOpener, state_dir: str, warnings: list[str]) -> None:
+def restore(item: KeyItem, version: str, open_store: StoreOpener, state_dir: str) -> None:
     """Put the previous version back in the key's files. Its services remain pending.
 
     Raises:
@@ -156,23 +157,21 @@ def restore(item: KeyItem, version: str, open_store: StoreOpener, state_dir: str
             key_restore.restore(open_store(item), item, state_dir)
             if item["certificate"]:
                 path = build_successor_name(rotation_files.build_base_path(item, "certificate"))
-                warnings.append(
-                    f"{item['key']}: The next rotation installs the rejected certificate again; to order a new one "
-                    f"instead, remove {path}"
-                )
+                cause = f"{item['key']}: The next rotation installs the rejected certificate again"
+                remedy = Remedy(f"to order a new one instead, remove {path}")
+                messages.report(Message("rejected-certificate-waits", cause, remedy, place=item["key"]))
             return
         certificate_restore.restore(_to_certificate_item(item), state_dir)
-        warnings.append(f"{item['key']}: {_describe_rejected(item, state_dir)}")
+        cause, remedy = _describe_rejected(item, state_dir)
+        messages.report(Message("rejected-certificate-waits", f"{item['key']}: {cause}", remedy, place=item["key"]))
 
 
-def _describe_rejected(item: KeyItem, state_dir: str) -> str:
+def _describe_rejected(item: KeyItem, state_dir: str) -> tuple[str, Remedy]:
     """Return what happens to a rejected certificate of the key in use, and how to discard it."""
     certificate_item = _to_certificate_item(item)
     rejected = uninstalled_certificates.read(state_dir, certificate_item["certificate"])
     if not certificate_restore.was_supplied(rejected):
-        return certificate_restore.describe_rejected(certificate_item, state_dir)
+        return certificate_restore.describe_rejected(certificate_item, state_dir), remedies.NONE
     path = build_successor_name(rotation_files.build_base_path(item, "certificate"))
-    return (
-        f"The next rotation installs {path} again. To try another certificate, replace that file; to withdraw the "
-        f"change, remove it. Then run {ROTATE.name}"
-    )
+    remedy = f"To try another certificate, replace that file; to withdraw the change, remove it. Then run {ROTATE.name}"
+    return f"The next rotation installs {path} again", Remedy(remedy)

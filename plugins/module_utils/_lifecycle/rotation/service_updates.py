@@ -18,9 +18,10 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from ..._base import receipt_files
+from ..._base import messages, receipt_files
 from ..._base.errors import KeyopsError, OptionError
 from ..._base.host_task import FlowResult, HostTask
+from ..._base.messages import Message
 from ..._protocol import key_services as protocol
 from ..._protocol.common import Diff
 from ..certification import certificate_copies, installed_certificates, verify_option
@@ -37,13 +38,16 @@ def run(task: _Task) -> FlowResult[protocol.UpdateReply, protocol.Row]:
     rows = []
     diff: list[Diff] = []
     warnings: list[str] = []
+    found: list[Message] = []
     is_current = True
     path_counts = certificate_copies.count_paths(task.params["keys"])
     for item in task.params["keys"]:
         try:
             certificate_copies.check_paths(item, path_counts)
             _check_verify_option(item)
-            row, note_was_current = _update_key(served_keys.read(item, state_dir), task, state_dir, diff, warnings)
+            with messages.hold() as held:
+                row, note_was_current = _update_key(served_keys.read(item, state_dir), task, state_dir, diff, warnings)
+            found += held
         except KeyopsError as error:
             row = build_failed_row(item, error)
             note_was_current = False
@@ -51,7 +55,9 @@ def run(task: _Task) -> FlowResult[protocol.UpdateReply, protocol.Row]:
         if row["pending"] or not note_was_current:
             is_current = False
 
-    reply = protocol.UpdateReply(current=is_current and not (diff or warnings))
+    messages.report(*found)
+    # The controller discards the messages of an inspection, so they must make it run this step.
+    reply = protocol.UpdateReply(current=is_current and not (diff or found or warnings))
     return FlowResult(bool(diff), rows, diff, reply, warnings=warnings)
 
 
@@ -63,7 +69,7 @@ def _check_verify_option(item: protocol.KeyItem) -> None:
     try:
         verify_option.check(item["verify"], bool(item["certificate"]))
     except OptionError as error:
-        raise OptionError(f"{item['key']}: {error}") from error
+        raise OptionError(f"{item['key']}: {error.cause}", error.remedy) from error
 
 
 def _update_key(
@@ -72,7 +78,7 @@ def _update_key(
     """Update one key's note and then its copies. Return its row, and whether the note was already up to date."""
     location = key.item["key"]
     if key.mismatch:
-        warnings.append(key.mismatch)
+        messages.report(key.mismatch)
     copies = certificate_copies.plan_copies(key.item, key.ders, warnings) if key.version else ()
 
     old_note = served_notes.read(state_dir, location)
@@ -152,4 +158,4 @@ def _build_row(item: protocol.KeyItem) -> protocol.Row:
 
 def build_failed_row(item: protocol.KeyItem, error: KeyopsError) -> protocol.Row:
     """Return the row of a key that has this error."""
-    return {**_build_row(item), "error": {"class": type(error).__name__, "message": str(error)}}
+    return {**_build_row(item), "error": error.build_row()}

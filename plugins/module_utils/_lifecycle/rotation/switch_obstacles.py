@@ -11,7 +11,7 @@ from __future__ import annotations
 import os
 import stat
 
-from ..._base.errors import FileError, OptionError
+from ..._base.errors import FileError, KeyopsError, OptionError
 from ..._base.fs import safe_directories, safe_files
 from ..._base.locations.location import build_predecessor_name
 from ..._pki.keys import pem
@@ -23,12 +23,12 @@ from .rotation_files import FileOption
 from .store import RotatingStore, Rotation, StoredKey
 
 
-def find(store: RotatingStore, rotation: Rotation, current: StoredKey) -> str | None:
-    """Return the message with which ``check`` refuses the switch, or None."""
+def find(store: RotatingStore, rotation: Rotation, current: StoredKey) -> KeyopsError | None:
+    """Return the error with which ``check`` refuses the switch, or None."""
     try:
         check(store, rotation, current)
     except (FileError, OptionError) as error:
-        return str(error)
+        return error
     return None
 
 

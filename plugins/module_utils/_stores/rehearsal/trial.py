@@ -14,7 +14,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from typing import Any
 
-from ..._base import option_specs
+from ..._base import messages, option_specs
 from ..._base.algorithms import NONSIGNING
 from ..._base.errors import RotationRefused, TokenMisbehaved
 from ..._base.locations.batches import StoreContext
@@ -67,8 +67,8 @@ class Trial:
         """Generate a key, replace it with a successor, and use that."""
         self._generate_key()
         state_dir = self.workspace.state_dir
-        with self._open_rotation() as (store, rotation):
-            obstacle = key_inspection.build_row(store, rotation, state_dir, [])["obstacle"]
+        with self._open_rotation() as (store, rotation), messages.hold():  # they are about the trial's own key
+            obstacle = key_inspection.build_row(store, rotation, state_dir)["obstacle"]
         if obstacle:
             raise RotationRefused(obstacle)
 
@@ -77,10 +77,10 @@ class Trial:
             if rotation.problem:
                 raise RotationRefused(rotation.problem)
             key_switch.check_may_switch(store, rotation, state_dir, confirmed={})
-            key_switch.switch(store, rotation, state_dir, [])
+            key_switch.switch(store, rotation, state_dir)
         with self._open_rotation() as (store, rotation):
             key_switch.check_may_finish(store, rotation)
-            key_switch.finish(store, rotation, state_dir, {"recorded": []}, [])
+            key_switch.finish(store, rotation, state_dir, {"recorded": []})
         self._check_usable(key_id)
         return None
 

@@ -18,7 +18,7 @@ from typing import Any
 from ....module_utils._base.errors import KeyLost, OptionError
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.playbook_names import PROVISION
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import offer
 from ..._ansible import hsm_keys
 from ..._ansible.hsm_keys import SharedKey
 from ..._ansible.managed_host import ManagedHost
@@ -52,9 +52,10 @@ class Conflict:
         )
         return KeyLost(
             f"{escape_controls(self.location)}: {escape_controls(self.host)} has the key {self.key_id[:16]}... on the "
-            f"shared HSM {escape_controls(self.hsm)}, but this host's token has {found}. {attach}. If this host has "
-            "an HSM of its own, give it another shared_hsm. If the key is gone for all hosts, recover it if it is "
-            f"archived; otherwise {start_anew}."
+            f"shared HSM {escape_controls(self.hsm)}, but this host's token has {found}",
+            attach
+            + ". If this host has an HSM of its own, give it another shared_hsm. If the key is gone for all hosts, "
+            "recover it if it is archived; otherwise " + start_anew + ".",
         )
 
 
@@ -62,7 +63,7 @@ def require_vault(vault: Vault | None, items: Iterable[Mapping[str, object]]) ->
     """Raise OptionError if an item has ``shared_hsm``, and no vault knows the other users of its key."""
     if vault is None and any(item.get("shared_hsm") for item in items):
         remedy = offer("Set keyops_vault, or the option vault in a task of your own", "correct")
-        raise OptionError(f"shared_hsm: it requires a vault, which records the hosts that use each key. {remedy}")
+        raise OptionError("shared_hsm: it requires a vault, which records the hosts that use each key", remedy)
 
 
 def find_conflict(asker: ManagedHost, item: Mapping[str, Any], found_id: str | None) -> Conflict | None:

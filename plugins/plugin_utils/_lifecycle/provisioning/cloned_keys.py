@@ -14,10 +14,13 @@ import json
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
+from ....module_utils._base import messages
 from ....module_utils._base.errors import CertificateRefused, FormatError, VaultError
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.locations.location import KeyLocation
+from ....module_utils._base.messages import Message
 from ....module_utils._base.playbook_names import choose
+from ....module_utils._base.remedies import Remedy
 from ....module_utils._pki.usage import usages
 from ....module_utils._protocol import private_key
 from ..._ansible import run_notes
@@ -61,20 +64,22 @@ class _Use:
 
 def warn(
     context: Context, items: Sequence[private_key.KeyItem], outcome: PassOutcome, certificates: Mapping[str, str]
-) -> list[str]:
-    """Return a warning for each key of a pass that is cloned. ``certificates`` has the installed ones, by location."""
+) -> None:
+    """Report each key of a pass that is cloned. ``certificates`` has the installed ones, by location."""
     if len(context.hosts) < 2:
-        return []
+        return
     uses = _list_signing_keys(context.host, items, outcome) + _list_decryption_keys(context.host, outcome, certificates)
     skipped = {item["key"] for item in items if item["shared_hsm"] or item["state"] != "present"}
     skipped.update(row["key"] for row in outcome.generated.rows if row["action"] in ("created", "replaced"))
     uses = [use for use in uses if use.location not in skipped and _should_be_unique(context, use)]
     try:
         originals = _find_originals(context.vault, uses)
-        warnings = [_compare(context, use, originals.get(use.key_id)) for use in uses]
+        found = [_compare(context, use, originals.get(use.key_id)) for use in uses]
     except VaultError as error:
-        return [f"the keys of {context.host} were not compared with those of other hosts: {error}"]
-    return [escape_controls(warning) for warning in warnings if warning]
+        cause = f"its keys were not compared with those of other hosts: {error.cause}"
+        messages.report(Message("keys-not-compared", cause, error.remedy))
+        return
+    messages.report(*filter(None, found))
 
 
 def _list_signing_keys(host: str, items: Sequence[private_key.KeyItem], outcome: PassOutcome) -> list[_Use]:
@@ -125,7 +130,7 @@ def _find_originals(vault: Vault | None, uses: Sequence[_Use]) -> dict[str, str]
     return key_origins.find_originals(vault, signing_ids, decryption_ids)
 
 
-def _compare(context: Context, use: _Use, original: str | None) -> str | None:
+def _compare(context: Context, use: _Use, original: str | None) -> Message | None:
     if original == use.host:
         return None
     if context.vault is not None and original is not None and original in context.hosts:
@@ -144,7 +149,7 @@ def _list_declared(context: Context, host: str) -> list[str] | None:
     return [location for location in declared if isinstance(location, str)]
 
 
-def _compare_within_run(context: Context, use: _Use) -> str | None:
+def _compare_within_run(context: Context, use: _Use) -> Message | None:
     """Compare with the hosts that this run has provisioned. The one that is first in the inventory keeps the key."""
     topic = f"provisioned key {use.key_id}"
     # Each host writes before it reads, so of two that run at once, at least one sees the other.
@@ -163,7 +168,7 @@ def _compare_within_run(context: Context, use: _Use) -> str | None:
     return _explain(context, clone, first.host)
 
 
-def _explain(context: Context, clone: _Use, original: str) -> str:
+def _explain(context: Context, clone: _Use, original: str) -> Message:
     if clone.signs:
         problem = f"has the same signing key as {original}, so each can sign as the other"
     else:
@@ -180,4 +185,8 @@ def _explain(context: Context, clone: _Use, original: str) -> str:
         remedy = f"If {clone.host} is a clone, give it its own key{choose('', ' by running')}"
         selection = format_variable("keyops_rotate_key_ids", clone.key_id)
         command = format_key_run(context.inventory, "rotate", selection, limit=[clone.host])
-    return f"{clone.location} on {clone.host} {problem} ({_PAGE}). {remedy}: {command}"
+    cause = escape_controls(f"{clone.location} on {clone.host} {problem} ({_PAGE})")
+    instruction = Remedy(escape_controls(f"{remedy}: {command}"))
+    if clone.signs:
+        return Message("cloned-signing-key", cause, instruction, clone.location, clone.key_id)
+    return Message("cloned-decryption-key", cause, instruction, clone.location, clone.key_id)

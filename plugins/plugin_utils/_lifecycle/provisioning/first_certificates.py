@@ -19,15 +19,16 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
+from ....module_utils._base import remedies
 from ....module_utils._base.errors import KeyExists, KeyNotFound, KeyopsError
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import offer
 from ....module_utils._lifecycle.key_access import key_bundles
 from ....module_utils._lifecycle.rotation import rotation_files
 from ....module_utils._protocol.common import ErrorRow
 from ....module_utils._protocol.key_certificate import KeyItem
 from ....module_utils._protocol.provisioned_keys import ItemsByModule, NewKeyCheck
 from ..._ansible.failures import Failure
-from ..._ansible.outcomes import OutcomeT, build_error_row
+from ..._ansible.outcomes import OutcomeT
 from ..._certificates import issuers
 from ..._certificates.issuer_kinds import registry
 from ..._certificates.issuer_kinds.issuer import CheckContext, SubjectKey
@@ -82,7 +83,7 @@ def find_issuer_errors(
                     CheckContext(item["usage"], policy, playbook_dir, decrypt, ca_obstacles or {})
                 )
             except KeyopsError as refusal:
-                error = build_error_row(refusal)
+                error = refusal.build_row()
             checked.append((issuer, item["usage"], error))
         if error:
             errors[str(item["key"])] = error
@@ -112,7 +113,7 @@ def find_policy_refusal(issuer: object, policy: object, playbook_dir: str) -> Er
     try:
         registry.load(issuer).check_signing_key(policy, playbook_dir, is_first=True)  # key_certificate warns
     except KeyopsError as refusal:
-        return build_error_row(refusal)
+        return refusal.build_row()
     return None
 
 
@@ -127,7 +128,7 @@ def find_unsupported_keys(candidates: Sequence[KeyItem], items: ItemsByModule) -
         try:
             registry.load(item["issuer"]).check_subject_key(subject_key)
         except KeyopsError as error:
-            errors[key] = build_error_row(error)
+            errors[key] = error.build_row()
     return errors
 
 
@@ -183,7 +184,7 @@ def report_held_keys(outcome: PassOutcome, causes: Mapping[str, ErrorRow]) -> No
     errors: dict[str, ErrorRow] = {}
     keys_by_cause: dict[str, list[str]] = {}
     for key, cause in causes.items():
-        errors[key] = {"class": cause["class"], "message": f"{key} was not generated: {cause['message']}"}
+        errors[key] = {**cause, "message": f"{key} was not generated: {cause['message']}"}
         keys_by_cause.setdefault(cause["message"], []).append(key)
 
     messages = []
@@ -191,7 +192,8 @@ def report_held_keys(outcome: PassOutcome, causes: Mapping[str, ErrorRow]) -> No
         verb = "was" if len(keys) == 1 else "were"
         messages.append(f"{', '.join(keys)} {verb} not generated: {message}")
     error_class = next(iter(causes.values()))["class"]
-    outcome.fail_keys(errors, Failure(". ".join(messages), error_class))
+    steps = remedies.list_steps(map(remedies.read, causes.values()))
+    outcome.fail_keys(errors, Failure(". ".join(messages), error_class, remedies=steps))
 
 
 def stage_items(items: ItemsByModule, staged_paths: Mapping[str, str]) -> dict[str, list[Any]]:
@@ -217,8 +219,8 @@ def explain_moved_keys(outcome: PassOutcome, staged_paths: Collection[str]) -> N
     """Reword the failure for each staged key that csr did not find. The pass has just generated it."""
     for staged_path, error in outcome.errors.items():
         if staged_path in staged_paths and error["class"] == KeyNotFound.__name__ and outcome.requested:
-            message = f"{staged_path}: another process has moved it meanwhile; {offer('run again', 'repeat')}"
-            outcome.requested = _reword(outcome.requested, error["message"], message)
+            moved = KeyNotFound(f"{staged_path}: another process has moved it meanwhile", offer("run again", "repeat"))
+            outcome.requested = _reword(outcome.requested, error, moved.build_row())
 
 
 def find_outdated_keys(errors: Mapping[str, ErrorRow], staged_paths: Collection[str]) -> dict[str, ErrorRow]:
@@ -230,22 +232,24 @@ def find_outdated_keys(errors: Mapping[str, ErrorRow], staged_paths: Collection[
     for path, error in errors.items():
         if path in staged_paths and error["class"] == KeyExists.__name__:
             remedy = offer("Remove this unused key, and run again", "remove_file", path=path)
-            message = f"{path}: an unfinished run has generated this key with other options. {remedy}"
-            outdated[path] = build_error_row(KeyExists(message))
+            message = f"{path}: an unfinished run has generated this key with other options"
+            outdated[path] = KeyExists(message, remedy).build_row()
     return outdated
 
 
 def explain_outdated_keys(outcome: PassOutcome, staged_paths: Collection[str]) -> None:
     """Reword the failure for each staged key that differs from its item."""
     for path, error in find_outdated_keys(outcome.errors, staged_paths).items():
-        outcome.generated = _reword(outcome.generated, outcome.errors[path]["message"], error["message"])
+        outcome.generated = _reword(outcome.generated, outcome.errors[path], error)
 
 
-def _reword(outcome: OutcomeT, old: str, new: str) -> OutcomeT:
-    """Return an outcome with a part of its failure's message replaced."""
+def _reword(outcome: OutcomeT, old: ErrorRow, new: ErrorRow) -> OutcomeT:
+    """Return an outcome in whose failure one key's error is replaced."""
     if outcome.failure is None:
         return outcome
-    return replace(outcome, failure=replace(outcome.failure, message=outcome.failure.message.replace(old, new)))
+    message = outcome.failure.message.replace(old["message"], new["message"])
+    steps = [step for step in outcome.failure.remedies if step not in old.get("remedies", ())]
+    return replace(outcome, failure=replace(outcome.failure, message=message, remedies=[*steps, *new["remedies"]]))
 
 
 def report_final_paths(outcome: PassOutcome, staged_paths: Mapping[str, str]) -> None:

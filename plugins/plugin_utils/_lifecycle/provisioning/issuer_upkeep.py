@@ -15,7 +15,6 @@ from ....module_utils._base.errors import KeyopsError
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._pki.ca.ca_records import Records
 from ....module_utils._protocol.common import ErrorRow
-from ..._ansible.outcomes import build_error_row
 from ..._certificates import engine_dates
 from ..._certificates.ca_lineages import Subject
 from ..._certificates.issuer_kinds import registry
@@ -84,7 +83,7 @@ def renew_crls(
         try:
             upkeep.renewed_crls += issuer.renew_crl(context)
         except KeyopsError as error:
-            upkeep.errors[str(issuer.settings["certificate"])] = build_error_row(error)
+            upkeep.errors[str(issuer.settings["certificate"])] = error.build_row()
 
 
 def record_dates(

@@ -15,9 +15,11 @@ from collections.abc import Callable, Iterator, Mapping
 from functools import partial
 from typing import cast
 
+from ....module_utils._base import remedies
 from ....module_utils._base.algorithms import DEFAULT_BY_USAGE, NONSIGNING
 from ....module_utils._base.errors import OptionError
 from ....module_utils._base.locations.location import KeyLocation
+from ....module_utils._base.remedies import Remedy
 from ....module_utils._lifecycle.certification import own_files, verify_option
 from ....module_utils._protocol import csr, key_services, private_key
 from ....module_utils._protocol.common import ErrorRow
@@ -31,27 +33,28 @@ def find(items: ItemsByModule, policy: object) -> dict[str, ErrorRow]:
     """Return, by key reference, one error that names all mistakes in the key's items."""
     usages = {item["key"]: item["usage"] for item in items.get("private_key", ())}
     algorithms = {item["key"]: item["algorithm"] for item in items.get("private_key", ())}
-    messages: dict[str, list[str]] = defaultdict(list)
+    found: dict[str, list[OptionError]] = defaultdict(list)
     predictions: list[csr.KeyItem | csr.Row] = []
     for item in items.get("csr", ()):
         usage = item["usage"] or usages.get(item["key"])
         mistakes = _list_csr_mistakes(item, usage)
-        messages[item["key"]] += mistakes
+        found[item["key"]] += mistakes
         if policy is not None:
             predictions.append(item if mistakes else _predict_csr(item, usage, algorithms.get(item["key"])))
     for item in items.get("private_key", ()):
         # Usually these are the options of the item's CSR again.
-        if item["request"] is not None and not messages[item["key"]]:
-            messages[item["key"]] += _run_checks(partial(_check_stored_csr, item))
+        if item["request"] is not None and not found[item["key"]]:
+            found[item["key"]] += _run_checks(partial(_check_stored_csr, item))
     for item in items.get("key_certificate", ()):
-        messages[item["key"]] += _run_checks(partial(check_absolute, "certificate", item["certificate"]))
+        found[item["key"]] += _run_checks(partial(check_absolute, "certificate", item["certificate"]))
     for item in items.get("key_services", ()):
-        messages[item["key"]] += _run_checks(*_list_service_checks(item))
+        found[item["key"]] += _run_checks(*_list_service_checks(item))
 
     errors: dict[str, ErrorRow] = {}
-    for key, texts in messages.items():
-        if texts:
-            errors[key] = {"class": OptionError.__name__, "message": "; ".join(texts)}
+    for key, mistakes in found.items():
+        if mistakes:
+            steps = remedies.list_steps(mistake.remedy for mistake in mistakes)
+            errors[key] = OptionError("; ".join(map(str, mistakes)), Remedy(steps=tuple(steps))).build_row()
     if not predictions:
         return errors
 
@@ -71,21 +74,23 @@ def merge(mistakes: Mapping[str, ErrorRow], others: Mapping[str, ErrorRow]) -> d
             "class": mistakes[key]["class"],
             "message": f"{mistakes[key]['message']}; {others[key]['message']}",
         }
+        if steps := remedies.list_steps([remedies.read(mistakes[key]), remedies.read(others[key])]):
+            merged[key]["remedies"] = steps
     return merged
 
 
-def _run_checks(*checks: _Check) -> list[str]:
-    """Run all checks, and return the messages of those that fail."""
-    messages = []
+def _run_checks(*checks: _Check) -> list[OptionError]:
+    """Run all checks, and return the errors of those that fail."""
+    errors = []
     for check in checks:
         try:
             check()
         except OptionError as error:
-            messages.append(str(error))
-    return messages
+            errors.append(error)
+    return errors
 
 
-def _list_csr_mistakes(item: csr.KeyItem, usage: str | None) -> list[str]:
+def _list_csr_mistakes(item: csr.KeyItem, usage: str | None) -> list[OptionError]:
     """Return the mistakes in an item of csr. Without a usage, the options that depend on it are not checked."""
     # Not at the top: loading X.509 support takes about 50 ms, and not every key has a CSR.
     from ....module_utils._pki.usage import alternative_names, csr_profiles, usages
@@ -94,11 +99,11 @@ def _list_csr_mistakes(item: csr.KeyItem, usage: str | None) -> list[str]:
     checks += [partial(alternative_names.parse, name) for name in item["subject_alt_name"]]
     if usage:
         checks.append(partial(usages.list_extended_key_usages, usage, item["extended_key_usage"]))
-    messages = _run_checks(*checks)
-    if usage and not messages and not _may_use_stored_csr(item, usage):
+    errors = _run_checks(*checks)
+    if usage and not errors and not _may_use_stored_csr(item, usage):
         # The key's ID and algorithm decide nothing about the validity of the options.
-        messages = _run_checks(partial(csr_profiles.build_desired_content, item, usage, "", ""))
-    return messages + _run_checks(partial(_check_csr_file, item))
+        errors = _run_checks(partial(csr_profiles.build_desired_content, item, usage, "", ""))
+    return errors + _run_checks(partial(_check_csr_file, item))
 
 
 def _may_use_stored_csr(item: csr.KeyItem, usage: str) -> bool:

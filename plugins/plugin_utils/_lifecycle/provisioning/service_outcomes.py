@@ -23,9 +23,11 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, TypedDict
 
+from ....module_utils._base import messages, remedies
 from ....module_utils._base.errors import CertificateRefused, ServiceError
 from ....module_utils._base.formats import times
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.messages import Message
+from ....module_utils._base.remedies import Remedy, offer
 from ....module_utils._protocol.common import ErrorRow
 from ....module_utils._protocol.key_services import ActionRecord, Previous, Row
 from ..._certificates import issued
@@ -135,6 +137,7 @@ class Verdict:
         is_stopped: All of the key's services were stopped beforehand.
         verifies: Whether ``verify`` applies.
         is_undecided: The only failures are missed deadlines, so the services may work.
+        remedy: The steps that the failures offer.
     """
 
     failures: tuple[str, ...]
@@ -143,6 +146,7 @@ class Verdict:
     is_stopped: bool
     verifies: bool
     is_undecided: bool
+    remedy: Remedy = remedies.NONE
 
 
 @dataclass(frozen=True)
@@ -245,9 +249,8 @@ def list_reached_units(actions: Iterable[Action], results: Mapping[str, ServiceR
     return units
 
 
-def note_unreached_parts(notification: Notification, reached: Collection[str]) -> list[str]:
-    """Record the parts of notified services that no action reaches, for keys without ``verify``; return warnings."""
-    warnings = []
+def note_unreached_parts(notification: Notification, reached: Collection[str]) -> None:
+    """Record and report the parts of notified services that no action reaches, for keys without ``verify``."""
     for row in notification["pending"]:
         if row["key"] not in notification["unverified"]:
             continue
@@ -256,12 +259,11 @@ def note_unreached_parts(notification: Notification, reached: Collection[str]) -
             if name in reached and unreached:
                 _note_not_notified(notification, row, unreached, f"systemd does not pass it on from {name}")
                 parts = ", ".join(unreached)
-                warnings.append(
+                cause = (
                     f"{row['key']}: systemd does not pass the reload or restart of {name} on to {parts}, "
-                    "which may still use the previous key or certificate. Reload or restart that now, and name it in "
-                    "the key's reload or restart; or set verify"
+                    "which may still use the previous key or certificate"
                 )
-    return warnings
+                messages.report(Message("service-part-not-notified", cause, place=row["key"]))
 
 
 def note_unready_keys(notification: Notification, rows: list[Row]) -> None:
@@ -342,23 +344,24 @@ def evaluate(row: Row, notification: Notification, outcome: Round) -> Verdict:
     units = _sort_units(row, notification, outcome)  # 1
     faults = _find_faults(row["key"], units, notification, outcome)  # 2
 
-    messages = _describe_faults(units.unknown, faults)  # 3
+    texts = _describe_faults(units.unknown, faults)  # 3
     if outcome.task_failure:
-        messages.append(outcome.task_failure)
-    is_undecided = bool(units.late) and not messages
+        texts.append(outcome.task_failure)
+    is_undecided = bool(units.late) and not texts
     if units.late:
         findings = "; ".join(f"{name} {message}" for name, message in units.late.items())
-        messages.append(f"{findings}. {_AFTER_DEADLINE}")
+        texts.append(f"{findings}. {_AFTER_DEADLINE}")
 
     is_down = bool(faults.stopped or faults.crashing)
     blames_key = bool(faults.failed) or is_down
     return Verdict(
-        tuple(messages),
+        tuple(texts),
         blames_key=blames_key,
         is_down=is_down or not all(outcome.is_up(name) for name in units.undecided),
         is_stopped=bool(list_services([row])) and not units.expected,
         verifies=not (units.unknown or units.late or faults.skipped or blames_key),
         is_undecided=is_undecided,
+        remedy=_offer_installation() if units.unknown else remedies.NONE,
     )
 
 
@@ -393,23 +396,26 @@ def _find_faults(key: str, units: _Units, notification: Notification, outcome: R
     return _Faults(skipped=skipped, unfinished=unfinished, failed=failed, stopped=stopped, crashing=crashing)
 
 
+def _offer_installation() -> Remedy:
+    return offer("install it, or correct its name", "correct")
+
+
 def _describe_faults(unknown: Mapping[str, str], faults: _Faults) -> list[str]:
     """Return a message for each unknown service and each fault."""
-    messages = []
+    texts = []
     for name, reason in unknown.items():
-        remedy = offer("install it, or correct its name", "correct")
-        messages.append(f"the service {name} cannot be notified ({reason}); {remedy}")
+        texts.append(f"the service {name} cannot be notified ({reason}); {_offer_installation()}")
     for name in faults.skipped:
-        messages.append(f"the service {name} cannot be notified (it {_STILL_RELOADING}); restart it if it is stuck")
+        texts.append(f"the service {name} cannot be notified (it {_STILL_RELOADING}); restart it if it is stuck")
     for name in faults.unfinished:
-        messages.append(f"{name} {_STILL_RELOADING}; restart it if it is stuck")
+        texts.append(f"{name} {_STILL_RELOADING}; restart it if it is stuck")
     for name, failure in faults.failed:
-        messages.append(f"the reload or restart of {name} failed ({failure})")
+        texts.append(f"the reload or restart of {name} failed ({failure})")
     for name in faults.stopped:
-        messages.append(f"{name} is not running")
+        texts.append(f"{name} is not running")
     for name in faults.crashing:
-        messages.append(f"{name} is not running steadily (it has exited, and systemd has restarted it)")
-    return messages
+        texts.append(f"{name} is not running steadily (it has exited, and systemd has restarted it)")
+    return texts
 
 
 def find_restore_obstacle(previous: Previous, vault: Vault | None) -> str | None:
@@ -434,8 +440,8 @@ def find_restore_obstacle(previous: Previous, vault: Vault | None) -> str | None
     return None
 
 
-def add_error(notification: Notification, key: str, text: str) -> None:
-    """Add a sentence to the key's error message."""
+def add_error(notification: Notification, key: str, text: str, remedy: Remedy = remedies.NONE) -> None:
+    """Add a sentence, and any remedy, to the key's error."""
     earlier = notification["errors"].get(key)
     message = f"{earlier['message']}. {text}" if earlier else f"{key}: {text}"
-    notification["errors"][key] = {"class": ServiceError.__name__, "message": message}
+    notification["errors"][key] = ServiceError(message, remedies.read(earlier or {}) + remedy).build_row()

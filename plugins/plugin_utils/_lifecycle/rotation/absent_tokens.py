@@ -11,10 +11,12 @@ run, or cannot show that the key's certificate is current. It also does for a CA
 
 from __future__ import annotations
 
+from ....module_utils._base import messages, remedies
 from ....module_utils._base.errors import TokenMissing
 from ....module_utils._base.formats import times
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.locations import spellings
+from ....module_utils._base.messages import Message
 from ..._certificates import due_reasons
 from ..._certificates.key_facts import InstalledCertificate, KeyFacts
 from ..._state.ledger import certificate_standing, holdings, observed_standing, standing
@@ -36,8 +38,8 @@ def skip_current_keys(state: RotationState) -> None:
             continue
         if _has_services(state, key) or _may_be_due(state, key):
             continue
-        warning = f"{state.host.name}: a key without a known reason for renewal is skipped: {progress.error['message']}"
-        state.warnings.append(escape_controls(warning))
+        cause = escape_controls(f"a key without a known reason for renewal is skipped: {progress.error['message']}")
+        messages.report(Message("absent-token-skipped", cause, remedies.read(progress.error), place=key))
         progress.error = None
         state.progress.outdated = [other for other in state.progress.outdated if other != key]
 

@@ -9,7 +9,9 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Sequence
 from typing import Any
 
+from ....module_utils._base import messages
 from ....module_utils._base.algorithms import SIGNING
+from ....module_utils._base.messages import Message
 from ....module_utils._lifecycle.key_access.key_removal import Removal
 from ..._ansible.managed_host import ReadGroups
 from ..._state.vault.contract import Vault
@@ -23,8 +25,8 @@ def keep_unrecoverable(
     read_inventory_groups: ReadGroups,
     planned: Iterable[PlannedKey],
     stolen: Collection[str],
-) -> list[str]:
-    """Cancel the planned removal of old keys that could not be recovered afterwards, and return a warning for each.
+) -> None:
+    """Cancel the planned removal of old keys that could not be recovered afterwards, and report each.
 
     This clears ``retire`` for the predecessors that the module private_key would refuse to remove.
 
@@ -50,12 +52,12 @@ def keep_unrecoverable(
                 )
             )
     if not removals:
-        return []
+        return
 
     # Not at the top: few runs remove a key, and it would add about 100 ms to each.
     from ..removal import removal_check
 
     refusals = removal_check.find_refusals(vault, recovery_groups, read_inventory_groups, removals, stolen)
-    for location in refusals:
+    for location, refusal in refusals.items():
         due[location]["retire"] = False
-    return [str(refusal) for refusal in refusals.values()]
+        messages.report(Message("unrecoverable-old-key-kept", refusal.cause, refusal.remedy, place=location))

@@ -27,6 +27,7 @@ import enum
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
 
+from ....module_utils._base import remedies
 from ....module_utils._base.algorithms import SIGNING
 from ....module_utils._base.errors import (
     CertificateRefused,
@@ -38,8 +39,9 @@ from ....module_utils._base.errors import (
 )
 from ....module_utils._base.formats import clocks
 from ....module_utils._base.locations.location import KeyLocation
+from ....module_utils._base.messages import Message
 from ....module_utils._base.playbook_names import PROVISION, ROTATE, is_apply
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import Remedy, offer
 from ..._certificates import absent_cas, due_reasons, placeholders
 from ..._certificates.due_reasons import Check, Reason
 from ..._certificates.key_facts import (
@@ -86,6 +88,7 @@ class KeyPlan:
         is_urgent: The key in use is banned, or clients or services reject its certificate, so waiting is a failure.
         renews_successor: The successor's certificate is from another issuer than the desired one.
         renewable_reasons: Those of the reasons that the run could end with a new certificate for the key in use.
+        messages: What the run that executes the plan reports.
     """
 
     state: str
@@ -93,7 +96,7 @@ class KeyPlan:
     reasons: tuple[Reason, ...] = ()
     generated: datetime.datetime | None = None
     problem: KeyopsError | None = None
-    warnings: tuple[str, ...] = ()
+    messages: tuple[Message, ...] = ()
     is_urgent: bool = False
     renews_successor: bool = False
     is_banned: bool = False
@@ -109,6 +112,10 @@ class KeyPlan:
         if self.step not in REPLACING_STEPS:
             return self
         return replace(self, step=NextStep.CERTIFY if self.renewable_reasons else NextStep.NONE)
+
+    def add_messages(self, *added: Message) -> KeyPlan:
+        """Return the plan with further messages."""
+        return replace(self, messages=(*self.messages, *added))
 
     def describe_reasons(self) -> str:
         """Return the reasons as one clause."""
@@ -149,15 +156,16 @@ def plan_key(options: KeyOptions, host: HostFacts, vault: VaultFacts, criteria: 
     plan = _choose_step(key, reasons, host, vault, criteria)
     if plan.step in REPLACING_STEPS:
         return plan
-    warnings = [_warn_of_archive(key, reason) for reason in due_reasons.select(reasons, due_reasons.UNRECOVERABLE)]
-    return replace(plan, warnings=(*plan.warnings, *warnings))
+    unrecoverable = due_reasons.select(reasons, due_reasons.UNRECOVERABLE)
+    return plan.add_messages(*(_describe_unrecoverable(key, reason) for reason in unrecoverable))
 
 
-def _warn_of_archive(key: KeyFacts, reason: Reason) -> str:
+def _describe_unrecoverable(key: KeyFacts, reason: Reason) -> Message:
     remedy = f"To replace it, run {ROTATE.name} with {format_rotation_option(key.key_id)}"
     if key.archive_defect is ArchiveDefect.WRITTEN_OFF:
         remedy = "Run the playbook archive, which archives it for today's agents"
-    return f"{key.options.key} is in use, but cannot be recovered: {reason.text}. {remedy}"
+    cause = f"{key.options.key} is in use, but cannot be recovered: {reason.text}"
+    return Message("unrecoverable-key-in-use", cause, Remedy(remedy), place=key.options.key, key_id=key.key_id)
 
 
 def _choose_step(
@@ -188,7 +196,7 @@ def _choose_step(
     if host.has_fixed_name:
         return _plan_key_with_fixed_name(plan, options, host, defects.of_key)
     if vault.token_refusal:
-        return _plan_key_on_shared_token(plan, vault.token_refusal)
+        return _plan_key_on_shared_token(plan, options, vault.token_refusal)
     if host.successor:  # 4
         return _plan_successor(plan, options, host, host.successor, vault, criteria)
     return _plan_replaceable_key(plan, options, defects, host, vault)  # 5
@@ -204,9 +212,10 @@ def _sort_reasons(key: KeyFacts, reasons: list[Reason], host: HostFacts) -> _Def
 
     certificate_reasons = due_reasons.select(reasons, due_reasons.OF_CERTIFICATE)
     if host.has_other_certificate and not options.can_certify:
-        futility = f"No service can load the two. {_offer_manual_certificate(options)}"
+        text = f"{options.certificate} is the certificate of another key"
+        remedy = _offer_manual_certificate(options)
         certificate_reasons.append(
-            Reason(Check.UNCERTIFIED, f"{options.certificate} is the certificate of another key", futility=futility)
+            Reason(Check.UNCERTIFIED, text, futility="No service can load the two", remedy=remedy)
         )
     is_revoked = host.certificate is not None and host.certificate.revocation is RevocationCause.OWN
     return _Defects(key_reasons, certificate_reasons, is_unusable=is_revoked or key.is_banned)
@@ -229,11 +238,12 @@ def _build_idle_plan(key: KeyFacts, defects: _Defects, host: HostFacts, now: dat
     )
 
 
-def _plan_key_on_shared_token(plan: KeyPlan, refusal: KeyopsError) -> KeyPlan:
+def _plan_key_on_shared_token(plan: KeyPlan, options: KeyOptions, refusal: KeyopsError) -> KeyPlan:
     """Plan a key that must not be replaced, because undeclared hosts use its token."""
     if plan.renewable_reasons:
-        warning = f"{refusal}. Its certificate is renewed instead, as with reuse_key: true"
-        return replace(plan, state="renew", step=NextStep.CERTIFY, warnings=(warning,))
+        cause = f"{refusal.cause.removesuffix('.')}. Its certificate is renewed instead, as with reuse_key: true"
+        message = Message("renewed-instead-of-replaced", cause, refusal.remedy, place=options.key)
+        return replace(plan, state="renew", step=NextStep.CERTIFY, messages=(message,))
     return replace(plan, state="shared", problem=refusal)
 
 
@@ -288,13 +298,12 @@ def _plan_delivered_key(options: KeyOptions, criteria: Criteria) -> KeyPlan:
     """Plan a key that only its owner has. Nothing is done, so a request to renew its certificate gets a warning."""
     if criteria.renew_before is None or not options.certificate:
         return KeyPlan("missing")
-    warning = f"{options.key}: keyops_renew_before does not apply to it, because the key was delivered to its owner"
-    return KeyPlan("missing", warnings=(warning,))
+    cause = f"{options.key}: keyops_renew_before does not apply to it, because the key was delivered to its owner"
+    return KeyPlan("missing", messages=(Message("delivered-key-not-renewed", cause, place=options.key),))
 
 
 def _plan_missing_key(options: KeyOptions, host: HostFacts) -> KeyPlan:
     """Plan a location without a key. Only provisioning generates one, and only if no key is lost there."""
-    # These remedies name the key, because they are not shown for an archived key, which is reported as lost.
     if host.successor is None and host.has_public_files:
         restore = offer(f"Restore {options.key}", "restore_file", path=options.key)
         generate = _offer_generation(options.key, "generate a new one")
@@ -302,19 +311,22 @@ def _plan_missing_key(options: KeyOptions, host: HostFacts) -> KeyPlan:
             text = f"start a new CA with 'lost: replace' in keyops_keys and {PROVISION.playbook}"
             generate = offer(text, "set_option", key=options.key, option="lost", value="replace")
         remove = offer(f"remove {options.key} from keyops_keys", "remove_item", key=options.key)
-        message = f"{options.key} is missing, but its certificate or CSR exists. {restore}, {generate}, or {remove}"
+        remedy = restore + ", " + generate + ", or " + remove
         if options.is_ca:
-            message += f". {absent_cas.OPTION_HINT}"
-        return KeyPlan("missing", problem=KeyNotFound(message))
+            remedy += f". {absent_cas.OPTION_HINT}"
+        cause = f"{options.key} is missing, but its certificate or CSR exists"
+        return KeyPlan("missing", problem=KeyNotFound(cause, remedy))
     if host.successor is None:
         return KeyPlan("missing")
     restore = offer(f"restore {options.key}", "restore_file", path=options.key)
     generate = _offer_generation(options.key, "generate one")
-    problem = KeyExists(f"{options.key}: a successor exists, but there is no key to replace; {restore}, or {generate}")
+    problem = KeyExists(
+        f"{options.key}: a successor exists, but there is no key to replace", restore + ", or " + generate
+    )
     return KeyPlan(_get_successor_state(host.successor), problem=problem)
 
 
-def _offer_generation(key: str, action: str) -> str:
+def _offer_generation(key: str, action: str) -> Remedy:
     """Return the remedy that generates a key in place of a vanished one. apply needs the item's consent for that."""
     if is_apply():
         text = f"{action} with 'lost: replace' in the item of {key}, for one run"
@@ -335,15 +347,24 @@ def _get_successor_state(successor: Successor) -> str:
 
 def _plan_without_renewal(plan: KeyPlan, options: KeyOptions, host: HostFacts) -> KeyPlan:
     """Plan a key that is not due, or that would gain nothing from a renewal."""
-    messages = [f"{options.key}: {reason.text}. {reason.futility}" for reason in plan.reasons]
+    found = [
+        Message(
+            "renewal-would-not-help", f"{options.key}: {reason.text}. {reason.futility}", reason.remedy, options.key
+        )
+        for reason in plan.reasons
+    ]
     if plan.is_urgent:
-        return replace(plan, problem=CertificateRefused(". ".join(messages)))
+        steps = tuple(remedies.list_steps(message.remedy for message in found))
+        problem = CertificateRefused(". ".join(message.format() for message in found), Remedy(steps=steps))
+        return replace(plan, problem=problem)
     if options.certificate and host.certificate is None:
-        remedy = _offer_manual_certificate(options)
-        messages.append(f"{options.key}: {options.certificate} has no certificate of this key. {remedy}")
+        cause = f"{options.key}: {options.certificate} has no certificate of this key"
+        found.append(Message("certificate-not-installed", cause, _offer_manual_certificate(options), place=options.key))
     if options.certificate and host.certificate and host.certificate.is_placeholder:
-        messages.append(placeholders.explain_kept(options.certificate, str(host.key_id)))
-    return replace(plan, warnings=tuple(messages))
+        found.append(
+            Message("renewal-would-not-help", placeholders.explain_kept(options.certificate, str(host.key_id)))
+        )
+    return plan.add_messages(*found)
 
 
 def _plan_key_selected_by_id(
@@ -355,63 +376,65 @@ def _plan_key_selected_by_id(
     criteria: Criteria,
 ) -> KeyPlan:
     """Plan a key that cannot have a successor. If it is due, that fails only if it is banned, revoked or named."""
-    warnings: tuple[str, ...] = ()
     if key_reasons:
         reasons = "; ".join(reason.text for reason in key_reasons)
-        message = f"{options.key} is due ({reasons}), but is not replaced. {_offer_selection_by_name(options.key)}"
+        cause = f"{options.key} is due ({reasons}), but is not replaced. A successor has another ID"
+        remedy = _offer_selection_by_name(options.key)
         if is_unusable or str(host.key_id).startswith(tuple(criteria.key_ids)):
-            return replace(plan, problem=RotationRefused(message))
-        warnings = (message,)
+            return replace(plan, problem=RotationRefused(cause, remedy))
+        plan = plan.add_messages(Message("key-selected-by-id", cause, remedy, place=options.key))
 
     certificate_reasons = plan.reasons[len(key_reasons) :]
     if options.can_certify and any(not reason.futility for reason in certificate_reasons):
-        return replace(plan, state="renew", step=NextStep.CERTIFY, warnings=warnings)
+        return replace(plan, state="renew", step=NextStep.CERTIFY)
     manual = _offer_manual_certificate(options)
-    futile = [replace(reason, futility=reason.futility or manual) for reason in certificate_reasons]
+    futile = [
+        reason if reason.futility else replace(reason, futility="The run cannot renew it", remedy=manual)
+        for reason in certificate_reasons
+    ]
     kept = _plan_without_renewal(replace(plan, reasons=tuple(futile)), options, host)
-    return replace(kept, reasons=plan.reasons, warnings=(*warnings, *kept.warnings))
+    return replace(kept, reasons=plan.reasons)
 
 
 def _plan_key_with_fixed_name(
     plan: KeyPlan, options: KeyOptions, host: HostFacts, key_reasons: list[Reason]
 ) -> KeyPlan:
     """Plan a key that cannot be rotated, because its store cannot give a successor its location."""
-    warnings = []
     if host.successor:
-        warnings.append(
-            f"{options.key}: its successor {host.successor.key_id} can never take its label. To remove that key, give "
-            f"it an item of its own with state: absent, and run {PROVISION.name}"
-        )
+        cause = f"{options.key}: its successor {host.successor.key_id} can never take its label"
+        remedy = Remedy(f"To remove that key, give it an item of its own with state: absent, and run {PROVISION.name}")
+        plan = plan.add_messages(Message("successor-without-label", cause, remedy, place=options.key))
 
     if any(not reason.futility for reason in key_reasons):
-        problem = RotationRefused(f"{host.obstacle}. The key is due: {plan.describe_reasons()}")
+        problem = RotationRefused(f"{host.obstacle}. The key is due: {plan.describe_reasons()}", host.obstacle_remedy)
         plan = replace(plan, state="due", problem=problem)
     elif all(reason.futility for reason in plan.reasons):
         plan = _plan_without_renewal(plan, options, host)
     else:
         plan = _plan_renewal(plan, options)
         if options.can_certify and host.certificate and not options.reuse_key and _asks_for_new_key(plan.reasons):
-            warnings.append(f"{host.obstacle}. Only its certificate is renewed; reuse_key: true ends this warning")
-    return replace(plan, warnings=(*plan.warnings, *warnings))
+            cause = f"{host.obstacle}. Only its certificate is renewed; reuse_key: true ends this warning"
+            plan = plan.add_messages(Message("key-with-fixed-label", cause, host.obstacle_remedy, place=options.key))
+    return plan
 
 
-def _offer_selection_by_name(key: str) -> str:
+def _offer_selection_by_name(key: str) -> Remedy:
     """Return the remedy for a due key whose URI has ``id=``."""
     by_name = KeyLocation.parse(key).kind.locate_by_name(key)
     if by_name:
         change = offer("Remove id= from its URI", "set_option", key=key, option="key", value=by_name)
     else:
         change = offer("Replace id= in its URI with object= and its label", "correct")
-    return (
-        f"A successor has another ID. {change}, in keyops_keys and for its services, and run again. On a card with "
+    return change + (
+        ", in keyops_keys and for its services, and run again. On a card with "
         "fixed labels, generate a new key with the card's own tool instead"
     )
 
 
-def _offer_manual_certificate(options: KeyOptions) -> str:
+def _offer_manual_certificate(options: KeyOptions) -> Remedy:
     """Return the remedy for a key without a certificate, for which the run cannot obtain one."""
     remedy = offer("Install a certificate of this key", "certify", key=options.key)
-    return f"{remedy}, or set request and issuer in keyops_keys"
+    return remedy + ", or set request and issuer in keyops_keys"
 
 
 def _plan_renewal(plan: KeyPlan, options: KeyOptions) -> KeyPlan:
@@ -423,7 +446,7 @@ def _plan_renewal(plan: KeyPlan, options: KeyOptions) -> KeyPlan:
         text = f"save a new certificate of this key as {options.next_certificate} and run again"
     remedy = offer(text, "certify", key=options.key)
     problem = OptionError(
-        f"{options.key} must be renewed, but lacks request or issuer in keyops_keys. Set both, or {remedy}"
+        f"{options.key} must be renewed, but lacks request or issuer in keyops_keys", "Set both, or " + remedy
     )
     return replace(plan, state="renew", problem=problem)
 
@@ -447,13 +470,14 @@ def _plan_supplied(
         problem = f"{path}: it is older than the installed certificate"
     if not problem:
         reasons = (*plan.reasons, Reason(Check.RENEWAL_REQUESTED, f"{path} has a new certificate"))
-        return replace(plan, state="renew", step=NextStep.CERTIFY, reasons=reasons, problem=None, warnings=())
+        return replace(plan, state="renew", step=NextStep.CERTIFY, reasons=reasons, problem=None, messages=())
 
-    message = f"{options.key} keeps its certificate, because the next one is unusable: {problem}"
+    cause = f"{options.key} keeps its certificate, because the next one is unusable: {problem}"
     if plan.problem is None:
-        return replace(plan, warnings=(*plan.warnings, f"{message}. Replace or remove that file"))
+        remedy = Remedy("Replace or remove that file")
+        return plan.add_messages(Message("unusable-supplied-certificate", cause, remedy, place=options.key))
     remedy = offer("Save a valid certificate of this key there, and run again", "certify", key=options.key)
-    return replace(plan, problem=CertificateRefused(f"{message}. {remedy}"))
+    return replace(plan, problem=CertificateRefused(cause, remedy))
 
 
 def _plan_successor(
@@ -463,8 +487,10 @@ def _plan_successor(
     plan = replace(plan, state=_get_successor_state(successor))
     objection = _find_objection(options, host, successor, vault, criteria)
     if objection:
-        warning = f"{options.key}: its successor {successor.key_id} is not used, because {objection}"
-        return replace(plan, step=NextStep.DISCARD, warnings=(warning,))
+        cause = f"{options.key}: its successor {successor.key_id} is not used, because {objection}"
+        return replace(
+            plan, step=NextStep.DISCARD, messages=(Message("successor-discarded", cause, place=options.key),)
+        )
     if successor.needs_revocation:
         return replace(plan, problem=CertificateRefused(f"{successor.problem}. The old key stays in use"))
     if successor.has_clock_conflict:
@@ -506,7 +532,7 @@ def _unless_obstructed(plan: KeyPlan, host: HostFacts) -> KeyPlan:
     """Return the plan, without its step if the host would refuse the switch: nothing is spent on such a key."""
     if host.obstacle is None:
         return plan
-    return replace(plan, step=NextStep.NONE, problem=RotationRefused(host.obstacle))
+    return replace(plan, step=NextStep.NONE, problem=RotationRefused(host.obstacle, host.obstacle_remedy))
 
 
 def _explain_sharing(options: KeyOptions, vault: VaultFacts) -> RotationRefused:
@@ -514,10 +540,11 @@ def _explain_sharing(options: KeyOptions, vault: VaultFacts) -> RotationRefused:
     remedy = offer("set split_shared: true", "set_option", key=options.key, option="split_shared", value="true")
     if vault.former_hosts:
         return RotationRefused(
-            f"{options.key} was shared with {', '.join(vault.former_hosts)}, which now has a new key. To share again, "
-            f"recover that key to this host ({SHARING_PAGE}). To give this host its own key, {remedy}"
+            f"{options.key} was shared with {', '.join(vault.former_hosts)}, which now has a new key",
+            f"To share again, recover that key to this host ({SHARING_PAGE}). To give this host its own key, " + remedy,
         )
     return RotationRefused(
         f"{options.key} is also in use on {', '.join(vault.using_hosts)}, and rotating it would give each host its own "
-        f"key. To allow that, {remedy}; otherwise see {SHARING_PAGE}"
+        "key",
+        "To allow that, " + remedy + f"; otherwise see {SHARING_PAGE}",
     )

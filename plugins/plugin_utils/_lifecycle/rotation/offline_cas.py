@@ -8,8 +8,11 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from ....module_utils._base import messages
 from ....module_utils._base.errors import IssuerRefused, KeyNotFound
 from ....module_utils._base.formats.names import escape_controls
+from ....module_utils._base.messages import Message
+from ....module_utils._base.remedies import Remedy
 from ..._certificates import absent_cas, due_reasons
 from .key_plans import NextStep
 from .rotation_state import RotationState
@@ -64,12 +67,11 @@ def postpone_renewals(state: RotationState) -> None:
         is_requested = is_named or (criteria.before is not None and planned.plan.step is not NextStep.CERTIFY)
         is_renewal_requested = bool(due_reasons.select(planned.plan.reasons, [due_reasons.Check.INSTALLED_BEFORE]))
         if is_requested or is_renewal_requested or planned.plan.is_urgent or not planned.row["not_after"]:
-            state.progress.fail(key, IssuerRefused(progress.refusal))
+            state.progress.fail(key, IssuerRefused(str(progress.refusal)))
             continue
         progress.is_stopped = True
-        state.warnings.append(
-            escape_controls(
-                f"{state.host.name}: the certificate of {key} is due, and expires at {planned.row['not_after']}. Its "
-                f"offline CA is needed now. {absent_cas.describe_ceremony(state.host.inventory)}"
-            )
+        cause = (
+            f"the certificate of {key} is due, and expires at {planned.row['not_after']}. Its offline CA is needed now"
         )
+        remedy = Remedy(absent_cas.describe_ceremony(state.host.inventory))
+        messages.report(Message("renewal-awaits-offline-ca", escape_controls(cause), remedy, place=key))

@@ -10,7 +10,7 @@ from collections.abc import Callable, Container
 
 from ....module_utils._base.errors import RotationRefused
 from ....module_utils._base.playbook_names import choose
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import offer
 from ....module_utils._lifecycle.key_access import removal_reasons
 from ....module_utils._lifecycle.key_access.removal_evidence import (
     OperatorRequest,
@@ -63,15 +63,16 @@ def find_switch_refusal(
     if key_id in banned:
         return removal_reasons.explain_banned_switch(row["key"], key_id)
     if item["destroy_unarchived"]:
-        return RotationRefused(_explain_revoked_switch(row["key"], key_id))
+        return _explain_revoked_switch(row["key"], key_id)
     return removal_reasons.explain_second_label(row["key"])
 
 
-def _explain_revoked_switch(location: str, key_id: str) -> str:
+def _explain_revoked_switch(location: str, key_id: str) -> RotationRefused:
     command = format_key_run([], "rotate", format_variable("keyops_rotate_key_ids", key_id))
     remedy = offer(command, "run", playbook="rotate", keyops_rotate_key_ids=key_id)
     run = choose("run this with your inventory:", "run")
-    return (
+    return RotationRefused(
         f"{location}: this CA's certificate counts as revoked, but its key is not replaced, because its token cannot "
-        f"relabel it, so the switch would destroy it. To accept that, {run} {remedy}"
+        "relabel it, so the switch would destroy it",
+        f"To accept that, {run} " + remedy,
     )

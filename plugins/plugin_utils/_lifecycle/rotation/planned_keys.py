@@ -16,6 +16,7 @@ from ....module_utils._base.errors import FormatError, KeyopsError, RecoveryGrou
 from ....module_utils._base.formats import times
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.locations.location import KeyLocation, build_successor_name
+from ....module_utils._base.messages import Message
 from ....module_utils._lifecycle.rotation import rotation_files
 from ....module_utils._pki.ca import ca_replies
 from ....module_utils._pki.ca.ca_records import Records
@@ -51,7 +52,7 @@ if TYPE_CHECKING:
     from ..._certificates.acme.renewal_information import RenewalAdvice
 
 #: Returns why the successor of the key at a location could not be sealed to the recovery groups, or None.
-FindGroupRefusal = Callable[[str], "messages.Message | None"]
+FindGroupRefusal = Callable[[str], Message | None]
 
 
 @dataclass(frozen=True)
@@ -118,7 +119,7 @@ class PlannedKey:
     inspected: InspectedKey
     plan: KeyPlan
     old: list[OldKeyRow]
-    warnings: list[str]
+    messages: list[Message]
     has_record: bool
     is_registered: bool
 
@@ -132,13 +133,16 @@ class PlannedKey:
         """The host's description of the key."""
         return self.inspected.row
 
+    @property
+    def reported_problem(self) -> KeyopsError | None:
+        """The plan's problem, if the key's item in the results has it."""
+        return self.plan.problem if self.plan.state in ("due", "shared") else None
+
     def build_result_row(self) -> Row:
         """Return the key's item in the results of key_rotation_info."""
         row = self.row
         plan = self.plan
-        problem = row["problem"]
-        if plan.problem and plan.state in ("due", "shared"):
-            problem = str(plan.problem)
+        problem = str(self.reported_problem) if self.reported_problem else row["problem"]
         return {
             "key": row["key"],
             "key_id": row["key_id"],
@@ -291,7 +295,7 @@ def _avoid_refused_groups(
     refusal = find_refusal(key.key)
     if refusal is None:
         return key
-    refused = _plan_refused(key, records, criteria, RecoveryGroupRefused(refusal.format().removesuffix(".")))
+    refused = _plan_refused(key, records, criteria, refusal.build_error(RecoveryGroupRefused))
     if refused.plan.problem is None:
         messages.report(refusal)
     return refused
@@ -436,28 +440,30 @@ def _plan(
     host = _build_host_facts(key)
     plan = key_plans.plan_key(key.options, host, vault, criteria)
     old = predecessor_plans.plan_predecessors(row, key.item, records, criteria)
-    warnings = list(plan.warnings)
+    found = list(plan.messages)
     if sharers and sharers.unknown and plan.step is key_plans.NextStep.PREPARE:
-        warnings.append(_warn_of_unknown_sharers(row["key"], key_id, sharers.unknown))
+        found.append(_describe_unknown_sharers(row["key"], key_id, sharers.unknown))
     if host.certificate and not plan.describe_reasons():
-        warnings += due_dates.warn_of_expiry_before_next_run(
+        texts = due_dates.warn_of_expiry_before_next_run(
             key.options.key, host.certificate.not_before, host.certificate.not_after, criteria.ahead, criteria.now
         )
+        found += [Message("renewal-would-not-help", text) for text in texts]
     if not (key.is_delivered or key.leaves_old_key):
-        warnings.extend(predecessor_plans.list_warnings(row, records, criteria.compromised))
-        warnings.extend(predecessor_plans.warn_of_disputed_periods(row, key.item, records, criteria))
+        found.extend(predecessor_plans.describe_kept(row, records, criteria.compromised))
+        found.extend(predecessor_plans.describe_disputed_periods(row, key.item, records, criteria))
     return PlannedKey(
-        key, plan, old, warnings, has_record=key_id in records.archived, is_registered=key_id in records.registered
+        key, plan, old, found, has_record=key_id in records.archived, is_registered=key_id in records.registered
     )
 
 
-def _warn_of_unknown_sharers(location: str, key_id: str, hosts: Collection[str]) -> str:
+def _describe_unknown_sharers(location: str, key_id: str, hosts: Collection[str]) -> Message:
     consequence = (
         f"The decryption key {key_id[:16]}... of {escape_controls(location)} was shared with it. This rotation gives "
         "only this host a new key, so data that is encrypted to the new key is unreadable there. To share one key "
         f"again, see {key_plans.SHARING_PAGE}"
     )
-    return remedies.format_line(*presence.explain_unknown(hosts, consequence))
+    cause, remedy = presence.explain_unknown(hosts, consequence)
+    return Message("unusable-shared-key-replaced", cause, remedy, location, key_id)
 
 
 def _build_host_facts(key: InspectedKey) -> HostFacts:
@@ -505,6 +511,7 @@ def _build_host_facts(key: InspectedKey) -> HostFacts:
         has_public_files=row["has_public_files"],
         has_other_certificate=bool(row["other_key_id"]) and not row["begun"],
         obstacle=row["obstacle"],
+        obstacle_remedy=remedies.read(row),
         has_fixed_name=row["has_fixed_name"],
         supplied=supplied,
         is_predecessor=holds_key_history and any(old["key_id"] == row["key_id"] for old in row["old"]),

@@ -12,6 +12,7 @@ from dataclasses import dataclass
 
 from ....module_utils._base.formats import periods, times
 from ....module_utils._base.locations.location import KeyLocation
+from ....module_utils._base.messages import Message
 from ....module_utils._lifecycle.key_access import removal_reasons
 from ....module_utils._lifecycle.key_access.removal_evidence import ProvenSuccessor
 from ....module_utils._protocol.key_rotation import InspectionRow, KeyItem, PredecessorRow
@@ -82,22 +83,24 @@ def only_signs(old: PredecessorRow, archived: frozenset[str]) -> bool:
     return old["signs"] and old["key_id"] not in archived
 
 
-def list_warnings(row: InspectionRow, records: KeyRecords, stolen: Container[str] = ()) -> Iterator[str]:
-    """Yield a warning for each predecessor that no rotation will remove: it only signs, or the key is missing."""
+def describe_kept(row: InspectionRow, records: KeyRecords, stolen: Container[str] = ()) -> Iterator[Message]:
+    """Yield a message for each predecessor that no rotation will remove: it only signs, or the key is missing."""
     for old in row["old"]:
         if row["key_id"] is None:
-            yield f"{row['key']}: there is no key; its predecessor {old['key']} is kept"
+            cause = f"{row['key']}: there is no key; its predecessor {old['key']} is kept"
+            yield Message("predecessor-without-key", cause, place=old["key"], key_id=old["key_id"])
         elif old["is_ca"]:
             if row["state"] == "current" and old["key_id"] not in stolen:  # compromise reports what it leaves
                 yield _explain_kept_ca(old, records)
         elif only_signs(old, records.archived) and _is_fully_replaced(old, row):
-            yield f"{old['key']}: an old signing key, and its only copy; remove it with private_key if it is not needed"
+            cause = f"{old['key']}: an old signing key, and its only copy"
+            yield Message("old-signing-key", cause, place=old["key"], key_id=old["key_id"])
 
 
-def _explain_kept_ca(old: PredecessorRow, records: KeyRecords) -> str:
+def _explain_kept_ca(old: PredecessorRow, records: KeyRecords) -> Message:
     if old["key_id"] in records.ban_times:
-        return removal_reasons.explain_banned_ca(old["key"], old["key_id"]).format()
-    return removal_reasons.explain_kept(old["key"], old["key_id"], is_ca=True).format()
+        return removal_reasons.explain_banned_ca(old["key"], old["key_id"])
+    return removal_reasons.explain_kept(old["key"], old["key_id"], is_ca=True)
 
 
 def find_successors(row: InspectionRow) -> list[ProvenSuccessor]:
@@ -113,19 +116,20 @@ def _is_fully_replaced(old: PredecessorRow, row: InspectionRow) -> bool:
     return is_idle and has_other_key and old["replaced"] is not None
 
 
-def warn_of_disputed_periods(
+def describe_disputed_periods(
     row: InspectionRow, item: KeyItem, records: KeyRecords, criteria: Criteria
-) -> Iterator[str]:
-    """Yield a warning for each predecessor that is kept because its retention has ended on only one clock."""
+) -> Iterator[Message]:
+    """Yield a message for each predecessor that is kept because its retention has ended on only one clock."""
     for old in row["old"]:
         if item["old_keys"] == "keep" or old["is_ca"] or only_signs(old, records.archived):
             continue
         retention = _list_retention_periods(old, row, item, records, criteria)
         if not any(period.has_passed for period in retention) and any(period.is_disputed for period in retention):
-            yield (
+            cause = (
                 f"{old['key']} is kept until its retention period has passed for both the controller and the host, "
-                f"whose clock shows {row['now']}. If a clock is wrong, correct it"
+                f"whose clock shows {row['now']}"
             )
+            yield Message("disputed-retention-period", cause, place=old["key"], key_id=old["key_id"])
 
 
 def _has_retention_expired(

@@ -47,5 +47,5 @@ class Inspections:
                 self._relay["certificates"][key] = reply.relay["certificates"][key]
 
     def build_reply(self, keys: Iterable[str]) -> InspectionReport:
-        """Return the reply that an inspection of just these keys would give, without warnings."""
+        """Return the reply that an inspection of just these keys would give, without messages."""
         return HostReply(False, [self._reported_rows[key] for key in keys], self._relay, {})

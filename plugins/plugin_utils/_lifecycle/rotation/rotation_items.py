@@ -13,7 +13,7 @@ from typing import Any, cast
 from ....module_utils._base import option_specs
 from ....module_utils._base.errors import FormatError, OptionError
 from ....module_utils._base.locations import spellings
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import offer
 from ....module_utils._pki.usage import ca_limits
 from ....module_utils._protocol import csr, key_rotation, key_services, private_key
 from ....module_utils._protocol.common import ArgumentSpec, GroupOption
@@ -78,7 +78,7 @@ class RotationItems:
         self.rotated = {item["key"]: item for item in rotated}
         self.served = {item["key"]: item for item in served}
         if len(self.rotated) != len(rotated):
-            raise OptionError(f"keyops_keys: two items name the same key; {offer('name it once', 'correct')}")
+            raise OptionError("keyops_keys: two items name the same key", offer("name it once", "correct"))
         self._considered = {item.key: item for item in keys if item.key in self.rotated}
         self.owned = declared_owners.read(host, self._considered.values(), params["key_owner"])
 

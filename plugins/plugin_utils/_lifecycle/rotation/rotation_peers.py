@@ -17,7 +17,7 @@ from typing import Any
 
 from ....module_utils._base.errors import OptionError
 from ....module_utils._base.locations import spellings
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import offer
 from ..._ansible import late_warnings, run_notes
 from ..._state.ledger.holders import Sharers
 from ..._state.vault.suggestion import list_unknown
@@ -139,8 +139,8 @@ def require_known_key_ids(is_known_by_id: Mapping[str, bool], own_key_ids: Itera
             unknown += _search_unless_noted(peers.play, f"key {key_id}", partial(describe_unknown, key_id))
     if unknown:
         raise OptionError(
-            f"keyops_rotate_key_ids: neither a host of this play nor the vault has the key {', '.join(unknown)}. "
-            f"{offer('Correct the ID, or make sure that the run reaches the host of that key', 'correct')}."
+            f"keyops_rotate_key_ids: neither a host of this play nor the vault has the key {', '.join(unknown)}",
+            offer("Correct the ID, or make sure that the run reaches the host of that key", "correct"),
         )
 
 

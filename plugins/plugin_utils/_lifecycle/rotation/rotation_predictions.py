@@ -14,7 +14,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 from ....module_utils._base.errors import CertificateRefused
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import offer
 from ..provisioning.provisioning_pass import find_unarchivable
 from . import rotation_preparation, rotation_steps
 from .key_plans import NextStep
@@ -65,7 +65,7 @@ def _stop_urgent_keys(state: RotationState, keys: Sequence[PlannedKey]) -> None:
         if key.plan.is_urgent and state.needs_operator(key.key):
             remedy = offer("Run this without --check, and then get a certificate for the successor's CSR", "repeat")
             message = f"The old key would stay in use, although {key.plan.describe_reasons()}, because it has no issuer"
-            state.progress.fail(key.key, CertificateRefused(f"{message}. {remedy}"))
+            state.progress.fail(key.key, CertificateRefused(message, remedy))
 
 
 def _is_predictable(key: PlannedKey) -> bool:

@@ -12,10 +12,10 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import partial
 
-from ....module_utils._base import messages
+from ....module_utils._base import messages, remedies
 from ....module_utils._base.errors import IssuerRefused, KeyopsError
 from ....module_utils._base.locations.location import KeyLocation
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import offer
 from ....module_utils._protocol import csr, key_archive, key_certificate, private_key
 from ....module_utils._protocol.common import ErrorRow
 from ....module_utils._protocol.key_certificate import WaitingRow
@@ -144,7 +144,7 @@ def _evaluate_tasks(state: RotationState, key: PlannedKey) -> None:
     problem = key.row["problem"] or f"{key.inspected.item['certificate']} is unchanged"
     message = f"Its issuer left no usable certificate: {problem}. The old key stays in use"
     remedy = offer("Get a valid certificate from the CA and run again", "repeat")
-    state.progress.fail(key.key, IssuerRefused(f"{message}. {remedy}"))
+    state.progress.fail(key.key, IssuerRefused(message, remedy))
 
 
 def check_before_spending(state: RotationState, lists: Mapping[str, ModuleLists], ready: Collection[str] = ()) -> None:
@@ -279,8 +279,13 @@ def _explain_barred_successor(location: str, error: ErrorRow) -> ErrorRow:
     if error["class"] not in _LASTING_REFUSALS or KeyLocation.parse(location).file is None:
         return error
     remedy = offer("move it to another directory", "move_file", path=location)
-    message = f"{error['message'].rstrip('.')}. This is a successor that is not in use yet: {remedy}, and run again"
-    return {"class": error["class"], "message": message}
+    cause = f"{error['message'].rstrip('.')}. This is a successor that is not in use yet"
+    message = remedies.format_line(cause, remedy + ", and run again")
+    return {
+        "class": error["class"],
+        "message": message,
+        "remedies": remedies.list_steps([remedies.read(error), remedy]),
+    }
 
 
 def _predict_outcome(state: RotationState, key: PlannedKey, outcome: PassOutcome) -> None:

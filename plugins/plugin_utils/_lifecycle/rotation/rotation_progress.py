@@ -17,11 +17,12 @@ from dataclasses import asdict, dataclass, field
 from typing import Any, TypedDict
 
 from ....module_utils._base.errors import KeyopsError
+from ....module_utils._base.messages import MessageRow
+from ....module_utils._base.remedies import RemedyRow
 from ....module_utils._protocol import disk_keys
 from ....module_utils._protocol.common import ErrorRow
 from ....module_utils._protocol.key_certificate import HeldRow, WaitingRow
 from ....module_utils._protocol.key_rotation_info import OldKeyRow, Row
-from ..._ansible.outcomes import build_error_row
 from ..._certificates import ca_lineages
 from ..._certificates.ca_dependants import Dependant
 from ..provisioning.service_outcomes import Notification
@@ -106,7 +107,7 @@ class KeyProgress:
     is_shown: bool = False
     not_notified: dict[str, str] = field(default_factory=dict)
     awaited: list[str] = field(default_factory=list)
-    postponement: str | None = None
+    postponement: MessageRow | None = None
 
 
 @dataclass
@@ -137,6 +138,7 @@ class Progress:
         ca_level: The present pass over those keys (ca_passes.py); 0 until their CAs have been asked.
         reopened: The keys with which this task starts such a pass.
         instructions: What the operator must do for each successor that the run has left waiting.
+        remedies: The steps that ``instructions``, ``lost`` and ``results`` offer.
     """
 
     is_first: bool = True
@@ -164,6 +166,7 @@ class Progress:
     ca_level: int = 0
     reopened: list[str] = field(default_factory=list)
     instructions: list[str] = field(default_factory=list)
+    remedies: list[RemedyRow] = field(default_factory=list)
     requests: Requests = field(default_factory=Requests)
 
     def of(self, key: str) -> KeyProgress:
@@ -186,7 +189,7 @@ class Progress:
         progress = self.of(key)
         progress.is_stopped = True
         if progress.error is None:
-            progress.error = build_error_row(error) if isinstance(error, KeyopsError) else error
+            progress.error = error.build_row() if isinstance(error, KeyopsError) else error
 
     def list_errors(self) -> dict[str, ErrorRow]:
         """Return all problems, by key reference or subject."""

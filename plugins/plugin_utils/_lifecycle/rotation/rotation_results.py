@@ -9,18 +9,17 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, TypedDict
 
-from ....module_utils._base import algorithms
+from ....module_utils._base import algorithms, remedies
 from ....module_utils._base.errors import CertificateRefused, OptionError, ServiceError
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.locations.location import build_successor_name
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import Remedy, RemedyRow, offer
 from ....module_utils._lifecycle.rotation import rotation_files
 from ....module_utils._protocol import disk_keys
 from ....module_utils._protocol.common import ErrorRow, TaskResult
 from ....module_utils._protocol.key_certificate import HeldRow
 from ....module_utils._protocol.key_rotation_info import OldKeyRow, Row
 from ..._ansible.failures import Failure
-from ..._ansible.outcomes import build_error_row
 from . import rotation_observations, shared_switches, supplied_certificates
 from .key_plans import NextStep
 from .planned_keys import PlannedKey
@@ -56,6 +55,7 @@ class RotatedValues(TypedDict, total=False):
     recorded: dict[str, str]
     disks: list[disk_keys.Row]
     instructions: list[str]
+    remedies: list[RemedyRow]
     has_trust_files: bool
     progress: DumpedProgress
     _new_passphrases: list[str]
@@ -94,28 +94,30 @@ def _settle_waiting(state: RotationState, key: PlannedKey) -> None:
         if key.plan.is_urgent:
             message += f", although {key.plan.describe_reasons()}"
         remedy = _offer_certification("Get a valid certificate and run again", key)
-        state.progress.fail(key.key, CertificateRefused(f"{message}. {remedy}"))
+        state.progress.fail(key.key, CertificateRefused(message, remedy))
     elif rotation_observations.is_rolled_back(state, row):
         message = f"Its last change was rolled back, and its successor waits: {row['problem']}"
         remedy = _offer_certification("Save the CA's reply to its CSR there, and run again", key)
-        state.progress.fail(key.key, CertificateRefused(f"{message}. {remedy}"))
+        state.progress.fail(key.key, CertificateRefused(message, remedy))
     else:
         progress.outcome = "waiting"
         progress.is_stopped = True
         remedy = _offer_certification("Save the CA's reply to its CSR there, and run again", key)
-        instruction = escape_controls(
-            f"{state.host.name}: the successor of {key.key} waits: {row['problem']}. {remedy}"
-        )
+        cause = f"{state.host.name}: the successor of {key.key} waits: {row['problem']}"
+        instruction = escape_controls(f"{cause}. {remedy}")
+        state.progress.remedies += remedy.steps
         state.progress.instructions.append(instruction)
         state.host.show(instruction)
 
 
-def _offer_certification(text: str, key: PlannedKey) -> str:
+def _offer_certification(text: str, key: PlannedKey) -> Remedy:
     """Return the remedy for a successor that needs a certificate from the operator."""
     item = key.inspected.item
     if not item["request"]:
         # Not offered to programs: only a person can choose the subject.
-        return "Its item has no request, so it has no CSR. Add request, or save a certificate there; then run again"
+        return Remedy(
+            "Its item has no request, so it has no CSR. Add request, or save a certificate there; then run again"
+        )
     if algorithms.cannot_sign(item["algorithm"] or key.row["algorithm"] or ""):
         text += ". This key cannot sign its CSR, which most CAs refuse; the issuer authority certifies such keys"
     request = build_successor_name(rotation_files.build_base_path(item, "request"))
@@ -133,8 +135,7 @@ def _request_notification(state: RotationState) -> None:
             continue  # an earlier pass has predicted the notification, and check mode finishes nothing
         if progress.of(key).is_served:
             remedy = offer("see the warnings above, and run again", "repeat")
-            message = f"{key}: its services were not notified of the new key; {remedy}"
-            progress.fail(key, ServiceError(message))
+            progress.fail(key, ServiceError(f"{key}: its services were not notified of the new key", remedy))
         elif state.needs_notification(key):
             requests.announced.append(key)
 
@@ -226,10 +227,14 @@ def conclude(state: RotationState) -> tuple[RotatedValues, Failure | None]:
     needs_role = progress.requests.resumes or bool(progress.requests.served)
     if needs_role and state.params["previous"] is None:
         message = "the rotation needs tasks or services that only the role keyops.lifecycle.rotate can run; run that"
-        errors[state.host.name] = build_error_row(OptionError(message))
+        errors[state.host.name] = OptionError(message).build_row()
     has_cards = bool(state.params["exports"] and result["switched"])
     has_sharers = bool(progress.shared) and state.params["previous"] is not None  # they read the progress
     awaits_cas = bool(progress.crls or progress.dependants)
     if needs_role or awaits_cas or has_cards or has_sharers or errors:
         result["progress"] = progress.dump()
-    return result, Failure.of_keys(errors) if errors else None
+    failure = Failure.of_keys(errors) if errors else None
+    steps = remedies.list_steps([Remedy(steps=(*(failure.remedies if failure else ()), *progress.remedies))])
+    if steps:
+        result["remedies"] = steps
+    return result, failure

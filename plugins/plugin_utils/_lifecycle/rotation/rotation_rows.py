@@ -36,6 +36,7 @@ _INSPECTION_FIELDS = {
     "is_ca": bool,
     "chain": list,
     "old": list,
+    "remedies": list,
 }
 _INSPECTION_NULLABLE = (
     "key_id",

@@ -10,6 +10,7 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any
 
+from ....module_utils._base import messages
 from ....module_utils._base.errors import RecoveryGroupError
 from ....module_utils._base.messages import Message
 from ....module_utils._custody.sealing.groups import parse_groups
@@ -179,10 +180,10 @@ class RotationState:
         return agent_doubts.find(options) or allowed_groups.predict_refusal(self.host.vault, groups)
 
     def accept_plans(self, keys: Iterable[str]) -> None:
-        """Take over the warnings of the keys' plans, and stop the keys that cannot proceed."""
+        """Report the messages of the keys' plans, and stop the keys that cannot proceed."""
         for key in self.list_open(keys):
             planned = self.planned[key]
-            self.warnings += planned.warnings
+            messages.report(*planned.messages)
             is_done = self.progress.of(key).is_replaced and planned.row["state"] == "current"
             if planned.plan.problem and (planned.plan.is_urgent or not is_done):
                 self.progress.fail(key, planned.plan.problem)
@@ -276,9 +277,8 @@ class RotationState:
         # An order would replace the other run's certificate, and neither run would notify the services of that.
         requests = self.progress.requests
         requests.waiting = [row for row in requests.waiting if row["declared_key"] != key]
-        self.warnings.append(
-            f"{self.host.name}: another run has changed {key} meanwhile, so this run leaves it to that one"
-        )
+        cause = f"another run has changed {key} meanwhile, so this run leaves it to that one"
+        messages.report(Message("overtaken-by-another-run", cause, place=key))
 
     def mark_replaced(self, key: str, outcome: str) -> None:
         """Record that a key is ``renewed``; or, in check mode, that it would be that, ``rotated`` or ``waiting``."""

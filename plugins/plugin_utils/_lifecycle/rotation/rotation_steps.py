@@ -11,7 +11,7 @@ from dataclasses import replace
 from typing import Any
 
 from ....module_utils._base.errors import KeyopsError, RotationRefused
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import offer
 from ....module_utils._lifecycle.key_access import removal_reasons
 from ....module_utils._lifecycle.key_access.removal_evidence import RemovalEvidence
 from ....module_utils._protocol import key_archive, key_rotation, private_key
@@ -229,7 +229,7 @@ def _is_new_archive(row: key_archive.Row) -> bool:
 def retire(state: RotationState) -> None:
     """Remove the predecessors that are due for removal and recoverable."""
     planned = [state.planned[key] for key in state.list_open(state.planned)]
-    state.warnings += kept_predecessors.keep_unrecoverable(
+    kept_predecessors.keep_unrecoverable(
         state.host.vault,
         state.params["recovery_groups"],
         state.host.read_inventory_groups,

@@ -8,15 +8,18 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping
 
-from ....module_utils._base import messages
+from ....module_utils._base import messages, remedies
 from ....module_utils._base.algorithms import NONSIGNING
 from ....module_utils._base.errors import IssuerRefused, OwnerRefused, RotationRefused
 from ....module_utils._base.formats import times
 from ....module_utils._base.formats.names import escape_controls
+from ....module_utils._base.messages import Message
 from ....module_utils._base.playbook_names import choose, is_apply
+from ....module_utils._base.remedies import Remedy
 from ....module_utils._protocol import key_export_info, key_services
 from ....module_utils._protocol.rotated_keys import CERTIFICATES
 from ..._ansible import late_warnings
+from ..._ansible.failures import Failure
 from ..._certificates import ca_lineages, due_dates
 from ..._custody.owners import declared_owners
 from ..._items.list_advice import advise_on_role
@@ -170,7 +173,7 @@ def _read_services(state: RotationState, inspection: _ServiceInspection) -> None
     reply = inspection.detach()
     if failure:
         for key in state.progress.reopened or state.items.served:
-            state.progress.fail(key, {"class": failure.result["error_class"], "message": str(failure)})
+            state.progress.fail(key, Failure.of_error(failure).build_row())
     elif reply:
         state.service_rows = {row["key"]: row for row in reply.results}
         if state.progress.is_first and not reply.relay["current"]:
@@ -191,7 +194,8 @@ def _excuse_unreadable(state: RotationState) -> None:
         row = state.service_rows.get(key)
         is_served_stolen = row is not None and row["old_key_id"] in state.criteria.compromised
         if progress.error and key not in state.inspections.rows and not is_served_stolen:
-            state.warnings.append(f"{state.host.name}: {key} is left as it is: {progress.error['message']}")
+            cause = f"{key} is left as it is: {progress.error['message']}"
+            messages.report(Message("key-skipped-in-incident", cause, remedies.read(progress.error), place=key))
             progress.error = None
             _exclude(state, key)
 
@@ -213,7 +217,8 @@ def _note_delivered(state: RotationState, inspection: _ExportInspection) -> None
     failure = inspection.failure
     reply = inspection.detach()
     if failure:
-        state.warnings.append(f"keyops_exports: delivered keys may be reported as missing: {failure}")
+        cause = f"keyops_exports: delivered keys may be reported as missing: {failure.cause}"
+        messages.report(Message("deliveries-not-inspected", cause, failure.remedy))
     elif reply:
         for row in reply.results:
             if row["state"] == "delivered":
@@ -332,14 +337,13 @@ def _refuse_uncompared(state: RotationState, key_ids: Collection[str]) -> None:
         # A key that is archived in this run is in the vault by the time of a later batch, which then refuses.
         if row["key_id"] not in key_ids or state.items.is_archived(row["key"]):
             continue
-        message = (
-            f"{row['key']} is not archived, so it is unknown whether a host of a later batch decrypts with it too. "
-            "Rotate it without batches, or set split_shared: true to give this host its own key"
-        )
+        key = row["key"]
+        cause = f"{key} is not archived, so it is unknown whether a host of a later batch decrypts with it too"
+        remedy = "Rotate it without batches, or set split_shared: true to give this host its own key"
         if state.params["handlers"]:
-            state.warnings.append(message)
+            messages.report(Message("sharers-not-compared", cause, Remedy(remedy), place=key))
         else:
-            state.progress.fail(row["key"], RotationRefused(message))
+            state.progress.fail(key, RotationRefused(f"{cause}. {remedy}"))
 
 
 def _require_known_key_ids(state: RotationState, peers: Peers) -> None:

@@ -23,10 +23,12 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
+from ....module_utils._base import messages
 from ....module_utils._base.errors import RotationRefused
 from ....module_utils._base.formats.names import escape_controls
+from ....module_utils._base.messages import Message
 from ....module_utils._base.playbook_names import ROTATE
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import offer
 from ....module_utils._protocol import key_rotation
 from ..._ansible import hsm_keys
 from ..._ansible.outcomes import Outcome
@@ -67,8 +69,8 @@ def _list_shared(state: RotationState) -> list[PlannedKey]:
 def _explain_strategy(key: PlannedKey) -> RotationRefused:
     remedy = offer("Run the playbook with -e keyops_serial=100%", "repeat", keyops_serial="100%")
     return RotationRefused(
-        f"{key.key} is on a shared HSM, whose hosts must switch together, but this play's strategy lets them run "
-        f"apart. {remedy}, or set strategy: linear in your own play"
+        f"{key.key} is on a shared HSM, whose hosts must switch together, but this play's strategy lets them run apart",
+        remedy + ", or set strategy: linear in your own play",
     )
 
 
@@ -175,12 +177,13 @@ def _wait_for_sharers(state: RotationState, key: PlannedKey, sharers: Sequence[s
 
     has_switched = not state.host.check_mode and state.progress.shared[key.key] == key.row["key_id"]
     progress = state.progress.of(key.key)
-    progress.postponement = _explain_second_switch(key) if has_switched else _explain_waiting(key, absent, unready)
+    message = _explain_second_switch(key) if has_switched else _explain_waiting(key, absent, unready)
+    progress.postponement = message.dump()
     progress.awaited = sorted([*absent, *unready])
     if key.plan.renewable_reasons:
         _plan_renewal(state, key)
     else:
-        _report_postponement(state, key)
+        _report_postponement(state, key, message)
     return True
 
 
@@ -200,22 +203,24 @@ def renew_postponed(state: RotationState) -> None:
         rotation_preparation.prepare(state)
 
 
-def _report_postponement(state: RotationState, key: PlannedKey) -> None:
+def _report_postponement(state: RotationState, key: PlannedKey, message: Message) -> None:
     """Stop a key whose switch waits. That is a failure if it is overdue for a reason that no renewal has ended."""
     progress = state.progress.of(key.key)
     plan = key.plan
-    message = str(progress.postponement)
+    cause = message.cause
     if progress.outcome == "renewed":
         remaining = tuple(reason for reason in plan.reasons if reason not in plan.renewable_reasons)
         plan = replace(plan, reasons=remaining, is_urgent=False)
-        message += f". The certificate of the key in use {'would be' if state.host.check_mode else 'was'} renewed"
+        cause += f". The certificate of the key in use {'would be' if state.host.check_mode else 'was'} renewed"
 
     if plan.is_urgent or any(reason.is_overdue for reason in plan.reasons):
-        state.progress.fail(key.key, RotationRefused(f"{message}. It is overdue: {plan.describe_reasons()}"))
+        state.progress.fail(
+            key.key, RotationRefused(f"{cause}. It is overdue: {plan.describe_reasons()}", message.remedy)
+        )
     else:
         progress.outcome = "waiting"
         progress.is_stopped = True
-        state.warnings.append(f"{escape_controls(state.host.name)}: {message}")
+        messages.report(replace(message, cause=cause))
 
 
 def _report_renewed(state: RotationState) -> None:
@@ -223,8 +228,9 @@ def _report_renewed(state: RotationState) -> None:
     requests = state.progress.requests
     for key in _list_shared(state):
         has_request = key.key in requests.served or state.is_waiting_for_issuer(key.key)
-        if state.progress.of(key.key).postponement and not (has_request and requests.resumes):
-            _report_postponement(state, key)
+        postponement = state.progress.of(key.key).postponement
+        if postponement and not (has_request and requests.resumes):
+            _report_postponement(state, key, Message.load(postponement))
 
 
 def _is_ready(result: Mapping[str, Any], switch: str) -> bool:
@@ -237,16 +243,17 @@ def _is_ready(result: Mapping[str, Any], switch: str) -> bool:
     return progress.shared_pass == SWITCHING_PASS
 
 
-def _explain_second_switch(key: PlannedKey) -> str:
+def _explain_second_switch(key: PlannedKey) -> Message:
     """Return why a key that was due as soon as this run had activated it stays in use, with the remedy."""
     remedy = offer("Repeat this run to activate its successor", "repeat")
-    return (
+    cause = (
         f"{escape_controls(key.key)} now has the key that an earlier run prepared. That is due too, but a run switches "
-        f"a shared key only once. {remedy}"
+        "a shared key only once"
     )
+    return Message("second-switch-postponed", cause, remedy, place=key.key)
 
 
-def _explain_waiting(key: PlannedKey, absent: Sequence[str], unready: Sequence[str]) -> str:
+def _explain_waiting(key: PlannedKey, absent: Sequence[str], unready: Sequence[str]) -> Message:
     """Return for whom the switch of a key waits, with the remedy."""
     causes = []
     if absent:
@@ -254,10 +261,9 @@ def _explain_waiting(key: PlannedKey, absent: Sequence[str], unready: Sequence[s
     if unready:
         causes.append(f"{format_hosts(unready)} (not ready; see its own messages)")
     remedy = offer(f"Run {ROTATE.playbook} for all hosts of the key together", "run", playbook="rotate")
-    return (
-        f"the switch of {escape_controls(key.key)} waits for {' and '.join(causes)}. The old key stays in use. "
-        f"{remedy}. Retire a host that no longer exists with the playbook retire_host"
-    )
+    remedy += ". Retire a host that no longer exists with the playbook retire_host"
+    cause = f"the switch of {escape_controls(key.key)} waits for {' and '.join(causes)}. The old key stays in use"
+    return Message("switch-awaits-hosts", cause, remedy, place=key.key)
 
 
 def end_task(state: RotationState) -> None:

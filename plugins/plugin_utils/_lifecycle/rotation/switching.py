@@ -21,17 +21,19 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import cast
 
+from ....module_utils._base import messages, remedies
 from ....module_utils._base.errors import FrozenRefused, NotArchivedRefused
 from ....module_utils._base.formats import times
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.locations.location import AGE, KeyLocation
+from ....module_utils._base.remedies import offer
 from ....module_utils._lifecycle.key_access import removal_evidence, removal_reasons
 from ....module_utils._lifecycle.key_access.removal_evidence import ProvenSuccessor, RemovalEvidence, ReportedTheft
 from ....module_utils._pki.keys.containers import age
 from ....module_utils._protocol import key_rotation as protocol
 from ....module_utils._protocol.common import Diff, TaskResult
 from ....module_utils._stores.age import item_options as age_options
-from ..._ansible.host_reply import HostReply
+from ..._ansible.host_reply import HostReply, hold_messages
 from ..._ansible.managed_host import KeyJob, ManagedHost
 from ..._ansible.outcomes import Outcome
 from ..._custody.archive import confirmed_archives, lost_keys
@@ -100,7 +102,7 @@ def _inspect(job: Switching, reply: _InspectionReply | None) -> tuple[_Inspectio
     for item in job.items:
         age_options.check(item)
     if reply is None:
-        reply = job.call(protocol.INSPECT, None)
+        reply = hold_messages(lambda: job.call(protocol.INSPECT, None))  # a change outdates them
     return reply, _check_inspection(job, reply)
 
 
@@ -180,6 +182,7 @@ def _switch(job: Switching, reply: _InspectionReply, rows: list[CheckedRow]) -> 
         request = _check_successors(host, rows, revisions)
         request["bans"] = removal_evidence.encode(_check_old_keys(job, rows))
         if host.check_mode or not to_switch:
+            messages.report(*reply.messages)
             predicted = [_predict_row(row) for row in rows]
             return replace(Switched.of_reply(reply), changed=bool(to_switch), rows=predicted, diff=diff)
         _index_banned_cas(job, ready)
@@ -189,6 +192,9 @@ def _switch(job: Switching, reply: _InspectionReply, rows: list[CheckedRow]) -> 
     # This includes keys that an earlier run has switched, perhaps without its event: a duplicate is better than none.
     changed = [row for row in results if row["changed"]]
     outcome = replace(Switched.of_reply(switch_reply), changed=bool(changed), rows=results, diff=diff)
+    if any(row["state"] == "ready" and result["state"] == "waiting" for row, result in zip(rows, results)):
+        # The certificate has changed since its validation, as the row's problem states.
+        outcome = replace(outcome, further_values={"remedies": remedies.list_steps([offer("run again", "repeat")])})
     if host.vault and changed:
         host.log.write("rotate", "success", _list_replacements(host, changed, revisions))
         key_notes.add_replacements(host.vault, host.name, _select_irreversible(job, changed, revisions))
@@ -338,6 +344,7 @@ def _finish_rotations(job: Switching, reply: _InspectionReply, rows: list[Checke
     destroyed = _select_destroyed(old_keys, job.stolen)  # 2
     diff = [_build_diff(old["key"], old["key_id"], None) for old, _location in destroyed]
     if host.check_mode or not switched:
+        messages.report(*reply.messages)
         predicted = [_predict_row(row) for row in rows]
         return replace(Switched.of_reply(reply), changed=bool(switched), rows=predicted, diff=diff)
 

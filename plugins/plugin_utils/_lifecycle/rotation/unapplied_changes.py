@@ -8,8 +8,11 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from ....module_utils._base import messages
 from ....module_utils._base.errors import KeyopsError
 from ....module_utils._base.formats.names import escape_controls
+from ....module_utils._base.messages import Message
+from ....module_utils._base.remedies import Remedy
 from ....module_utils._pki.keys import pem
 from ....module_utils._pki.usage import csr_profiles
 from ..._certificates import current_certificates, issued, role_names
@@ -20,8 +23,8 @@ from .planned_keys import PlannedKey
 from .rotation_items import RotationItems
 from .rotation_state import RotationState
 
-_REMEDY = "rotate does not apply that change; run the playbook provision"
-_REMEDY_WITHOUT_ISSUER = f"{_REMEDY}, have your CA sign the key's CSR, and install that certificate"
+_REMEDY = Remedy("run the playbook provision")
+_REMEDY_WITHOUT_ISSUER = _REMEDY + ", have your CA sign the key's CSR, and install that certificate"
 
 
 def list_absent_files(state: RotationState) -> list[str]:
@@ -39,18 +42,22 @@ def warn(state: RotationState, unremoved: Iterable[str]) -> None:
     """Warn once in a run, except in an incident. ``unremoved`` has the keys that exist despite ``state: absent``."""
     if not state.progress.is_first or state.criteria.compromised or state.params["_apply"] is not None:
         return
-    findings = [f"{key}: its item has state: absent. {_REMEDY}" for key in unremoved]
+    for key in unremoved:
+        _report(key, "its item has state: absent")
     for planned in state.select(NextStep.NONE, NextStep.CERTIFY):
         key = planned.key
         if planned.row["has_other_protection"]:
-            findings.append(f"{key}: its file lacks the mode, owner, group or passphrase of its item. {_REMEDY}")
+            _report(key, "its file lacks the mode, owner, group or passphrase of its item")
         difference = _compare_request(state.items, planned) if planned.plan.state == "current" else None
         if difference and role_keys.has_other_names(state, planned):
             state.warnings.append(role_names.explain_kept_names(state.host.name, state.items.get_declaration(key)))
         elif difference:
-            remedy = _REMEDY if state.items.get_issuer(key) else _REMEDY_WITHOUT_ISSUER
-            findings.append(f"{key}: {difference}. {remedy}")
-    state.warnings += [escape_controls(f"{state.host.name}: {finding}") for finding in findings]
+            _report(key, difference, _REMEDY if state.items.get_issuer(key) else _REMEDY_WITHOUT_ISSUER)
+
+
+def _report(key: str, difference: str, remedy: Remedy = _REMEDY) -> None:
+    cause = escape_controls(f"{key}: {difference}. rotate does not apply that change")
+    messages.report(Message("unapplied-change", cause, remedy, place=key))
 
 
 def _compare_request(items: RotationItems, planned: PlannedKey) -> str | None:

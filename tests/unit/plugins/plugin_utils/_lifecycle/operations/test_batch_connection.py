@@ -9,6 +9,7 @@ from __future__ import annotations
 import pytest
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import FormatError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.messages import Message
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import (
     csr,
     disk_keys,
@@ -53,7 +54,8 @@ class Host:
     def _answer(self, part):
         if part["step"] in self.failing:
             return {"failed": True, "msg": "the disk is full", "error_class": "FileError"}
-        return {"changed": False, "results": [len(self.batches)], "relay": None}
+        message = Message("renewal-is-due", f"{part['step']} {len(self.batches)}")
+        return {"changed": False, "results": [len(self.batches)], "relay": None, "messages": [message.dump()]}
 
 
 @pytest.fixture(name="host")
@@ -134,3 +136,11 @@ def test_a_reply_that_omits_a_step_is_refused():
     connection = ProvisioningConnection(lambda *_step, **_options: silent, [])
     with pytest.raises(FormatError, match="malformed"):
         connection.call(private_key.PROVISION, None, keys=KEYS)
+
+
+def test_only_the_latest_messages_of_an_inspection_are_kept_for_its_user(connection, reported):
+    inspection = connection.attach(key_certificate.INSPECT, None, KEYS)
+    connection.call(key_certificate.WRITE, {}, keys=KEYS)
+    connection.call(key_certificate.WRITE, {}, keys=KEYS)
+    assert [message.cause for message in reported] == ["write 1", "write 2"]
+    assert [message.cause for message in inspection.reply.messages] == ["look 2"]

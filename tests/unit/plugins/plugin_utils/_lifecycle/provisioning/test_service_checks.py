@@ -27,7 +27,7 @@ def test_a_new_key_is_recorded_as_served_only_if_verify_succeeds(tmp_path, comma
     version = served_keys.read(item, state_dir).version
     confirmation = {"version": version, "verify": True, "is_stopped": False, "succeeded": True, "open_actions": {}}
 
-    (row,) = service_checks.confirm([item], {item["key"]: confirmation}, None, state_dir, [])
+    (row,) = service_checks.confirm([item], {item["key"]: confirmation}, None, state_dir)
 
     note = served_notes.read(state_dir, item["key"])
     assert (row["problem"] is None) == is_served

@@ -7,6 +7,7 @@ from unittest import mock
 
 import pytest
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import messages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.provisioning import (
     service_outcomes,
@@ -62,9 +63,9 @@ class Host:
             return {**key_services._record_attempt(self, notification, observed), "notification": notification}
 
         pending = {"services": service_outcomes.list_services([self.row]), "notification": notification}
-        with mock.patch.object(service_reloads, "sleep", self.pauses.append):
+        with mock.patch.object(service_reloads, "sleep", self.pauses.append), messages.hold() as reported:
             result = service_reloads.reload(pending, run_step, self.manage, settling_time, self.check_mode)
-        self.warnings = result.get("warnings", [])
+        self.warnings = [message.cause for message in reported]
         return service_outcomes.evaluate(self.row, notification, service_outcomes.read_round(result["observed"]))
 
 

@@ -70,7 +70,7 @@ def test_the_chain_makes_a_key_due_unless_the_issuer_has_no_better_one():
 
     futile = replace(OPTIONS, issuer_not_after=day(50))
     assert plan(host, 20, futile).step is NextStep.NONE
-    assert "Renew the CA's certificate" in plan(host, 20, futile).warnings[0]
+    assert "Renew the CA's certificate" in plan(host, 20, futile).messages[0].format()
     assert "Renew the CA's certificate" in str(plan(host, 50, futile).problem)
 
 
@@ -81,17 +81,17 @@ def test_a_chain_that_the_ca_has_just_sent_is_not_ordered_again_every_day():
 
 def test_key_selected_by_id_is_renewed_and_named_but_never_replaced():
     options = replace(OPTIONS, key="pkcs11:token=ops;object=tls;id=%01?module-path=/p.so")
-    assert plan(facts(), 1, options).warnings == ()
+    assert plan(facts(), 1, options).messages == ()
     assert plan(facts(), 70, options).step is NextStep.CERTIFY
 
     for today, step in ((2, NextStep.NONE), (70, NextStep.CERTIFY)):
         due = plan(facts(), today, options, before=day(1))
-        assert (due.step, due.problem) == (step, None) and "Remove id= from its URI" in due.warnings[0]
+        assert (due.step, due.problem) == (step, None) and "Remove id= from its URI" in due.messages[0].format()
     banned = plan(facts(), 70, options, VaultFacts(banned=day(1)))
     assert banned.step is NextStep.NONE and "Remove id= from its URI" in str(banned.problem)
 
     without_issuer = replace(options, can_certify=False)
-    assert "Install a certificate" in plan(facts(), 70, without_issuer).warnings[0]
+    assert "Install a certificate" in plan(facts(), 70, without_issuer).messages[0].format()
     assert "Install a certificate" in str(plan(facts(), 90, without_issuer).problem)
 
 
@@ -200,10 +200,10 @@ def test_the_remedy_for_a_vanished_key_depends_on_the_caller(host):
 
 def test_key_with_a_fixed_name_is_renewed_with_a_warning_if_only_its_certificate_is_due():
     host = facts(has_fixed_name=True, obstacle="Use a new label")
-    assert (plan(host, 1).state, plan(host, 1).warnings) == ("current", ())
+    assert (plan(host, 1).state, plan(host, 1).messages) == ("current", ())
     assert plan(host, 70).step is NextStep.CERTIFY
-    assert "Use a new label" in plan(host, 70).warnings[0]
-    assert plan(host, 70, replace(OPTIONS, reuse_key=True)).warnings == ()
+    assert "Use a new label" in plan(host, 70).messages[0].format()
+    assert plan(host, 70, replace(OPTIONS, reuse_key=True)).messages == ()
 
 
 @pytest.mark.parametrize("today", [2, 70])
@@ -240,7 +240,7 @@ def test_requested_renewal_yields_to_a_rotation():
 def test_requested_renewal_keeps_a_key_that_cannot_be_replaced_without_a_warning():
     shared = plan(installed_on(1, usage="key_agreement"), 6, vault=VaultFacts(using_hosts=("b",)), renew_before=day(5))
     fixed = plan(installed_on(1, has_fixed_name=True, obstacle="fixed"), 6, renew_before=day(5))
-    assert [(planned.step, planned.warnings) for planned in (shared, fixed)] == [(NextStep.CERTIFY, ())] * 2
+    assert [(planned.step, planned.messages) for planned in (shared, fixed)] == [(NextStep.CERTIFY, ())] * 2
 
 
 @pytest.mark.parametrize(("is_ca", "usage"), [(True, "signature"), (False, "certificate_signing")])
@@ -248,7 +248,7 @@ def test_requested_renewal_of_a_ca_needs_its_name(is_ca, usage):
     host = installed_on(1, usage=usage)
     options = replace(OPTIONS, is_ca=is_ca)
     kept = plan(host, 6, options, renew_before=day(5))
-    assert kept.step is NextStep.NONE and "keyops_rotate_only=/k/www.key" in kept.warnings[0]
+    assert kept.step is NextStep.NONE and "keyops_rotate_only=/k/www.key" in kept.messages[0].format()
     assert plan(host, 6, replace(options, is_selected=True), renew_before=day(5)).step is NextStep.CERTIFY
 
 
@@ -261,7 +261,7 @@ def test_requested_renewal_gives_no_root_to_another_issuer():
 def test_requested_renewal_without_an_issuer_warns_or_fails_if_the_key_is_named():
     options = replace(OPTIONS, can_certify=False)
     unnamed = plan(installed_on(1), 6, options, renew_before=day(5))
-    assert unnamed.problem is None and "lacks request or issuer" in unnamed.warnings[0]
+    assert unnamed.problem is None and "lacks request or issuer" in unnamed.messages[0].format()
     named = plan(installed_on(1), 6, replace(options, is_selected=True), renew_before=day(5))
     assert "lacks request or issuer" in str(named.problem)
 
@@ -269,7 +269,7 @@ def test_requested_renewal_without_an_issuer_warns_or_fails_if_the_key_is_named(
 @pytest.mark.parametrize("is_selected", [False, True])
 def test_requested_renewal_warns_of_a_key_without_a_certificate_only_if_it_is_named(is_selected):
     planned = plan(facts(certificate=None), 6, KeyOptions("/k/jwt.key", is_selected=is_selected), renew_before=day(5))
-    assert (planned.step, bool(planned.warnings)) == (NextStep.NONE, is_selected)
+    assert (planned.step, bool(planned.messages)) == (NextStep.NONE, is_selected)
 
 
 def test_delivered_key_is_named_only_if_its_certificate_was_to_be_renewed():
@@ -278,6 +278,6 @@ def test_delivered_key_is_named_only_if_its_certificate_was_to_be_renewed():
     requested = plan(delivered, 6, renew_before=day(5))
 
     assert (requested.step, requested.problem) == (NextStep.NONE, None)
-    assert "delivered to its owner" in requested.warnings[0]
-    assert not plan(delivered, 6).warnings
-    assert not plan(delivered, 6, KeyOptions("/k/jwt.key"), renew_before=day(5)).warnings
+    assert "delivered to its owner" in requested.messages[0].format()
+    assert not plan(delivered, 6).messages
+    assert not plan(delivered, 6, KeyOptions("/k/jwt.key"), renew_before=day(5)).messages

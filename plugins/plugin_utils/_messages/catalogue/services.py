@@ -1,0 +1,61 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The messages about notifying the services of a key."""
+
+from __future__ import annotations
+
+from .entry import Entry, Kind
+
+ENTRIES: tuple[Entry, ...] = (
+    Entry(
+        "mismatched-pair-not-served",
+        Kind.ADVICE,
+        "No service is notified of a key, because its certificate file has another key's certificate",
+    ),
+    Entry(
+        "first-certificate-not-served",
+        Kind.ADVICE,
+        "A key's first certificate is not served yet",
+        "Configure the service to use it, or correct verify: a renewal fails if this check does",
+    ),
+    Entry(
+        "stopped-service-not-verified",
+        Kind.ADVICE,
+        "`verify.command` was not run, because the key's services are stopped",
+    ),
+    Entry("failed-service-not-started", Kind.ADVICE, "A service had failed before its key changed, and is not started"),
+    Entry(
+        "service-without-process",
+        Kind.ADVICE,
+        "systemd tracks no process for a service, so only `verify` can prove that it works with a new key",
+        "Set verify for its keys, or name the unit that runs the service",
+    ),
+    Entry(
+        "service-part-not-notified",
+        Kind.ADVICE,
+        "systemd does not pass a reload or restart on to a part of a service, which may still use the previous key",
+        "Reload or restart that now, and name it in the key's reload or restart; or set verify",
+    ),
+    Entry("unknown-service", Kind.ADVICE, "In check mode: the service manager does not know a service"),
+    Entry(
+        "busy-service",
+        Kind.ADVICE,
+        "In check mode: a service cannot be notified, because an earlier action is still running",
+    ),
+    Entry(
+        "earlier-reload-failed",
+        Kind.ADVICE,
+        "In check mode: the last reload or restart of a service has failed, so its key would be restored",
+    ),
+    Entry(
+        "rejected-certificate-waits",
+        Kind.ADVICE,
+        "Services have rejected a certificate, and the next rotation installs it again",
+        "To get another certificate, remove the file that the message names",
+    ),
+    Entry(
+        "restore-not-logged", Kind.ADVICE, "A previous key or certificate was restored, but the event log lacks that"
+    ),
+)
