@@ -9,8 +9,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import replace
 
+from ..module_utils._base import messages
 from ..module_utils._base.errors import OptionError
-from ..module_utils._base.remedy_rows import offer
+from ..module_utils._base.messages import Message
+from ..module_utils._base.remedies import Remedy, offer
 from ..module_utils._protocol.common import TaskResult
 from ..module_utils._protocol.key_compromise import Options
 from ..modules.key_compromise import ARGUMENT_SPEC
@@ -93,14 +95,13 @@ class ActionModule(LifecycleAction):
                 items = declarations.read(scope.read_items("keyops_keys", declared_owners.OPTIONS))
                 owned += declared_owners.read(host, items, scope.read("keyops_key_owner"))
             except OptionError as error:
-                raise OptionError(
-                    f"the owners of the keys of {host} are unknown: {offer(str(error), 'correct')}"
-                ) from None
+                cause = f"the owners of the keys of {host} are unknown: {error.cause}"
+                raise OptionError(cause, error.remedy or offer("Correct that variable", "correct")) from None
         if other_hosts:
-            task.warn(
-                f"{len(other_hosts)} host(s) use another vault, and are not covered. To cover that of "
-                f"{other_hosts[0]}, repeat the command with {format_option('keyops_vault_of', other_hosts[0])}"
-            )
+            cause = f"{len(other_hosts)} host(s) use another vault, and are not covered"
+            option = format_option("keyops_vault_of", other_hosts[0])
+            remedy = Remedy(f"To cover that of {other_hosts[0]}, repeat the command with {option}")
+            messages.report(Message("other-vault-not-covered", cause, remedy))
         return owned
 
 

@@ -19,6 +19,8 @@ from . import playbook_names, remedy_rows
 #: ``text``, ``action``, and the action's details.
 RemedyRow = dict[str, str]
 
+#: A host's remedy for a missing quorum. The controller adds where the replies belong.
+COLLECT_REPLIES = "Collect replies from more agents, and run this again"
 _LABEL = "Remedy:"
 #: The start of the sentence with the entry of ``keyops_audit_accepted``.
 ACCEPTANCE_LABEL = "To accept this, add to keyops_audit_accepted:"
@@ -68,10 +70,21 @@ def offer(text: str, action: str, **details: str) -> Remedy:
     return Remedy(text, (step,))
 
 
+def offer_each(text: str, action: str, subjects: Iterable[Mapping[str, str]]) -> Remedy:
+    """Return a remedy with one text, and a step for each of these sets of details."""
+    return Remedy(text, tuple(step for details in subjects for step in offer(text, action, **details).steps))
+
+
 def list_steps(remedies: Iterable[Remedy]) -> list[RemedyRow]:
     """Return the distinct steps of these remedies, as the member ``remedies`` of a result or a row has them."""
     steps = {tuple(step.items()): step for remedy in remedies for step in remedy.steps}
     return [dict(step) for step in steps.values()]
+
+
+def build_member(remedies: Iterable[Remedy]) -> dict[str, list[RemedyRow]]:
+    """Return the member ``remedies`` of a result, which lacks it if there is no step."""
+    steps = list_steps(remedies)
+    return {"remedies": steps} if steps else {}
 
 
 def read(values: Mapping[str, object]) -> Remedy:

@@ -20,8 +20,6 @@ Remedy = dict[str, str]
 
 #: By text, the distinct remedies that this process has offered.
 _offers: dict[str, dict[str, Remedy]] = {}
-#: A host's remedy for a missing quorum. The controller adds where the replies belong.
-COLLECT_REPLIES = "Collect replies from more agents, and run this again"
 
 
 def offer(text: str, action: str, **details: str) -> str:

@@ -45,4 +45,3 @@ class Result(TypedDict):
 
     changed: bool
     results: list[Row]
-    warnings: list[str]

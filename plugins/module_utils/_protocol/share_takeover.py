@@ -68,14 +68,6 @@ class Row(TypedDict):
     problem: str | None
 
 
-class AwaitedAgents(TypedDict):
-    """The additional return values for a new group."""
-
-    #: The names of the other agents who have not taken over their shares.
-    awaited: list[str]
-    warnings: list[str]
-
-
 IDENTIFY: Step[None, IdentifyReply, None] = Step("identify")
 TAKE_OVER: Step[TakeOverRequest, TakeOverReply, Row] = Step("take_over")
 TAKE_OVER_GROUP: Step[TakeOverGroupRequest, TakeOverGroupReply, Row] = Step("take_over_group")

@@ -12,11 +12,12 @@ from __future__ import annotations
 import datetime
 from typing import Any
 
-from .._base import mistaken_secrets
+from .._base import messages, mistaken_secrets
 from .._base.errors import FormatError, KeyopsError, OptionError, record_missing_library
 from .._base.formats import times, x509_loading
 from .._base.fs import safe_files
 from .._base.host_task import FlowResult, HostTask
+from .._base.messages import Message
 from .._custody.sealing import agent_certificate, post_quantum_keys, post_quantum_layer
 from .._lifecycle.key_access import personal_keys
 from .._lifecycle.key_access.key_files import MAX_KEY_FILE_SIZE, check_new_passphrase
@@ -70,8 +71,9 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
     if new_files and not task.check_mode:
         safe_files.write_new(new_files)
     mismatch = explain_weaker_key(params["key"], key, params["algorithm"])
-    warnings = [f"algorithm: {mismatch}"] if mismatch else []
-    return FlowResult(key_row["changed"] or certificate_row["changed"], rows, warnings=warnings)
+    if mismatch:
+        messages.report(Message("agent-key-other-algorithm", f"algorithm: {mismatch}"))
+    return FlowResult(key_row["changed"] or certificate_row["changed"], rows)
 
 
 def explain_weaker_key(path: str, key: Any, algorithm: str) -> str | None:

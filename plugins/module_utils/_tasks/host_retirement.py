@@ -9,10 +9,12 @@ import contextlib
 import os
 import re
 
-from .._base import receipt_files
+from .._base import messages, receipt_files, remedies
 from .._base.formats.names import join_first
 from .._base.fs import safe_files
 from .._base.host_task import FlowResult, HostTask
+from .._base.messages import Message
+from .._base.remedies import Remedy
 from .._pki.discovery import mounts
 from .._protocol import host_retirement as protocol
 
@@ -64,15 +66,15 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.StorageReply | 
         with contextlib.suppress(OSError):  # the warning below lists what remains
             os.rmdir(path)
 
-    warnings = []
     if os.path.isdir(state_dir):
         remaining = sorted(os.listdir(state_dir))
         if remaining:
-            warning = f"{state_dir} was not removed, because it still contains {join_first(remaining, 10)}"
+            cause = f"{state_dir} was not removed, because it still contains {join_first(remaining, 10)}"
+            remedy = remedies.NONE
             if "people" in remaining:
-                warning += f". Take any files and pages that people still need, then delete {state_dir}/people"
-            warnings.append(warning)
-    return FlowResult(bool(files), [], warnings=warnings)
+                remedy = Remedy(f"Take any files and pages that people still need, then delete {state_dir}/people")
+            messages.report(Message("state-directory-kept", cause, remedy, place=state_dir))
+    return FlowResult(bool(files), [])
 
 
 def _list_state_files(state_dir: str, directories: list[str]) -> list[str]:

@@ -13,7 +13,7 @@ from typing import cast
 from ...module_utils._base.errors import VaultError
 from ...module_utils._base.formats import canonical
 from ...module_utils._base.formats.names import escape_controls
-from ...module_utils._base.remedy_rows import offer
+from ...module_utils._base.remedies import offer
 from ...module_utils._protocol.revoked_certificates import StartedRecords
 from .._ansible import run_notes
 from .._ansible.host_reply import explain_malformed_reply
@@ -54,7 +54,7 @@ def list_obligations() -> list[Obligation]:
         remedy = (
             f"The vault shows that a CA had records, but they were missing from {path}, so its new CRL may lack "
             "revocations. Copy them back from a backup; in AWX or CI, set the CA's option records to a persistent "
-            f"directory. {repeat}"
-        )
+            "directory. "
+        ) + repeat
         obligations.append(Obligation(Kind.RESTORE_CA_RECORDS, location=path, remedy=remedy))
     return obligations

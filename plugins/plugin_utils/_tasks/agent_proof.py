@@ -11,15 +11,17 @@ from __future__ import annotations
 
 import secrets
 
+from ...module_utils._base import messages
 from ...module_utils._base.errors import AgentUnknown, OptionError
 from ...module_utils._base.formats import canonical
 from ...module_utils._base.formats.record import Record, RecordedAgent
+from ...module_utils._base.messages import Message
 from ...module_utils._pki.keys import identity, possession
 from ...module_utils._protocol import agent_proof as protocol
 from ...module_utils._protocol.agent_keys import RecordsAndShares
 from ...module_utils._protocol.common import TaskResult
 from .._ansible.controller_task import ControllerTask
-from .._ansible.host_reply import HostFailed, add_warnings
+from .._ansible.host_reply import HostFailed
 from .._custody.approvals import vault_contents
 from .._state.ledger import current_revisions, destroyed_archives
 from .._state.ledger.entries import agent_proofs
@@ -81,26 +83,25 @@ def _prove(task: ControllerTask[protocol.Options]) -> TaskResult:
 
     agent_id = proof["agent_id"]
     possession.check_answer(expected_answers.get(agent_id, ""), proof["answer"])
-    warnings = []
-    for row in reply.results:
-        if row["problem"]:
-            warnings.append(f"a share does not open: {row['key_id'][:16]}...: {row['problem']}")
-    decrypted = len(reply.results) - len(warnings)
+    failed = [row for row in reply.results if row["problem"]]
+    for row in failed:
+        cause = f"a share does not open: {row['key_id'][:16]}...: {row['problem']}"
+        messages.report(Message("share-does-not-open", cause, key_id=row["key_id"]))
+    decrypted = len(reply.results) - len(failed)
 
     if not task.check_mode:
         detail = (
             f"{name} ({agent_id[:16]}) opened {decrypted} of {len(reply.results)} shares, and has {sample.share_count}"
         )
-        task.log.write("prove", "failed" if warnings else "success", detail=detail)
+        task.log.write("prove", "failed" if failed else "success", detail=detail)
         agent_proofs.add(task.vault, agent_id, canonical.decode_base64(proof["proof"]))
-    result = {
+    return {
         "changed": True,
         "agent_id": agent_id,
         "shares": sample.share_count,
         "opened": decrypted,
         "results": reply.results,
     }
-    return add_warnings(result, warnings)
 
 
 def _is_key_loss(error: HostFailed) -> bool:

@@ -130,7 +130,7 @@ def _decrypt_with_recovery_request(task: ControllerTask[protocol.Options], reque
         task.log.write("recover_data", "success", event_keys, detail)
         # The ephemeral key is removed last. After an earlier kill the request is pending, and the next run gets here.
         task.call(CLOSE, None)
-        warnings += key_recovery.withdraw_letters(task, request_id)
+        key_recovery.withdraw_letters(task, request_id)
 
     messages.report(*known_heads.list_doubts(task.vault))
     return add_warnings(reply.raw, [*warnings, *contents.problems, *unreadable_files])

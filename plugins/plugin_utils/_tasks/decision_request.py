@@ -11,10 +11,12 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from ...module_utils._base import messages
 from ...module_utils._base.errors import FormatError, ObjectNotFound, OptionError
 from ...module_utils._base.formats import periods, times
 from ...module_utils._base.formats.names import escape_controls, join_first
-from ...module_utils._base.remedy_rows import offer
+from ...module_utils._base.messages import Message
+from ...module_utils._base.remedies import offer
 from ...module_utils._custody.sealing.agent_certificate import read_certificate
 from ...module_utils._lifecycle.key_access.key_files import read_private_key
 from ...module_utils._pki.statements import decision_statement
@@ -98,7 +100,7 @@ def _build_targets(vault: Vault, key_ids: Sequence[str], purpose: str) -> list[T
         for key_id, revisions in current.items():
             if not revisions:
                 remedy = offer("look it up with the playbook status", "correct")
-                raise ObjectNotFound(f"keys: the vault has no valid record of key {key_id}; {remedy}")
+                raise ObjectNotFound(f"keys: the vault has no valid record of key {key_id}", remedy)
             if share_finder:
                 digests = share_digests[key_id]
             else:
@@ -139,8 +141,10 @@ def _choose_keys(task: ControllerTask[protocol.Options]) -> tuple[list[str], lis
             remedy += ", or " + offer("release their holds first", "request_decision", purpose="lift_hold")
         if any(reason.startswith(_IN_USE) for reason in reasons.values()):
             remedy += ". To end the use of a disk key, rotate it, retire its host, or provision with retired: true"
-        raise OptionError(f"{text}. {remedy}")
-    return chosen, [*warnings, f"{len(left_out)} keys are left out: {join_first(left_out, 20)}"]
+        raise OptionError(text, remedy)
+    cause = f"{len(left_out)} keys are left out: {join_first(left_out, 20)}"
+    messages.report(Message("keys-left-out-of-decision", cause))
+    return chosen, warnings
 
 
 def _find_exclusion_reasons(task: ControllerTask[protocol.Options], key_ids: Sequence[str]) -> dict[str, str]:

@@ -26,9 +26,11 @@ from collections.abc import Callable, Collection, Mapping, Sequence, Set
 from dataclasses import dataclass, field, replace
 from functools import partial
 
-from ...module_utils._base.errors import FormatError, HostError, OptionError, StateError
+from ...module_utils._base import messages, remedies
+from ...module_utils._base.errors import FormatError, HostError, KeyopsError, OptionError, StateError
 from ...module_utils._base.locations.location import KeyLocation
-from ...module_utils._base.remedy_rows import offer
+from ...module_utils._base.messages import Message
+from ...module_utils._base.remedies import Remedy, offer
 from ...module_utils._pki.keys import pem
 from ...module_utils._pki.statements.codec import check_reason
 from ...module_utils._protocol import host_retirement as protocol
@@ -93,7 +95,7 @@ class _Plan:
         ending: The IDs of the keys that are retired with a host.
         locations: Where the hosts have had those keys.
         outliving: By key ID, the reason why a key does not end with one of the hosts.
-        unrecoverable: A line for each earlier key that the current agents cannot recover.
+        unrecoverable: An error for each earlier key that the current agents cannot recover.
         volumes: A line for each LUKS volume that has a disk key.
         shared: By location, why a key stays on its token.
         kept_files: The key files that stay for other hosts.
@@ -104,25 +106,26 @@ class _Plan:
         people: A line for each delivery that a station leaves behind, and what to do.
         requests: What to do about each request that a CA holds.
         staying, omissions: The other keys on the host, and what its search has skipped.
+        cautions: The lines of the report's section WARNING.
     """
 
     keys_to_remove: list[retiring_keys.KeyToRemove] = field(default_factory=list)
     ending: set[str] = field(default_factory=set)
     locations: list[str] = field(default_factory=list)
     outliving: dict[str, str] = field(default_factory=dict)
-    unrecoverable: list[str] = field(default_factory=list)
+    unrecoverable: list[KeyopsError] = field(default_factory=list)
     volumes: list[str] = field(default_factory=list)
     shared: dict[str, token_removal.Obstacle] = field(default_factory=dict)
     kept_files: list[foreign_keys.KeptFile] = field(default_factory=list)
     unlogged: list[tuple[str, str]] = field(default_factory=list)
     keeps_state: bool = False
     missing: list[str] = field(default_factory=list)
-    ca_keys: list[str] = field(default_factory=list)
+    ca_keys: list[Remedy] = field(default_factory=list)
     people: list[str] = field(default_factory=list)
     requests: list[str] = field(default_factory=list)
     staying: list[str] = field(default_factory=list)
     omissions: list[str] = field(default_factory=list)
-    warnings: list[str] = field(default_factory=list)
+    cautions: list[str] = field(default_factory=list)
 
 
 @dataclass(frozen=True)
@@ -228,7 +231,8 @@ def _keep_history(task: ControllerTask[protocol.Options], history: HistoryIndex)
     try:
         run_files.write(_name_history(task.vault), {"step": step, "sections": history.sections})
     except StateError as error:  # the index only saves time
-        task.warn(f"the next step may read the vault's history again, because {error}")
+        cause = f"the next step may read the vault's history again, because {error.cause}"
+        messages.report(Message("history-index-not-kept", cause, error.remedy))
 
 
 def _name_history(vault: Vault) -> str:
@@ -276,8 +280,7 @@ def _retire(
     still_open = revoked.list_obligations(Kind.REVOKE_RETIRED_KEY)  # 6
     if params["finish"] and not task.check_mode:
         still_open += _list_after_finish(task, known, hosts, revoked, still_open)
-    for warning in obligations.list_warnings(still_open):
-        task.warn(warning)
+    messages.report(*obligations.list_messages(still_open))
     return {
         "changed": changed,
         "results": [item.build_row() for item in plan.keys_to_remove],
@@ -287,7 +290,14 @@ def _retire(
         "serials": [certificate.description["serial"] for certificate in certificates],
         "left": obligations.list_left(still_open),
         "lines": _format_report(task, survey, plan, revoked, _list_last_steps(task, hosts, still_open)),
+        **remedies.build_member([*(obligation.remedy for obligation in still_open), *_list_remedies(plan)]),
     }
+
+
+def _list_remedies(plan: _Plan) -> list[Remedy]:
+    """Return the remedies that the report shows for the keys that stay, or that cannot be recovered."""
+    of_shared = [obstacle.explain_leaving().remedy for obstacle in plan.shared.values()]
+    return [*of_shared, *plan.ca_keys, *(error.remedy for error in plan.unrecoverable)]
 
 
 def _list_after_finish(
@@ -363,7 +373,7 @@ def _plan_hosts(
         evidence = KeyEvidence(task.vault, ending, survey.archives)
         for locations in holders.find_proven_locations(evidence, host).values():
             plan.locations += locations
-        plan.warnings += host_keys.warn_if_no_keys_known(task.vault, host, {*ending, *keys.outliving})
+        plan.cautions += host_keys.describe_if_no_keys_known(task.vault, host, {*ending, *keys.outliving})
     if retiring_stations.may_have_people(hosts, survey, plan.locations, plan.outliving):
         plan.people = retiring_stations.describe_deliveries(task.vault, hosts)
     plan.requests = unwanted_requests.list_steps(unwanted_requests.find_of_hosts(task.vault, hosts))
@@ -426,7 +436,7 @@ def _plan_removal(
         # Once the retirement is recorded, the keys that were removed have passed this check, or were waived.
         blocking = [] if states[host].is_retired else unrecoverable
         retiring_keys.require_recoverable(
-            task.vault, params["recovery_groups"], keys.to_remove, selection.obstacles, blocking
+            task.vault, params["recovery_groups"], keys.to_remove, [*selection.obstacles, *blocking]
         )
 
     _add_keys(plan, keys, ownership)  # 5
@@ -434,9 +444,9 @@ def _plan_removal(
     plan.omissions += selection.omissions
     plan.unrecoverable += unrecoverable
     plan.volumes += retiring_keys.describe_volumes(survey, host)
-    plan.warnings += retiring_keys.warn_of_banned_keys(task.vault, search, set(keys.staying))
+    plan.cautions += retiring_keys.describe_banned_keys(task.vault, search, set(keys.staying))
     if is_searched:
-        plan.warnings += retiring_keys.warn_of_unsearched_tokens(task.vault, search, host, declared)
+        plan.cautions += retiring_keys.describe_unsearched_tokens(task.vault, search, host, declared)
 
     retiring = ending_keys.RetiringHost(host, proven, keys.present, sharing.on_shared_hsms, is_searched=is_searched)
     return _CheckedHost(retiring, _collect_spared_ids(keys, sharing.declarations), _explain_outliving(keys, ownership))
@@ -555,7 +565,7 @@ def _format_report(
 ) -> list[str]:
     outliving = {key_id: reason for key_id, reason in plan.outliving.items() if key_id not in plan.ending}
     removed_paths = [item.key.path for item in plan.keys_to_remove]
-    left_to_others = [shared.explain_leaving() for shared in plan.shared.values()]
+    left_to_others = [shared.explain_leaving().format() for shared in plan.shared.values()]
     left_to_others += [file.explain(task.hosts) for file in plan.kept_files]
     if plan.keeps_state:
         left_to_others.append("The state directory stays, because it may have the receipts of another host's keys")
@@ -563,16 +573,16 @@ def _format_report(
         ("Would be removed" if task.check_mode else "Removed", removed_paths),
         ("Not removed, because other hosts use them", left_to_others),
         ("Not found, so not destroyed by this run", plan.missing),
-        ("Not removed, because they are keys of CAs", plan.ca_keys),
+        ("Not removed, because they are keys of CAs", [line.text for line in plan.ca_keys]),
         ("People whose deliveries were open at the last run of people", plan.people),
         ("Other keys, which stay on the host", plan.staying),
         ("LUKS volumes, whose keyslots are left alone", plan.volumes),
         *revoked.list_sections(task.check_mode, updates_members=False),
         ("Not revoked", _list_certificates_left_valid(task.vault, survey, outliving)),
         ("Requests that a CA still holds", plan.requests),
-        ("NOT recoverable", plan.unrecoverable),
+        ("NOT recoverable", [str(error) for error in plan.unrecoverable]),
         ("Not searched", plan.omissions),
-        ("WARNING", plan.warnings),
+        ("WARNING", plan.cautions),
         ("Left to do", last_steps),
     ]
     return compromise_report.format_sections(sections)
@@ -598,7 +608,7 @@ def _return_to_service(task: ControllerTask[protocol.Options], hosts: Sequence[s
     for host, known in states.items():
         if known.state not in (host_states.RETIRED, host_states.REBUILT):
             remedy = offer("Correct the name, or leave it out", "correct")
-            raise OptionError(f"rebuilt: {host} is not retired. {remedy}")
+            raise OptionError(f"rebuilt: {host} is not retired", remedy)
     retired = [host for host in hosts if states[host].is_retired]
     for host in retired:
         _record_host_state(task, host, host_states.REBUILT)
@@ -626,19 +636,19 @@ def _read_search(params: protocol.Options, host: str, state: standing.HostState)
     if state.is_compromised:
         wipe = offer("wipe it", "rebuild_host", host=params["host"])
         repeat = offer("set keyops_host_is_gone=true", "repeat", keyops_host_is_gone="true")
-        raise OptionError(f"{params['host']} is compromised, so its replies are not trusted: {wipe}, and {repeat}")
+        raise OptionError(f"{params['host']} is compromised, so its replies are not trusted", wipe + ", and " + repeat)
     search = reading.read_searched_host(host, params["found"])
     if search.unreadable_lists:
         raise OptionError(
             f"{params['host']} is not retired, because not all its keys are known: {search.unreadable_lists}"
         )
     if search.has_reached_limit:
-        raise HostError(f"{params['host']}: its search reached a limit. {host_keys.explain_limit()}")
+        raise HostError(f"{params['host']}: its search reached a limit", host_keys.explain_limit())
     problem = retiring_keys.select(search, (), ()).problem
     if problem:
         reach = offer("Make the host reachable, and run this again", "reach_host", host=params["host"])
         raise HostError(
-            f"{params['host']}: {problem}. {reach}. If the host no longer exists, give keyops_host_is_gone=true"
+            f"{params['host']}: {problem}", reach + ". If the host no longer exists, give keyops_host_is_gone=true"
         )
     return search
 
@@ -679,9 +689,6 @@ def _remove_state(task: ControllerTask[protocol.Options], host: str, keeps_direc
     """
     changed = False
     if task.params["found"] is not None and not keeps_directory:
-        reply = task.call(protocol.REMOVE_STATE, None, found=None)
-        changed = reply.changed
-        for warning in reply.warnings:
-            task.warn(warning)
+        changed = task.call(protocol.REMOVE_STATE, None, found=None).changed
     holdings.release_all(task.vault, host)
     return changed

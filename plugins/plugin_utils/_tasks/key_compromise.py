@@ -25,9 +25,11 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import cast
 
+from ...module_utils._base import messages, remedies
 from ...module_utils._base.errors import AlgorithmUnavailable, FormatError, OptionError, StateError
 from ...module_utils._base.fs import safe_files
-from ...module_utils._base.remedy_rows import offer
+from ...module_utils._base.messages import Message
+from ...module_utils._base.remedies import offer
 from ...module_utils._pki.keys import certificate_parts
 from ...module_utils._pki.statements.codec import check_reason
 from ...module_utils._pki.usage import certificate_reading
@@ -116,7 +118,8 @@ def run(
         try:
             run_files.write(index_name, history.sections)
         except StateError as error:  # a full disk must not stop an incident
-            task.warn(f"the next step may read the vault's history again, because {error}")
+            cause = f"the next step may read the vault's history again, because {error.cause}"
+            messages.report(Message("history-index-not-kept", cause, error.remedy))
     return result
 
 
@@ -170,7 +173,7 @@ def _run_theft(task: ControllerTask[protocol.Options], history: HistoryIndex, me
         still_open += _list_from_vault(task, survey, key_ids, searches, copies, still_open)
 
     left = obligations.list_left(still_open)
-    advice = obligations.list_warnings(still_open) + file_steps.manual
+    advice = obligations.list_checks(still_open) + file_steps.manual
     lines = _write_report(task, survey, key_ids, undecided, searches, copies, revoked, disks, left, advice)
     devices = stolen_disk_keys.list_devices(survey, key_ids)
     return {
@@ -215,7 +218,8 @@ def _read_searches(task: ControllerTask[protocol.Options], fleet: Sequence[str])
         else:
             searches[host] = reading.read_searched_host(host, found.get(host))
     if left_out:
-        task.warn(f"{len(left_out)} host(s) of another vault were not searched for copies, such as {left_out[0]}")
+        cause = f"{len(left_out)} host(s) of another vault were not searched for copies, such as {left_out[0]}"
+        messages.report(Message("other-vault-not-covered", cause))
     return searches
 
 
@@ -229,7 +233,8 @@ def _excuse_offline_cas(
             has_only_other_keys = bool(proven) and key_ids.isdisjoint(proven)
             if has_only_other_keys and absent_cas.may_host_stay_absent(task.vault, host, task.is_offline, key_ids):
                 found.problem = None
-                task.warn(f"{host} was not searched for copies, because its CA is offline. Audit it when it is online")
+                cause = f"{host} was not searched for copies, because its CA is offline"
+                messages.report(Message("offline-ca-not-searched", cause))
 
         for location in list(found.unseen_in_use):  # the report still lists it as unchecked
             is_known = task.is_offline(host, location.path) and absent_cas.read_copy(task.vault, host, location.path)
@@ -290,7 +295,7 @@ def _run_departure(
         still_open += unsearched_holders.list_for_departure(KeyEvidence(task.vault, outcome.key_ids), task.hosts)
     left = obligations.list_left(still_open)
 
-    manual_steps = obligations.list_warnings(still_open) + outcome.manual_steps
+    manual_steps = obligations.list_checks(still_open) + outcome.manual_steps
     if outcome.copies:
         manual_steps.append("Remove the keys that may still be on hosts, as described above.")
     requests = unwanted_requests.find_of_keys(task.vault, task.hosts, outcome.key_ids)
@@ -364,10 +369,10 @@ def _report_obligations(
     task: ControllerTask[protocol.Options], still_open: Sequence[Obligation], crl_files: Sequence[member_crls.CrlFile]
 ) -> TaskResult:
     """Warn of the obligations that do not fail the run, and return the results that decide how the playbook ends."""
-    for warning in obligations.list_warnings(still_open):
-        task.warn(warning)
+    messages.report(*obligations.list_messages(still_open))
     return {
         "left": obligations.list_left(still_open),
+        **remedies.build_member(obligation.remedy for obligation in still_open),
         "_closing_hosts": _list_closing_hosts(task, still_open, bool(crl_files)),
         "_has_crl_files": bool(crl_files),
     }
@@ -426,7 +431,7 @@ def _read_certificate(path: str | None) -> list[KnownCertificate]:
         content = safe_files.read_file(os.path.abspath(path), follow_links=True)
         parts = certificate_reading.parse(content, path)
     except FormatError as error:
-        raise OptionError(f"certificate: {error}") from error
+        raise OptionError(f"certificate: {error.cause}", error.remedy) from error
 
     certificates = [part for part in parts if part.kind == certificate_parts.CERTIFICATE]
     candidates = certificates
@@ -474,8 +479,8 @@ def _require_same_incident(host: str, rebuilt: standing.HostState, reason: str) 
         return
     remedy = offer("run this without rebuilt first", "repeat", keyops_rebuilt="false")
     raise OptionError(
-        f"rebuilt: {host} was already rebuilt on {rebuilt.created[:10]}, and its later keys are not banned. For a new "
-        f"incident, {remedy}. To continue the earlier one, give its reason: {rebuilt.reason!r}"
+        f"rebuilt: {host} was already rebuilt on {rebuilt.created[:10]}, and its later keys are not banned",
+        "For a new incident, " + remedy + f". To continue the earlier one, give its reason: {rebuilt.reason!r}",
     )
 
 
@@ -497,7 +502,7 @@ def _isolate_host(
 
     if is_rebuilt and previous.state not in (host_states.COMPROMISED, host_states.REBUILT):
         remedy = offer("run this without it first", "repeat", keyops_rebuilt="false")
-        raise OptionError(f"rebuilt: {host} was not reported as compromised; {remedy}")
+        raise OptionError(f"rebuilt: {host} was not reported as compromised", remedy)
     if previous.is_rebuilt:
         if is_rebuilt:
             # The keys that the host got after it was rebuilt are not part of this incident.
@@ -508,7 +513,9 @@ def _isolate_host(
             return standing.list_banned_with_host(vault, host) | banned, False
         if previous.reason == reason:
             remedy = offer("Add rebuilt to continue", "repeat", keyops_rebuilt="true")
-            raise OptionError(f"host: {host} has since been rebuilt. {remedy}; for a new incident, give another reason")
+            raise OptionError(
+                f"host: {host} has since been rebuilt", remedy + "; for a new incident, give another reason"
+            )
 
     changed = False
     if not is_rebuilt:
@@ -520,7 +527,8 @@ def _isolate_host(
     if is_rebuilt:
         undecided = _list_undecided_keys(task, history, key_ids | named_key_ids)
         if undecided:
-            raise OptionError(f"rebuilt: {compromise_steps.explain_undecided(undecided)}")
+            cause = f"rebuilt: {host} has used keys that are neither banned nor spared"
+            raise OptionError(cause, compromise_steps.explain_undecided(undecided))
         _ban_keys(task, key_ids, key_ids)  # an interrupted run may not have banned them
         _record_host_state(task, host, host_states.REBUILT, previous.reason)
         changed = True
@@ -782,7 +790,7 @@ def _write_report(
         (f"NOT banned: old keys on a shared HSM that {host} could use", old_hsm_keys),
     ]
     if host:
-        sections.append(("WARNING", host_keys.warn_if_no_keys_known(task.vault, host, key_ids)))
+        sections.append(("WARNING", host_keys.describe_if_no_keys_known(task.vault, host, key_ids)))
         sections.append(("Void", [f"the recovery requests that {host} has made so far"]))
     sections += [
         ("Replaced", replaced + disks.replaced),

@@ -18,11 +18,13 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
+from ...module_utils._base import messages, remedies
 from ...module_utils._base.errors import OptionError, RequestExpired
 from ...module_utils._base.formats import paths
 from ...module_utils._base.formats.names import join_first
 from ...module_utils._base.formats.record import Record, check_id
 from ...module_utils._base.fs import safe_files
+from ...module_utils._base.messages import Message
 from ...module_utils._lifecycle.key_access.key_files import read_private_key
 from ...module_utils._pki.statements import decision_statement
 from ...module_utils._pki.statements.codec import Head
@@ -90,7 +92,8 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     left = unfinished_decisions.list_remaining_steps(purpose, result["results"])
     if purpose == "destroy":
         left += unfinished_decisions.list_begun_destructions(task.vault, result["results"])
-    return {**result, "left": left, "summary": key_summary.summarize(task.vault, states)}
+    summary = key_summary.summarize(task.vault, states)
+    return {**result, "left": [line.text for line in left], "summary": summary, **remedies.build_member(left)}
 
 
 def _prepare_certificate(params: protocol.Options) -> Any:
@@ -179,26 +182,29 @@ def _build_row(target: Target, state: str, changed: bool = False, missing: str =
 
 
 def _build_result(task: ControllerTask[protocol.Options], results: list[protocol.Row]) -> protocol.Result:
-    """Return the task's result, with warnings about keys not destroyed, missing approvals and copies held in escrow."""
+    """Return the task's result, and report the keys not destroyed, missing approvals and copies held in escrow."""
     kept = []
     for row in results:
         if row["state"] not in ("destroyed", "gone"):
             kept.append(f"{row['key_id']} ({row['state']})")
-    warnings = []
     if kept:
-        warnings.append(f"{len(kept)} keys were not destroyed: {join_first(kept, 20)}")
+        messages.report(
+            Message("archives-not-destroyed", f"{len(kept)} keys were not destroyed: {join_first(kept, 20)}")
+        )
 
     missing_approvals = list(dict.fromkeys(row["missing"] for row in results if row["missing"]))
     for agents in missing_approvals[:5]:
-        warnings.append(f"the decision needs the approval of {agents}")
+        messages.report(Message("decision-lacks-approvals", f"the decision needs the approval of {agents}"))
     if len(missing_approvals) > 5:
-        warnings.append(f"{len(missing_approvals) - 5} more sets of agents must approve; the results name them")
+        cause = f"{len(missing_approvals) - 5} more sets of agents must approve; the results name them"
+        messages.report(Message("decision-lacks-approvals", cause))
 
     if results:
         deposit_paths = task.vault.list(paths.DEPOSITS, limit=100)
         if any(not path.startswith(paths.MERGED_LOGS) for path in deposit_paths):
-            warnings.append("escrow agencies have deposits, which may still hold these keys (docs/reference/escrow.md)")
-    return {"changed": any(row["changed"] for row in results), "results": results, "warnings": warnings}
+            cause = "escrow agencies have deposits, which may still hold these keys (docs/reference/escrow.md)"
+            messages.report(Message("deposits-keep-destroyed-keys", cause))
+    return {"changed": any(row["changed"] for row in results), "results": results}
 
 
 def _destroy(

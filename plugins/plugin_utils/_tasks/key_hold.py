@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from ...module_utils._base.errors import DestroyedRefused, ObjectNotFound, OptionError, QuorumNotReached
 from ...module_utils._base.formats.names import join_first
 from ...module_utils._base.formats.record import Record, check_id
-from ...module_utils._base.remedy_rows import offer
+from ...module_utils._base.remedies import offer
 from ...module_utils._pki.statements.decision_statement import Target
 from ...module_utils._pki.statements.quorum import Poll
 from ...module_utils._protocol import key_hold as protocol
@@ -56,7 +56,8 @@ def _add_holds(task: ControllerTask[protocol.Options]) -> tuple[protocol.Result,
         remedy = offer("Leave such keys out", "correct")
         raise DestroyedRefused(
             f"key {min(destroyed)}: its agents have decided to destroy its archive, so a hold cannot keep it "
-            f"({len(destroyed)} such keys). {remedy}"
+            f"({len(destroyed)} such keys)",
+            remedy,
         )
     key_ids = [key_id for key_id in chosen if key_id not in destroyed]
     if not key_ids:
@@ -83,7 +84,7 @@ def _require_not_being_destroyed(task: ControllerTask[protocol.Options], key_ids
         if not task.check_mode:
             task.log.write("hold", "failed", [(key_id, "being destroyed") for key_id in marked], text)
         remedy = offer("run the audit for details", "run", playbook="audit")
-        raise DestroyedRefused(f"{text}. The hold protects whatever remains of them; {remedy}")
+        raise DestroyedRefused(f"{text}. The hold protects whatever remains of them", remedy)
 
 
 def _release_holds(task: ControllerTask[protocol.Options]) -> protocol.Result:
@@ -127,8 +128,8 @@ def _require_release_approved(target: Target, hold_entries: int, in_use: list[Re
     """
     if hold_entries != target.holds:
         remedy = offer("ask for a new decision", "request_decision", purpose="lift_hold")
-        raise QuorumNotReached(f"key {target.key_id[:16]}... was placed on hold after the agents were asked; {remedy}")
+        raise QuorumNotReached(f"key {target.key_id[:16]}... was placed on hold after the agents were asked", remedy)
     if not decisions.is_decided(poll, in_use):
         missing = decisions.describe_missing_approvals(poll, in_use)
         remedy = offer("collect the approvals with the playbook agents", "collect_replies")
-        raise QuorumNotReached(f"key {target.key_id[:16]}... needs the approval of {missing}; {remedy}")
+        raise QuorumNotReached(f"key {target.key_id[:16]}... needs the approval of {missing}", remedy)

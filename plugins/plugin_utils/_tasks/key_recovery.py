@@ -23,7 +23,7 @@ from ...module_utils._base import messages
 from ...module_utils._base.errors import KeyopsError, OptionError, QuorumNotReached
 from ...module_utils._base.formats import canonical, key_file_formats
 from ...module_utils._base.locations.location import KeyLocation
-from ...module_utils._base.remedy_rows import COLLECT_REPLIES
+from ...module_utils._base.remedies import COLLECT_REPLIES
 from ...module_utils._lifecycle.certification import certificate_files
 from ...module_utils._protocol import data_recovery
 from ...module_utils._protocol import key_recovery as protocol
@@ -121,7 +121,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     if not task.check_mode:
         warnings += _record_keys(task, keys.other_items, reply, relay.get("declared", []))  # 4
     if event_keys and task.params["letters"] and _is_complete(task, request_id, reply.results):
-        warnings += withdraw_letters(task, request_id)
+        withdraw_letters(task, request_id)
     warnings += [*keys.contents.problems, *file_problems]
     messages.report(*known_heads.list_doubts(task.vault))
     result = add_warnings(reply.raw, warnings)
@@ -426,11 +426,10 @@ def import_approvals(task: ControllerTask[_OptionsT], request_id: str) -> tuple[
     return replace(task, vault=letters.vault), problems
 
 
-def withdraw_letters(task: ControllerTask[_OptionsT], request_id: str) -> list[str]:
-    """Withdraw the letters of a completed recovery request if the task exchanges letters, and return warnings."""
-    if not task.params["letters"]:
-        return []
-    return RequestLetters.open(task.vault, request_id, task.params["letters_dir"], task.check_mode).withdraw()
+def withdraw_letters(task: ControllerTask[_OptionsT], request_id: str) -> None:
+    """Withdraw the letters of a completed recovery request if the task exchanges letters."""
+    if task.params["letters"]:
+        RequestLetters.open(task.vault, request_id, task.params["letters_dir"], task.check_mode).withdraw()
 
 
 def _import_approval_files(

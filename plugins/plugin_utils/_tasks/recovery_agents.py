@@ -23,14 +23,15 @@ from dataclasses import replace
 from functools import partial
 from typing import Any, TypeVar
 
-from ...module_utils._base import messages
+from ...module_utils._base import messages, remedies
 from ...module_utils._base.errors import MissingLibrary, ObjectNotFound
 from ...module_utils._base.formats import paths, spoken_code
 from ...module_utils._base.formats.freeze import compute_freeze_id
 from ...module_utils._base.formats.names import escape_controls
 from ...module_utils._base.formats.record import Record, check_id
 from ...module_utils._base.fs import safe_files
-from ...module_utils._base.remedy_rows import offer
+from ...module_utils._base.messages import Message
+from ...module_utils._base.remedies import Remedy, offer
 from ...module_utils._custody.sealing.groups import parse_groups
 from ...module_utils._custody.sealing.sealed_keys import RecoveryGroup
 from ...module_utils._pki.statements.codec import check_reason
@@ -70,7 +71,7 @@ _FORGED_RECORD_PROBLEM = (
     "Old shares remain, because other records name them too. One of these records is forged, and no run can tell "
     "which. Treat these keys as exposed to the former agents, and find out who has written to the vault."
 )
-_NO_DESTROYER_PROBLEM = (
+_NO_DESTROYER_PROBLEM = Remedy(
     "Old shares can now be destroyed: set keyops_destroyer_vault to a login with the duty destroyer."
 )
 
@@ -136,7 +137,7 @@ def _read_unfreeze_steps(task: ControllerTask[protocol.Options], last_round: Ite
         if not contents:
             suggestion = suggest_stored(task.vault, paths.FREEZES, key_id)
             remedy = offer("Correct the key ID, or run this without it", "correct")
-            raise ObjectNotFound(f"unfreeze: key {key_id} is not frozen{suggestion}. {remedy}")
+            raise ObjectNotFound(f"unfreeze: key {key_id} is not frozen{suggestion}", remedy)
         steps[key_id] = Step("unfreeze", compute_freeze_id(key_id, contents), key_id=key_id, reason=reason)
     return steps
 
@@ -174,8 +175,7 @@ class _Round:
         #: A sentence for each change that this run has made.
         self._change_messages: list[str] = []
         self._group_messages: list[str] = []
-        self._problems: list[str] = []
-        self._warnings: list[str] = []
+        self._problems: list[Remedy] = []
 
     def _read_agenda(self) -> Agenda:
         """Read the work that is due, from a scan if the vault has one."""
@@ -215,7 +215,7 @@ class _Round:
 
         for path, reason in rejected.items():
             remedy = offer("Remove it from the inbox.", "remove_file", path=path)
-            self._problems.append(escape_controls(f"{path}: {reason}. {remedy}"))
+            self._problems.append(escape_controls(f"{path}: {reason}. ") + remedy)
         if not self._task.check_mode:
             for path in used_files - rejected.keys():
                 safe_files.remove(path)  # the shares in a reply must not outlive those in the vault
@@ -385,9 +385,11 @@ class _Round:
                 minimum_threshold=self._task.params["minimum_threshold"],
                 **options,
             )
-            result = handover_completion.run(self._build_task(params))
+            with messages.hold():  # add_post_quantum_layers reports a missing library
+                result = handover_completion.run(self._build_task(params))
             if not result["changed"]:
-                self._problems.append(f"Cannot complete {subject}: {result.get('msg') or 'a share is missing'}")
+                text = f"Cannot complete {subject}: {result.get('msg') or 'a share is missing'}"
+                self._problems.append(text + remedies.read(result))
                 return
 
             rows: list[completion_protocol.Row] = result["results"]
@@ -402,9 +404,10 @@ class _Round:
         if not _has_post_quantum_agent(self._task.params["recovery_groups"] or []):
             return
         try:
-            rows: list[protection_protocol.Row] = self._protect_shares()["results"]
+            with messages.hold():  # agents without a post-quantum key are normal here
+                rows: list[protection_protocol.Row] = self._protect_shares()["results"]
         except MissingLibrary as error:
-            self._warnings.append(str(error))
+            messages.report(Message("layer-not-added", error.cause, error.remedy))
             return
 
         added = sum(row["added"] for row in rows)
@@ -474,7 +477,8 @@ class _Round:
             signing_key_passphrase=None,
         )
         task = replace(self._build_task(params), vault=vault)
-        rows: list[destruction_protocol.Row] = key_destruction.run(task)["results"]
+        with messages.hold():  # the letters of this run ask for whatever is missing
+            rows: list[destruction_protocol.Row] = key_destruction.run(task)["results"]
 
         count = sum(row["changed"] for row in rows)
         if count:
@@ -498,13 +502,13 @@ class _Round:
         awaits_replies = any(not row["optional"] for row in letters)
         if agenda.old_shares and not (awaits_replies or problems or check_mode):
             remedy = offer("See the playbook status.", "run", playbook="status")
-            problems.append(f"Old shares remain, but none of today's agents can approve more. {remedy}")
+            problems.append("Old shares remain, but none of today's agents can approve more. " + remedy)
         converged = not (awaits_replies or problems or agenda.completions)
 
         codes = {} if check_mode else format_codes(agenda.codes)
 
         prefix = "(check mode) " if check_mode else ""
-        lines = [f"{prefix}{text}" for text in self._change_messages]
+        lines: list[str | Remedy] = [f"{prefix}{text}" for text in self._change_messages]
         lines += [f"Plan: {text}" for text in agenda.plan]
         lines += [f"{prefix}{text}" for text in self._group_messages]
         lines += outbox.describe(letters, codes)
@@ -515,14 +519,15 @@ class _Round:
         if converged:
             lines.append("The vault and the inventory agree.")
 
+        messages.report(*agenda.violations)
         return {
             "changed": bool(self._change_messages) or self._has_new_letters or self._has_new_notes,
             "converged": converged,
             "results": letters,
-            "problems": problems,
+            "problems": [problem.text for problem in problems],
             "codes": codes or None,
-            "lines": [escape_controls(line) for line in lines],
-            "warnings": self._warnings + agenda.warnings,
+            "lines": [escape_controls(str(line)) for line in lines],
+            **remedies.build_member(line for line in lines if isinstance(line, Remedy)),
         }
 
 

@@ -30,7 +30,6 @@ from ...module_utils._protocol import recovery_request as protocol
 from ...module_utils._protocol.common import TaskResult
 from ...module_utils._protocol.key_storage import UNKNOWN_FILE
 from .._ansible.controller_task import ControllerTask
-from .._ansible.host_reply import add_warnings
 from .._custody.approvals import disk_requests, layered_approvals, returned_requests, stored_requests
 from .._custody.approvals.vault_contents import describe_problems, explain_freeze
 from .._custody.archive import key_history, short_ids
@@ -257,7 +256,7 @@ def _write_letters(
     letters = RequestLetters.open(task.vault, request_id, task.params["letters_dir"], task.check_mode)
     dispatch = letters.write(alarm_reasons)
     changed = result["changed"] or dispatch.changed
-    return add_warnings({**result, "changed": changed, "letter_lines": dispatch.lines}, dispatch.warnings)
+    return {**result, "changed": changed, "letter_lines": dispatch.lines}
 
 
 def _warn_of_unextractable_keys(items: Sequence[protocol.KeyItem], request: RecoveryRequest | None) -> list[str]:

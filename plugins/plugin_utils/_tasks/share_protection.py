@@ -16,8 +16,10 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Mapping
 
+from ...module_utils._base import messages
 from ...module_utils._base.errors import MissingLibrary, OptionError
 from ...module_utils._base.formats import canonical, paths
+from ...module_utils._base.messages import Message
 from ...module_utils._custody.sealing.groups import parse_groups
 from ...module_utils._custody.sealing.post_quantum_layer import KemRecipient
 from ...module_utils._protocol import share_protection as protocol
@@ -66,12 +68,12 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         for agent in group.agents:
             names[agent.agent_id] = agent.name
     skipped = sorted(name for agent_id, name in names.items() if agent_id not in recipients)
-    warnings = []
     if skipped:
-        warnings = [f"no layer for {', '.join(skipped)}: recovery_groups has no post_quantum_certificate for them"]
+        cause = f"no layer for {', '.join(skipped)}: recovery_groups has no post_quantum_certificate for them"
+        messages.report(Message("agents-without-layer", cause))
 
     rows = [protocol.Row(name=names[agent_id], agent_id=agent_id, added=added[agent_id]) for agent_id in recipients]
-    return {"changed": bool(added), "results": rows, "warnings": warnings}
+    return {"changed": bool(added), "results": rows}
 
 
 def _add_missing_layers(

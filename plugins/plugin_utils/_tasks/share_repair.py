@@ -15,6 +15,7 @@ from typing import cast
 from ...module_utils._base.errors import AgentUnknown, OptionError
 from ...module_utils._base.formats import paths, record
 from ...module_utils._base.formats.record import RecordedGroup
+from ...module_utils._base.remedies import Remedy
 from ...module_utils._custody.membership import change_options, successions
 from ...module_utils._custody.sealing import layer_requirement
 from ...module_utils._pki.statements.successors import NewGroup, Successor
@@ -109,7 +110,7 @@ def _require_layers(
                 certificate, "recipient_post_quantum_certificate", None, recipient.signing_certificate
             )
         elif recipient.agent_id != replacement.own_id and recipient.agent_id not in layered_ids:
-            layer_requirement.refuse_unknown_recipient(_RECIPIENT_REMEDY)
+            layer_requirement.refuse_unknown_recipient(Remedy(_RECIPIENT_REMEDY))
 
 
 def _describe_remedy(task: ControllerTask[protocol.Options], replacements: list[_Replacement]) -> str:

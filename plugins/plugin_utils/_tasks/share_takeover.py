@@ -227,8 +227,8 @@ def _take_from_resharing(task: ControllerTask[protocol.Options], own_id: str) ->
             results += _take_new_shares(task, inbox, batch)
 
     awaited = group_takeover.find_pending_agents(task.vault, own_id, inboxes, group_refs, old_ids)
-    result = _build_resharing_result(task, results, inboxes.values(), awaited["awaited"])
-    return {**result, **awaited}
+    result = _build_resharing_result(task, results, inboxes.values(), awaited)
+    return {**result, "awaited": awaited}
 
 
 def _read_inboxes(

@@ -49,7 +49,7 @@ def parse_new_group(
     try:
         (group,) = parse_groups([new_group], minimum_threshold, None)
     except RecoveryGroupError as error:
-        raise RecoveryGroupError(f"new_group: {error}") from error
+        raise RecoveryGroupError(f"new_group: {error.cause}", error.remedy) from error
     prover_id = _get_prover_id(group, prover)
 
     agent_options = {agent["name"]: agent for agent in new_group["agents"]}

@@ -29,7 +29,7 @@ from ..._base.errors import (
 from ..._base.formats import canonical
 from ..._base.formats.record import Record, RecordedAgent, RecordedGroup
 from ..._base.model import PrivateKey
-from ..._base.remedy_rows import COLLECT_REPLIES, offer
+from ..._base.remedies import COLLECT_REPLIES, Remedy, offer
 from ..._pki.disks import locations
 from ..._pki.keys import file as key_file
 from ..._pki.statements import approval_statement as approvals
@@ -165,7 +165,7 @@ def _count_approvals(case: RecoveryInputs, record: Record, group: RecordedGroup,
 
     def report(agent: RecordedAgent, error: KeyopsError) -> None:
         """Add the error in a recovery agent's approval to the list of problems, prefixed with the agent's name."""
-        problems.append(type(error)(f"approval of agent {agent.name!r}: {error}"))
+        problems.append(type(error)(f"approval of agent {agent.name!r}: {error.cause}", error.remedy))
 
     def accept(agent: RecordedAgent, approval: approvals.Approval) -> _Vote | None:
         """Return a recovery agent's vote, with the secret share decrypted from their approval.
@@ -345,12 +345,12 @@ def _build_recovery_error(
     """
     messages = missing_approvals + [str(error) for error in problems]
     reasons = "; ".join(messages) or "the vault has no record of it for the request's key owner"
-    message = f"key {case.key_id[:16]}... cannot be recovered: {reasons}. "
+    remedy = Remedy(steps=tuple(step for error in problems for step in error.remedy.steps))
     if missing_approvals:
-        message += offer(COLLECT_REPLIES, "collect_replies") + ". "
+        remedy += offer(COLLECT_REPLIES, "collect_replies") + ". "
     if problems or has_unusable_approval:
-        cause = "Correct the cause, or" if problems else "An approval is older than a change of agents, so"
-        message += f"{cause} {offer('request the key again with another keyops_reason', 'request_again')}. "
-    message += offer("If the key stays unrecoverable, see the playbook status", "run", playbook="status")
+        remedy += "Correct the cause, or " if problems else "An approval is older than a change of agents, so "
+        remedy += offer("request the key again with another keyops_reason", "request_again") + ". "
+    remedy += offer("If the key stays unrecoverable, see the playbook status", "run", playbook="status")
     error_class = type(problems[-1]) if problems else QuorumNotReached
-    return error_class(message)
+    return error_class(f"key {case.key_id[:16]}... cannot be recovered: {reasons}", remedy)

@@ -17,7 +17,7 @@ from typing import Any
 from ..._base import algorithms
 from ..._base.errors import FormatError, OptionError, record_missing_library
 from ..._base.formats import x509_loading
-from ..._base.remedy_rows import offer
+from ..._base.remedies import Remedy, offer
 from ..._pki.keys import pem, public_keys
 from . import cms_parts
 
@@ -59,13 +59,13 @@ def read_certificate(
         raise OptionError(f"{option}: is not a readable certificate; export it as PEM, with a named curve") from error
     if now and now < get_validity_time(certificate, "not_valid_before"):
         remedy = offer("check this machine's clock, or wait", "correct_clock")
-        raise OptionError(f"{option}: is not valid yet; {remedy}")
+        raise OptionError(f"{option}: is not valid yet", remedy)
     if now and now > get_validity_time(certificate, "not_valid_after"):
-        remedy = "give the current certificate"
+        remedy = Remedy("give the current certificate")
         if of_agent:
             replace = offer("replace the agent if their keys are lost", "replace_agent")
-            remedy = f"{offer(remedy, 'renew_agent')}, or {replace}"
-        raise OptionError(f"{option}: has expired; {remedy}")
+            remedy = offer(remedy.text, "renew_agent") + ", or " + replace
+        raise OptionError(f"{option}: has expired", remedy)
     return encoded
 
 

@@ -19,7 +19,7 @@ from typing import Any
 
 from ..._base.errors import FormatError, OptionError, RecoveryGroupError
 from ..._base.formats import names
-from ..._base.remedy_rows import offer
+from ..._base.remedies import offer
 from ..._pki.keys.identity import key_id_of_certificate
 from ..._protocol.common import AgentOption, GroupOption
 from . import share_text
@@ -60,7 +60,7 @@ def _parse_group(option: GroupOption, minimum_threshold: int, now: datetime.date
         _check_size_and_threshold(where, option["threshold"], len(option["agents"]), minimum_threshold)
         agents = tuple(parse_agent(where, agent, now) for agent in option["agents"])
     except (FormatError, OptionError) as error:
-        raise RecoveryGroupError(str(error)) from error
+        raise RecoveryGroupError(error.cause, error.remedy) from error
     _check_distinct(where, agents)
     get_lost_agents(option)  # rejects unknown names
     return RecoveryGroup(option["name"], option["threshold"], agents)
@@ -101,8 +101,8 @@ def require_quorum(options: Sequence[GroupOption]) -> None:
     if all(len(option["agents"]) - len(get_lost_agents(option)) < option["threshold"] for option in options):
         remedy = offer("enrol new agents to replace the lost ones", "replace_agent")
         raise RecoveryGroupError(
-            "recovery_groups: so many agents are lost that no group has a quorum, and nobody could recover these "
-            f"keys; {remedy}, and run again"
+            "recovery_groups: so many agents are lost that no group has a quorum, and nobody could recover these keys",
+            remedy + ", and run again",
         )
 
 

@@ -19,7 +19,7 @@ from typing import NoReturn
 from ..._base.algorithms import is_kem
 from ..._base.errors import FormatError, MissingLibrary, PostQuantumLayerRefused
 from ..._base.formats.record import Record
-from ..._base.remedy_rows import offer
+from ..._base.remedies import Remedy, offer, offer_each
 from ..._pki.keys import identity
 from ..._pki.statements.successors import NewGroup, Successor
 from .sealed_keys import RecoveryGroup
@@ -43,7 +43,7 @@ def check_library() -> None:
     try:
         post_quantum_keys.import_library()
     except MissingLibrary as error:
-        raise PostQuantumLayerRefused(f"{_RULE}, but {error}") from error
+        raise PostQuantumLayerRefused(f"{_RULE}, but {error.cause}", error.remedy) from error
 
 
 def check_group(group: RecoveryGroup | NewGroup, layered_ids: Collection[str]) -> None:
@@ -53,8 +53,8 @@ def check_group(group: RecoveryGroup | NewGroup, layered_ids: Collection[str]) -
         return
     remedy = _offer_enrolment(names)
     raise PostQuantumLayerRefused(
-        f"{_RULE}, but a quorum of the group {group.name!r} has no post_quantum_certificate: {', '.join(names)}. "
-        f"At least {len(names) - group.threshold + 1} of them must {remedy}"
+        f"{_RULE}, but a quorum of the group {group.name!r} has no post_quantum_certificate: {', '.join(names)}",
+        f"At least {len(names) - group.threshold + 1} of them must " + remedy,
     )
 
 
@@ -71,13 +71,13 @@ def check_receiver(role: str, name: str, has_certificate: bool) -> None:
     """Check rule 2 for an agent who is to receive other agents' shares."""
     if not has_certificate:
         raise PostQuantumLayerRefused(
-            f"{_RULE}, but the {role} {name!r} has no post_quantum_certificate. They must {_offer_enrolment([name])}"
+            f"{_RULE}, but the {role} {name!r} has no post_quantum_certificate", "They must " + _offer_enrolment([name])
         )
 
 
-def refuse_unknown_recipient(remedy: str) -> NoReturn:
+def refuse_unknown_recipient(remedy: Remedy) -> NoReturn:
     """Apply rule 2 to a recipient who may have a post-quantum key. Records do not contain its certificate."""
-    raise PostQuantumLayerRefused(f"{_RULE}, but the recipient's post_quantum_certificate is not known. {remedy}")
+    raise PostQuantumLayerRefused(f"{_RULE}, but the recipient's post_quantum_certificate is not known", remedy)
 
 
 def check_transfer(revision: Record, kem_certificate: bytes) -> None:
@@ -97,16 +97,14 @@ def check_approval(revision: Record, request_key: bytes) -> None:
             "The requester must request it again with another reason", "request_again", key_id=revision.key_id
         )
         raise PostQuantumLayerRefused(
-            f"{_RULE}, but the recovery request has no key for that layer. {remedy}, on a controller with "
-            "cryptography 50 or later"
+            f"{_RULE}, but the recovery request has no key for that layer",
+            remedy + ", on a controller with cryptography 50 or later",
         )
 
 
-def _offer_enrolment(names: Collection[str]) -> str:
+def _offer_enrolment(names: Collection[str]) -> Remedy:
     text = (
         "run keyops-agent enrol again (with a card, add --key post_quantum PATH), which adds an ML-KEM key and keeps "
         "their other keys. Then use their new agent.yml"
     )
-    for name in names:
-        offer(text, "add_post_quantum_key", agent=name)
-    return text
+    return offer_each(text, "add_post_quantum_key", [{"agent": name} for name in names])

@@ -40,6 +40,7 @@ from ....module_utils._base import errors
 from ....module_utils._base.algorithms import can_only_sign, is_kem
 from ....module_utils._base.errors import ArchiveRefusal
 from ....module_utils._base.formats.record import Record, RecordedAgent, RecordedGroup
+from ....module_utils._base.messages import Message
 from ....module_utils._base.remedy_rows import offer
 from ....module_utils._custody.sealing.sealed_keys import RecoveryAgent, RecoveryGroup
 from ....module_utils._lifecycle.archiving import presealed_keys
@@ -95,7 +96,7 @@ class ArchiveSpec:
         find_policy_refusal: A function that returns the policy's refusal for a usage, if any. None if the task has no
             policy.
         host: The task's host. Only the host that has proved possession of a key may add certificates to its archive.
-        declined_handovers: By agent ID, a sentence about each agent whose handover was declined.
+        declined_handovers: By agent ID, the message about each agent whose handover was declined.
         layered_ids: The agents whose shares get the post-quantum layer.
         unrecoverable_key_ids: The keys whose old groups do not suffice after a declined handover.
         shared_locations: The locations of the unextractable keys that the host declares with ``shared_hsm``.
@@ -105,7 +106,7 @@ class ArchiveSpec:
     groups: tuple[RecoveryGroup, ...]
     find_policy_refusal: Callable[[str | None], ErrorRow | None] | None = None
     host: str = ""
-    declined_handovers: Mapping[str, str] = field(default_factory=dict)
+    declined_handovers: Mapping[str, Message] = field(default_factory=dict)
     layered_ids: Collection[str] = ()
     unrecoverable_key_ids: Collection[str] = ()
     shared_locations: Collection[str] = ()
@@ -311,10 +312,11 @@ def _compare_with_archives(desired: ArchiveDecision, vault_facts: KeysInVault, s
             return replace(desired, revision=archive, outdated=outdated)
 
     if declined_agent_ids:
-        message = f"it is not archived again, because {spec.declined_handovers[declined_agent_ids[0]]}"
+        declined = spec.declined_handovers[declined_agent_ids[0]]
+        message = f"it is not archived again, because {declined.cause}"
         if not is_recoverable:
             message = f"the agents in the inventory cannot recover it, and {message}"
-        refusal: ErrorRow = {"class": errors.HandoverDeclinedRefused.__name__, "message": message}
+        refusal = errors.HandoverDeclinedRefused(message, declined.remedy).build_row()
         return ArchiveDecision(desired.index, row, "refused", refusal)
     if row["stays_inside"]:  # 5
         imported = _decide_for_imported_key(desired, vault_facts, spec)

@@ -24,7 +24,7 @@ from ....module_utils._base.errors import FormatError
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.formats.record import Record, RecordedGroup
 from ....module_utils._base.messages import Message
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import offer
 from ....module_utils._custody.sealing.sealed_keys import RecoveryGroup
 from ....module_utils._pki.keys.identity import key_id_of_certificate
 from ....module_utils._pki.statements.letter_statement import DECLINED
@@ -150,7 +150,7 @@ def _explain_unrecorded(group: Membership, known: Iterable[Membership]) -> Messa
         "unrecorded-group",
         f"No key is sealed to the recovery group {group.name!r}, because this change has not been recorded "
         f"({_describe_change(group, known)})",
-        f"If the change is a mistake, correct keyops_recovery_groups or the agents' files. Otherwise {run}.",
+        "If the change is a mistake, correct keyops_recovery_groups or the agents' files. Otherwise " + run,
     )
 
 
@@ -160,7 +160,7 @@ def _explain_declined(group: Membership, detail: str) -> Message:
         "declined-group",
         f"No key is sealed to the recovery group {group.name!r}, because the change to it was declined "
         f"({escape_controls(detail)})",
-        f"Correct the group's agents, or have the letter answered again. Then {run}.",
+        "Correct the group's agents, or have the letter answered again. Then " + run,
     )
 
 

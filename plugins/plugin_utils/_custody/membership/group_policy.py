@@ -10,6 +10,8 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 
 from ....module_utils._base.formats.record import Record, RecordedGroup
+from ....module_utils._base.messages import Message
+from ....module_utils._base.remedies import Remedy
 from ....module_utils._custody.sealing.sealed_keys import RecoveryGroup
 from ....module_utils._protocol.common import GroupOption
 from ..._state.ledger.records import ValidRevisions
@@ -24,10 +26,11 @@ class Verdict:
 
     Attributes:
         refusals: By the name of a group that must not be changed, the violations of enforced rules.
+        advice: The violations of the other rules.
     """
 
     refusals: dict[str, list[str]] = field(default_factory=dict)
-    warnings: list[str] = field(default_factory=list)
+    advice: list[Message] = field(default_factory=list)
 
     def explain_refusal(self, group: str) -> str:
         """Return the message for a group that must not be changed."""
@@ -82,11 +85,13 @@ def _get_membership(group: RecoveryGroup | RecordedGroup) -> tuple[int, frozense
 def _add_violations(
     verdict: Verdict, policy: object, usage: str, old: RecordedGroup, group: RecoveryGroup, option: GroupOption
 ) -> None:
-    """Add the messages about one change under one policy to the verdict, unless it already has them."""
+    """Add the messages about one change under one policy to the verdict."""
     # Imported here, which saves a play without a policy about 50 ms per run.
     from ..._policy import group_changes, policy_loading
 
     for violation in group_changes.evaluate(policy_loading.load_policy(policy), usage, old, group, option):
-        messages = verdict.refusals.setdefault(group.name, []) if violation.enforced else verdict.warnings
-        if violation.message() not in messages:
-            messages.append(violation.message())
+        if not violation.enforced:
+            cause = violation.describe()
+            verdict.advice.append(Message("group-change-against-policy", cause, Remedy(violation.remedy)))
+        elif violation.message() not in verdict.refusals.setdefault(group.name, []):
+            verdict.refusals[group.name].append(violation.message())

@@ -11,11 +11,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
+from ....module_utils._base import messages
 from ....module_utils._base.formats import canonical, paths
 from ....module_utils._base.formats.record import RecordedGroup
+from ....module_utils._base.messages import Message
 from ....module_utils._custody.membership.successions import GroupRef
 from ....module_utils._pki.statements.successors import NewGroup
-from ....module_utils._protocol.share_takeover import AwaitedAgents
 from ..._state.ledger import current_revisions
 from ..._state.ledger.records import ValidRevisions
 from ..._state.vault.contract import Vault
@@ -25,10 +26,10 @@ from .handovers import HandoverIndex
 
 def find_pending_agents(
     vault: Vault, own_id: str, new_groups: Iterable[NewGroup], group_refs: set[GroupRef], old_ids: set[str]
-) -> AwaitedAgents:
+) -> list[str]:
     """Return the names of the other agents of a new recovery group who have yet to accept their latest secret shares.
 
-    One new agent verifies all the new shares, and must act last. The result has a warning if that is this agent, and
+    One new agent verifies all the new shares, and must act last. A message is reported if that is this agent, and
     others are still pending.
 
     Args:
@@ -41,18 +42,18 @@ def find_pending_agents(
         statement_keys.update((new_group.agent_id, agent_id) for agent_id in old_ids)
     latest = missing_steps.find_latest_resharing(missing_steps.read_signed_statements(vault, statement_keys))
     if latest is None:
-        return {"awaited": [], "warnings": []}
+        return []
 
     dealer_id, new_group = latest
     awaited = missing_steps.list_pending_agents(vault, new_group, dealer_id, group_refs)
     names = [agent.name for agent in awaited if agent.agent_id != own_id]
-    warnings = []
     if names and own_id == new_group.prover_id:
-        warnings.append(
+        cause = (
             f"you are the prover of the group {new_group.name} and should go last: {', '.join(names)} must take "
             "over their shares, too. Until then the change cannot be completed"
         )
-    return {"awaited": names, "warnings": warnings}
+        messages.report(Message("prover-goes-last", cause))
+    return names
 
 
 def find_recorded_groups(vault: Vault, name: str) -> tuple[set[GroupRef], set[str]]:

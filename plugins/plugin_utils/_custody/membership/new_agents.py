@@ -7,11 +7,13 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
+from ....module_utils._base import messages
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.formats.record import RecordedGroup
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.messages import Message
+from ....module_utils._base.remedies import offer
 from ....module_utils._custody.sealing.sealed_keys import RecoveryGroup
 from ....module_utils._pki.statements.letter_statement import DECLINED
 from ....module_utils._protocol.common import GroupOption
@@ -28,14 +30,12 @@ class UnconfirmedAgents:
     """The new agents whose handover is not complete.
 
     Attributes:
-        declined: By agent ID, the cause and the remedy for each agent whose handover was declined.
+        declined: By agent ID, the message for each agent whose handover was declined.
         unrecoverable_key_ids: After a decline, the archived keys for which today's agents are no quorum.
-        warnings: One warning for each agent whose handover is pending or was declined.
     """
 
-    declined: dict[str, str] = field(default_factory=dict)
+    declined: dict[str, Message] = field(default_factory=dict)
     unrecoverable_key_ids: frozenset[str] = frozenset()
-    warnings: list[str] = field(default_factory=list)
 
 
 def read_unconfirmed(
@@ -43,8 +43,8 @@ def read_unconfirmed(
 ) -> UnconfirmedAgents:
     """Find the new recovery agents to whom the transfer of secret shares is still pending, or was declined.
 
-    An agent of ``groups`` is new if they lack a share of one of the archived keys in ``known``. The result has a
-    warning for each, and also for agents who already have shares although the transfer to them was declined.
+    An agent of ``groups`` is new if they lack a share of one of the archived keys in ``known``. Each is
+    reported, and so are agents who already have shares although the transfer to them was declined.
     ``options`` is the option ``recovery_groups``, which also names the lost agents.
     """
     names = {}
@@ -58,10 +58,12 @@ def read_unconfirmed(
     found = UnconfirmedAgents()
     for agent_id, handover in sorted(handover_states.read(vault, new_ids).items()):
         if handover.state == DECLINED:
-            found.declined[agent_id] = _describe_declined(names[agent_id], handover.detail)
-            found.warnings.append(f"Archived keys keep their recovery groups, because {found.declined[agent_id]}")
+            declined = found.declined[agent_id] = _describe_declined(names[agent_id], handover.detail)
+            messages.report(
+                replace(declined, cause=f"Archived keys keep their recovery groups, because {declined.cause}")
+            )
         elif handover.state == handover_notes.PENDING:
-            found.warnings.append(_describe_pending(names[agent_id]))
+            messages.report(_describe_pending(names[agent_id]))
     if found.declined:
         found.unrecoverable_key_ids = _find_unrecoverable(known, build_roster(options))
 
@@ -71,8 +73,9 @@ def read_unconfirmed(
         holder_ids = names.keys() - new_ids
     for agent_id, handover in sorted(handover_notes.read(vault, holder_ids).items()):
         if handover.state == DECLINED:
-            cause = _describe_declined(names[agent_id], handover.detail)
-            found.warnings.append(f"{names[agent_id]!r} already has shares of this host's keys, although {cause}")
+            declined = _describe_declined(names[agent_id], handover.detail)
+            cause = f"{names[agent_id]!r} already has shares of this host's keys, although {declined.cause}"
+            messages.report(Message("declined-agent-has-shares", cause, declined.remedy))
     return found
 
 
@@ -91,19 +94,21 @@ def _has_quorum(group: RecordedGroup, roster: Roster) -> bool:
     return len(present) >= group.threshold
 
 
-def _describe_declined(agent: str, detail: str) -> str:
-    """Return the cause and remedy for a new recovery agent to whom the transfer of secret shares was declined."""
-    remedy = offer("and run the playbook agents", "run", playbook="agents")
-    return (
-        f"the handover to the new agent {agent!r} was declined ({escape_controls(detail)}). No key is "
-        "sealed to this agent. If the inventory has the wrong agent.yml, replace it. Otherwise have the letter "
-        f"answered again, or have the agent enrol with new keys, {remedy}"
+def _describe_declined(agent: str, detail: str) -> Message:
+    """Return the message for a new recovery agent to whom the transfer of secret shares was declined."""
+    return Message(
+        "handover-declined",
+        f"the handover to the new agent {agent!r} was declined ({escape_controls(detail)}). No key is sealed to this "
+        "agent",
+        "If the inventory has the wrong agent.yml, replace it. Otherwise have the letter answered again, or have the "
+        "agent enrol with new keys, " + offer("and run the playbook agents", "run", playbook="agents"),
     )
 
 
-def _describe_pending(agent: str) -> str:
-    """Return the warning that archiving gives secret shares to a new recovery agent whose keys nobody has confirmed."""
-    return (
+def _describe_pending(agent: str) -> Message:
+    """Return the advice that archiving gives secret shares to a new recovery agent whose keys nobody has confirmed."""
+    return Message(
+        "handover-pending",
         f"The handover to the new agent {agent!r} is pending, so no agent may have confirmed their keys yet. Archiving "
-        "gives them shares of existing keys all the same. Complete the handover with the playbook agents"
+        "gives them shares of existing keys all the same",
     )

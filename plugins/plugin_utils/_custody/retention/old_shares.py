@@ -21,7 +21,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
 from typing import Any, NamedTuple
 
+from ....module_utils._base import messages
 from ....module_utils._base.formats.record import Record, RecordedAgent
+from ....module_utils._base.messages import Message
+from ....module_utils._base.remedies import Remedy
 from ....module_utils._pki.statements.decision_statement import Decision, Target
 from ....module_utils._pki.statements.quorum import Poll, has_voted
 from ....module_utils._protocol.key_destruction import Result, Row
@@ -122,21 +125,22 @@ class OldShares:
         for row in rows:
             if row["state"] not in ("protected", "retired"):
                 row["missing"] = "; ".join(steps)
-        return {"changed": any(row["changed"] for row in rows), "results": rows, "warnings": self._list_warnings()}
+        self._report_awaited_successors()
+        return {"changed": any(row["changed"] for row in rows), "results": rows}
 
-    def _list_warnings(self) -> list[str]:
-        """Return warnings that former agents' key shares are kept because their successors have yet to act."""
-        warnings = []
+    def _report_awaited_successors(self) -> None:
+        """Report that former agents' key shares are kept because their successors have yet to act."""
         for name in sorted(self.successors_without_proof):
-            warnings.append(
+            cause = (
                 f"old shares are kept because the successor {name!r} has not proven in the last "
-                f"{agent_standing.PROOF_VALIDITY.days} days that their keys decrypt shares; run the playbook "
-                "agents, which asks them for a proof, then try again"
+                f"{agent_standing.PROOF_VALIDITY.days} days that their keys decrypt shares"
             )
+            remedy = Remedy("run the playbook agents, which asks them for a proof, then try again")
+            messages.report(Message("old-shares-kept", cause, remedy))
         if self.successors_without_approval:
             names = ", ".join(sorted(self.successors_without_approval))
-            warnings.append(f"old shares are kept because these successors have not approved this decision: {names}")
-        return warnings
+            cause = f"old shares are kept because these successors have not approved this decision: {names}"
+            messages.report(Message("old-shares-kept", cause))
 
     def _find_shares(self, page: Sequence[Target]) -> Batch:
         """Return the vault paths and key IDs of the old secret shares whose destruction the agents have approved.

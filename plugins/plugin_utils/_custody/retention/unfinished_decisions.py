@@ -10,7 +10,7 @@ from collections import Counter
 from collections.abc import Sequence
 
 from ....module_utils._base.formats.names import join_first
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import Remedy, offer
 from ....module_utils._protocol.key_destruction import Row
 from ..._state.ledger import decisions, destroyed_archives
 from ..._state.ledger.commands import format_assignment
@@ -20,7 +20,7 @@ _FINISHED_STATES = ("destroyed", "gone", "protected")
 _MAX_AWAITED = 5
 
 
-def list_remaining_steps(purpose: str, rows: Sequence[Row]) -> list[str]:
+def list_remaining_steps(purpose: str, rows: Sequence[Row]) -> list[Remedy]:
     """Return a sentence for each state of the keys that are left, and one that names the awaited agents.
 
     Some keys can never be protected. They count only if an agent's step is outstanding, or if no key was protected.
@@ -31,13 +31,13 @@ def list_remaining_steps(purpose: str, rows: Sequence[Row]) -> list[str]:
         return []
 
     counts = Counter(row["state"] for row in left)
-    steps = [f"{counts[state]} key(s) {state}: {_explain(purpose, state)}." for state in sorted(counts)]
+    steps = [f"{counts[state]} key(s) {state}: " + _explain(purpose, state) + "." for state in sorted(counts)]
     if awaited:
-        steps.append(f"Waiting for: {join_first(awaited, _MAX_AWAITED, '; ')}.")
+        steps.append(Remedy(f"Waiting for: {join_first(awaited, _MAX_AWAITED, '; ')}."))
     return steps
 
 
-def list_begun_destructions(vault: Vault, rows: Sequence[Row]) -> list[str]:
+def list_begun_destructions(vault: Vault, rows: Sequence[Row]) -> list[Remedy]:
     """Return a sentence for each other decision that has begun to destroy keys for which this one lacks approvals.
 
     The agents get no letters about such keys.
@@ -51,11 +51,11 @@ def list_begun_destructions(vault: Vault, rows: Sequence[Row]) -> list[str]:
     counts = Counter(decisions.find_approved_for_destruction(vault, unfinished).values())
     steps = []
     for decision_id, count in sorted(counts.items()):
-        steps.append(f"Another decision has begun to destroy {count} of these keys. {advise_completing(decision_id)}")
+        steps.append(f"Another decision has begun to destroy {count} of these keys. " + advise_completing(decision_id))
     return steps
 
 
-def advise_completing(decision_id: str) -> str:
+def advise_completing(decision_id: str) -> Remedy:
     """Return the remedy for a destruction that has begun under this decision."""
     text = (
         f"Run the playbook decide with keyops_purpose=destroy {format_assignment('keyops_decision_id', decision_id)}."
@@ -63,19 +63,20 @@ def advise_completing(decision_id: str) -> str:
     return offer(text, "run", playbook="decide", keyops_purpose="destroy", keyops_decision_id=decision_id)
 
 
-def _explain(purpose: str, state: str) -> str:
+def _explain(purpose: str, state: str) -> Remedy:
     """Return the remedy for the keys that a decision has left in this state."""
     if state == "not approved":
         collect = offer("collect more approvals with the playbook agents", "collect_replies")
-        return f"{collect}, and {offer('run this again', 'repeat')}"
+        return collect + ", and " + offer("run this again", "repeat")
 
     if state == "in use":
         return offer("a volume depends on each, so rotate it or retire the volume, and run this again", "investigate")
     ask = offer("ask for a new decision", "request_decision", purpose=purpose)
     if state == "held":
         release = offer("have the holds released (keyops_purpose=lift_hold)", "request_decision", purpose="lift_hold")
-        return f"{release}, and {ask}"
+        return release + ", and " + ask
     if state == "not protected":
         add_layers = offer("run the playbook agents", "run", playbook="agents")
-        return f"if no agent's step is pending, {add_layers} and {ask}, or rotate these keys (docs/reference/agents.md)"
+        rotate = "rotate these keys (docs/reference/agents.md)"
+        return "if no agent's step is pending, " + add_layers + " and " + ask + f", or {rotate}"
     return ask

@@ -373,7 +373,7 @@ def _read_spec(job: Archiving, facts: _Facts) -> tuple[ArchiveSpec, list[str]]:
         unrecoverable_key_ids=unconfirmed.unrecoverable_key_ids,
         shared_locations=_list_shared_locations(host, facts.keys.rows),
     )
-    return spec, list(unconfirmed.warnings)
+    return spec, []
 
 
 def _write(job: Archiving, facts: _Facts, plan: TaskPlan, event_detail: str) -> tuple[dict[str, Record], list[str]]:

@@ -57,7 +57,7 @@ from ....module_utils._protocol.step import Step
 from ....module_utils._stores.age import item_options as age_options
 from ..._ansible import agent_doubts, hsm_keys, stray_secrets
 from ..._ansible.failures import Failure
-from ..._ansible.host_reply import HostReply, add_warnings, explain_malformed_reply, hold_messages
+from ..._ansible.host_reply import HostReply, explain_malformed_reply, hold_messages
 from ..._ansible.managed_host import KeyJob, ManagedHost, Placement
 from ..._ansible.outcomes import Outcome
 from ..._custody.archive import displaced_keys, lost_keys
@@ -550,8 +550,7 @@ def _confirm_removals(
         if host.vault is not None:
             request["unshared"] = [key_id for location, key_id in on_tokens.items() if location not in left]
         reply = _call(job, protocol.CONFIRMED, request)
-        warnings = [obstacle.explain_leaving() for obstacle in left.values()]
-        reply = replace(reply, raw=add_warnings(reply.raw, warnings))
+        messages.report(*(obstacle.explain_leaving() for obstacle in left.values()))
     return reply, expected.merge_receipts(lost_keys.read_expected_by_receipts(reply))
 
 

@@ -25,7 +25,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any
 
-from ....module_utils._base import messages
+from ....module_utils._base import remedies
 from ....module_utils._base.errors import (
     FrozenRefused,
     KeyopsError,
@@ -34,7 +34,8 @@ from ....module_utils._base.errors import (
 )
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.locations.location import KeyLocation
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.messages import Message
+from ....module_utils._base.remedies import Remedy, offer
 from ....module_utils._lifecycle.key_access.key_removal import Removal
 from ....module_utils._lifecycle.key_access.removal_evidence import RecoverableArchive
 from ..._ansible.managed_host import ReadGroups
@@ -71,17 +72,18 @@ def confirm(
     verdicts = evaluate(vault, recovery_groups, read_inventory_groups, removals, dispensable).values()
     refusals = [verdict for verdict in verdicts if isinstance(verdict, KeyopsError)]
     if refusals:
-        error_class = type(refusals[0])
-        raise error_class(join_refusals(refusals))
+        raise join_refusals(refusals)
     return [verdict for verdict in verdicts if isinstance(verdict, RecoverableArchive)]
 
 
-def join_refusals(refusals: Sequence[KeyopsError]) -> str:
-    """Combine the errors for several keys that may not be removed into one message of limited length."""
-    messages = [str(refusal) for refusal in refusals[:_MAX_REFUSALS_SHOWN]]
-    if len(refusals) > _MAX_REFUSALS_SHOWN:
-        messages.append(f"{len(refusals) - _MAX_REFUSALS_SHOWN} more keys are kept")
-    return ". ".join(messages)
+def join_refusals(refusals: Sequence[KeyopsError]) -> KeyopsError:
+    """Combine the errors for several keys into one of limited length, which has the class of the first."""
+    shown = refusals[:_MAX_REFUSALS_SHOWN]
+    texts = [str(refusal).removesuffix(".") for refusal in shown]
+    if len(refusals) > len(shown):
+        texts.append(f"{len(refusals) - len(shown)} more keys are kept")
+    steps = remedies.list_steps(refusal.remedy for refusal in shown)
+    return type(refusals[0])(". ".join(texts), Remedy(steps=tuple(steps)))
 
 
 def find_refusals(
@@ -118,7 +120,7 @@ def evaluate(
 
     stale = find_stale_vault_error(vault)  # 1
     if stale:
-        return {removal.key: _build_refusal(type(stale), removal, str(stale), "") for removal in removals}
+        return {removal.key: _build_refusal(type(stale), removal, stale.cause, stale.remedy) for removal in removals}
 
     key_ids = {removal.key_id for removal in removals}
     archives = confirmed_archives.read(vault, key_ids)
@@ -197,14 +199,14 @@ def _find_archive_refusal(
     """
     if is_destroyed:
         cause = "the vault has no recoverable archive of it: its agents decided to destroy that"
-        return _build_refusal(NotArchivedRefused, removal, cause, f"To remove this copy too, {_offer_waiver(removal)}")
+        return _build_refusal(NotArchivedRefused, removal, cause, "To remove this copy too, " + _offer_waiver(removal))
     freeze = archives.frozen.get(removal.key_id)
     if freeze and not freeze.lifted_for:
-        remedy = f"Have {freeze_standing.offer_unfreezing(removal.key_id)}, or {_offer_waiver(removal)}"
+        remedy = "Have " + freeze_standing.offer_unfreezing(removal.key_id) + ", or " + _offer_waiver(removal)
         return _build_refusal(FrozenRefused, removal, f"it is frozen ({freeze.reason})", remedy)
     if not archives.is_confirmed(removal.key_id, removal.sealed_key):
         refusal = _build_unarchived_refusal(removal, has_vault=True)
-        return NotArchivedRefused(f"{refusal}{_suggest_other_archive(removal, archives, rosters)}")
+        return NotArchivedRefused(refusal.cause, refusal.remedy + _suggest_other_archive(removal, archives, rosters))
     return None
 
 
@@ -227,12 +229,12 @@ def _evaluate_quorum(
         states = ", ".join(f"{agent.name} as {_ABSENCES[agent.absence or '']}" for agent in absent)
         cause = f"today's agents cannot recover it, because the vault records {states}"
         prove = offer("run the playbook agents, which asks for their proofs", "run", playbook="agents")
-        remedy = f"If they are agents again, {prove}. Otherwise replace"
+        remedy = "If they are agents again, " + prove + ". Otherwise replace "
     else:
         cause = f"today's agents cannot recover it: {explanations.explain_obstacle(assessed, available).text}"
-        remedy = "Replace"
-    remedy += f" {offer('lost agents in the inventory, if it still lists any', 'replace_agent')}"
-    remedy += f", and {_offer_archiving(removal)}; or {_offer_waiver(removal)}"
+        remedy = Remedy("Replace ")
+    remedy += offer("lost agents in the inventory, if it still lists any", "replace_agent")
+    remedy += ", and " + _offer_archiving(removal) + "; or " + _offer_waiver(removal)
     remedy += _suggest_other_archive(removal, archives, rosters)
     return _build_refusal(NotArchivedRefused, removal, cause, remedy)
 
@@ -257,14 +259,14 @@ def _find_proof_refusal(
     )
     ask = offer("Run the playbook agents", "run", playbook="agents")
     collect = offer("send its letters, save the replies, and run it again", "collect_replies")
-    message = messages.Message(
+    message = Message(
         "removal-before-proof",
         _explain_keeping(removal, escape_controls(cause)),
-        f"{ask}, {collect}. If it has no letters, run the playbook vault, so that this login may read the proofs",
+        ask + ", " + collect + ". If it has no letters, run the playbook vault, so that this login may read the proofs",
         place=removal.key,
         key_id=removal.key_id,
     )
-    return NotArchivedRefused(message.format())
+    return message.build_error(NotArchivedRefused)
 
 
 def _is_drill_key(removal: Removal, key: ArchivedKey) -> bool:
@@ -272,7 +274,7 @@ def _is_drill_key(removal: Removal, key: ArchivedKey) -> bool:
     return removal.key.endswith("/drill.key") and key.revisions[0].key_owner.startswith("drill-")
 
 
-def _suggest_other_archive(removal: Removal, archives: ConfirmedArchives, rosters: _RosterCache) -> str:
+def _suggest_other_archive(removal: Removal, archives: ConfirmedArchives, rosters: _RosterCache) -> Remedy:
     """Return the sentences to append if today's agents can recover an archive that the host's receipt does not name.
 
     Such an archive may be forged, so it does not count. A recovery proves it, and gives the host a receipt for it. That
@@ -289,43 +291,40 @@ def _suggest_other_archive(removal: Removal, archives: ConfirmedArchives, roster
         remedy = offer(text, "verify_archive", key_id=key_id, keyops_key_owner=owner)
         return (
             f". The vault has another archive of it, for the owner '{escape_controls(owner)}'. If the key may not be "
-            f"archived again, verify that one instead: {remedy}"
-        )
-    return ""
+            "archived again, verify that one instead: "
+        ) + remedy
+    return remedies.NONE
 
 
 def _build_unarchived_refusal(removal: Removal, has_vault: bool) -> KeyopsError:
     """Return the error that refuses to remove a key for which no archive can be confirmed."""
     if removal.is_signing_key and removal.sealed_key is None:
-        remedy = f"Keep it until its data is decrypted, then {_offer_waiver(removal)}"
+        remedy = "Keep it until its data is decrypted, then " + _offer_waiver(removal)
         return _build_refusal(NotArchivedRefused, removal, "a signing key is never archived", remedy)
     if not has_vault:
-        remedy = f"Set vault: (keyops_vault) and archive it, or {_offer_waiver(removal)}"
+        remedy = "Set vault: (keyops_vault) and archive it, or " + _offer_waiver(removal)
         return _build_refusal(NotArchivedRefused, removal, "without a vault, its archive cannot be confirmed", remedy)
     why = "the vault has no recoverable archive of it" if removal.sealed_key else "this host has no receipt for it"
-    remedy = f"First {_offer_archiving(removal)}, or {_offer_waiver(removal)}"
+    remedy = "First " + _offer_archiving(removal) + ", or " + _offer_waiver(removal)
     return _build_refusal(NotArchivedRefused, removal, f"it is not archived ({why})", remedy)
 
 
-def _offer_waiver(removal: Removal) -> str:
+def _offer_waiver(removal: Removal) -> Remedy:
     """Return the remedy that accepts the loss of a key."""
     option, value = ("old_keys", "expendable") if removal.is_due_predecessor else ("destroy_unarchived", "true")
     text = f"set {option}: {value} in its item to lose it permanently"
     return offer(text, "set_option", key=KeyLocation.parse(removal.key).declared_key, option=option, value=value)
 
 
-def _offer_archiving(removal: Removal) -> str:
+def _offer_archiving(removal: Removal) -> Remedy:
     """Return the remedy that archives a key before it is removed."""
     text = "run the playbook archive (or key_archive) with an item for this key, or for its successor, that is present"
     return offer(text, "archive_key", key=removal.key)
 
 
-def _build_refusal(error_class: type[KeyopsError], removal: Removal, cause: str, remedy: str) -> KeyopsError:
-    """Return the error that refuses to remove a key, with the cause and an optional remedy."""
-    message = _explain_keeping(removal, cause)
-    if remedy:
-        message += f". {remedy}"
-    return error_class(message)
+def _build_refusal(error_class: type[KeyopsError], removal: Removal, cause: str, remedy: Remedy) -> KeyopsError:
+    """Return the error that refuses to remove a key."""
+    return error_class(_explain_keeping(removal, cause), remedy)
 
 
 def _explain_keeping(removal: Removal, cause: str) -> str:

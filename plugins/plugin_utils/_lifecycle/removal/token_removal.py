@@ -23,11 +23,13 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping, Set
 from dataclasses import dataclass, replace
 
+from ....module_utils._base import remedies
 from ....module_utils._base.errors import KeyopsError, RotationRefused, StateError, VaultMoved, VaultRolledBack
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.locations.location import KeyLocation
+from ....module_utils._base.messages import Message
 from ....module_utils._base.playbook_names import PROVISION, ROTATE
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import Remedy, offer
 from ..._ansible import run_notes
 from ..._ansible.hsm_keys import ReadSharedKeys, SharedKey
 from ..._state.ledger import holders, holdings, presence, standing
@@ -68,24 +70,31 @@ class Obstacle:
     def explain_refusal(self, detail: str = "") -> RotationRefused:
         """Return the error for a task that would replace the key. ``detail`` follows the names of its users."""
         if self.stale:
-            return RotationRefused(f"{self._name_key()} is not replaced, since other hosts may use it: {self.stale}")
+            cause = f"{self._name_key()} is not replaced, since other hosts may use it: {self.stale.cause}"
+            return RotationRefused(cause, self.stale.remedy)
         share = offer("If these hosts use one HSM, give all their items the same shared_hsm", "investigate")
         release = offer(
             f"run {PROVISION.name} on any host that already has state: absent for it", "run", playbook="provision"
         )
+        remedy = "First " + release + ". " + share
+        remedy += (
+            f", and replace the key with {ROTATE.playbook}. Otherwise declare a new key with another label on each "
+            f"host, set state: absent for this one wherever it is no longer needed, and run {PROVISION.name}"
+        )
         return RotationRefused(
-            f"{self._name_key()} is not replaced, because {self._describe_users()}{detail}. First {release}. {share}, "
-            f"and replace the key with {ROTATE.playbook}. Otherwise declare a new key with another label on each "
-            "host, set state: absent for this one wherever it is no longer needed, and run "
-            f"{PROVISION.name}{self._offer_split()}{self._offer_retirement()}"
+            f"{self._name_key()} is not replaced, because {self._describe_users()}{detail}",
+            remedy + self._offer_split() + self._offer_retirement(),
         )
 
-    def explain_leaving(self) -> str:
-        """Return the warning for a task that would remove the key."""
-        return (
+    def explain_leaving(self) -> Message:
+        """Return the message for a task that would remove the key."""
+        return Message(
+            "shared-token-key-kept",
             f"{self._name_key()} stays on the token, because {self._describe_users()}. It is destroyed when its last "
-            "user is retired or sets state: absent. If this host has a separate token, delete that copy with the "
-            f"token's own tools{self._offer_retirement()}"
+            "user is retired or sets state: absent",
+            "If this host has a separate token, delete that copy with the token's own tools" + self._offer_retirement(),
+            place=KeyLocation.parse(self.location).identity,
+            key_id=self.key_id,
         )
 
     def explain_certificates(self) -> str:
@@ -98,27 +107,27 @@ class Obstacle:
     def _name_key(self) -> str:
         return f"{escape_controls(self.location)}: the key {self.key_id[:16]}..."
 
-    def _offer_split(self) -> str:
+    def _offer_split(self) -> Remedy:
         if not self.can_split:
-            return ""
+            return remedies.NONE
         text = f"set split_shared to true for {escape_controls(self.location)} to give it its own key"
         remedy = offer(text, "set_option", key=self.location, option="split_shared", value="true")
-        return f". Only if this host has a separate token, you can instead {remedy}"
+        return ". Only if this host has a separate token, you can instead " + remedy
 
-    def _offer_retirement(self) -> str:
+    def _offer_retirement(self) -> Remedy:
         if self.out_of_service:
-            return (
+            return Remedy(
                 f". The vault lists {format_hosts(self.out_of_service)} as retired or compromised, which does not "
                 "suffice for a key that cannot be recovered: remove that host's item from the inventory, and run again"
             )
         if not self.unlisted:
-            return ""
+            return remedies.NONE
         host = self.unlisted[0]
         remedy = offer("retire that name with -e keyops_host_is_gone=true", "retire_if_gone", host=host)
         return (
             f". The inventory lacks {escape_controls(host)}: if that is a former name or a host that no longer "
-            f"exists, run {PROVISION.name} on the remaining hosts, and then {remedy}. {presence.SLICING_ADVICE}"
-        )
+            f"exists, run {PROVISION.name} on the remaining hosts, and then "
+        ) + (remedy + f". {presence.SLICING_ADVICE}")
 
 
 @dataclass(frozen=True)

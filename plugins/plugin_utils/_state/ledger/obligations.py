@@ -17,6 +17,9 @@ import enum
 from collections.abc import Iterable
 from dataclasses import dataclass
 
+from ....module_utils._base import remedies
+from ....module_utils._base.messages import Message
+from ....module_utils._base.remedies import Remedy
 from .unexpired_certificates import Certificate
 
 
@@ -65,6 +68,7 @@ class Obligation:
         location: The key's location on the host, or the path of a CA's records.
         person: The name of the recovery agent, or of the owner who has left.
         certificate: The certificate to revoke.
+        cause: What is wrong, if the remedy does not begin with that. Each obligation that only warns has one.
         remedy: What the incident's playbook tells the operator to do. Several obligations may share it. The vault's
             obligations have none until a run gives them one: the status words its own, with a command.
         is_host_trusted: False if the retired host was compromised, so that no run may contact it.
@@ -77,19 +81,37 @@ class Obligation:
     location: str = ""
     person: str = ""
     certificate: Certificate | None = None
-    remedy: str = ""
+    cause: str = ""
+    remedy: Remedy = remedies.NONE
     is_host_trusted: bool = True
     is_from_list: bool = False
+
+    def describe(self) -> str:
+        """Return its line in a report."""
+        return f"{self.cause}. {self.remedy}" if self.cause else self.remedy.text
 
 
 def list_left(obligations: Iterable[Obligation]) -> list[str]:
     """Return the result ``left``, for which a playbook fails: each remedy once, in order."""
-    return list(dict.fromkeys(item.remedy for item in obligations if not item.kind.only_warns))
+    return list(dict.fromkeys(item.describe() for item in obligations if not item.kind.only_warns))
 
 
-def list_warnings(obligations: Iterable[Obligation]) -> list[str]:
-    """Return the remedies of the obligations that do not fail the run."""
-    return list(dict.fromkeys(item.remedy for item in obligations if item.kind.only_warns))
+def list_checks(obligations: Iterable[Obligation]) -> list[str]:
+    """Return the report's lines for the obligations that do not fail the run."""
+    return list(dict.fromkeys(item.describe() for item in obligations if item.kind.only_warns))
+
+
+def list_messages(obligations: Iterable[Obligation]) -> list[Message]:
+    """Return a message for each obligation that does not fail the run."""
+    listed = []
+    for item in obligations:
+        if item.kind is Kind.CHECK_CRL_FILE:
+            listed.append(Message("crl-file-lacks-revocation", item.cause, item.remedy, item.location, item.key_id))
+        elif item.kind is Kind.CHECK_RECORD:
+            listed.append(Message("incident-record-open", item.cause, item.remedy, item.location, item.key_id))
+        elif item.kind is Kind.CHECK_UNSEARCHED_HOST:
+            listed.append(Message("key-holder-not-searched", item.cause, item.remedy, item.location, item.key_id))
+    return listed
 
 
 def allow_later_plays(obligations: Iterable[Obligation]) -> bool:

@@ -12,7 +12,7 @@ from dataclasses import replace
 from ....module_utils._base.algorithms import is_post_quantum
 from ....module_utils._base.formats.names import join_first
 from ....module_utils._base.locations.location import KeyLocation
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import Remedy, offer, offer_each
 from ..._items.list_advice import REPLACE_IN_PLAY
 from ..._oversight.host_survey.survey import IdentifiedKey, NotSearched, UnreadableKey
 from ..._state.ledger.obligations import Kind, Obligation
@@ -24,11 +24,11 @@ from .stolen_copies import FleetCopies
 _MAX_NAMED_HOSTS = 10
 
 
-def explain_undecided(key_ids: Sequence[str]) -> str:
+def explain_undecided(key_ids: Sequence[str]) -> Remedy:
     """Return the remedy for keys that a compromised host has used without proving that it has them."""
     text = f"Add {', '.join(key_ids)} to keyops_compromised_keys if the host had the key"
     add = offer(text, "repeat", keyops_compromised_keys=",".join(key_ids))
-    return f"{add}, or else to keyops_spared_keys."
+    return add + ", or else to keyops_spared_keys."
 
 
 def list_for_key_ids(unknown: Collection[str], undecided: Sequence[str]) -> Iterator[Obligation]:
@@ -37,7 +37,7 @@ def list_for_key_ids(unknown: Collection[str], undecided: Sequence[str]) -> Iter
         correct = offer(f"Correct the key ID {', '.join(sorted(unknown))}", "correct")
         give = offer("give its certificate", "repeat", keyops_compromised_certificate="FILE")
         omit = offer("If the key never had one, leave it out", "correct")
-        remedy = f"{correct}, which neither the vault nor a host has, or {give}. {omit}."
+        remedy = correct + ", which neither the vault nor a host has, or " + give + ". " + omit + "."
         yield from (Obligation(Kind.IDENTIFY_STOLEN_KEY, key_id=key_id, remedy=remedy) for key_id in sorted(unknown))
     if undecided:
         remedy = explain_undecided(undecided)
@@ -57,26 +57,26 @@ def list_for_hosts(
     if left_out:
         listed = join_first(sorted(left_out), _MAX_NAMED_HOSTS)
         include = offer("Run this again with all hosts included", "correct")
-        remedy = f"Hosts outside --limit or keyops_hosts were not searched: {listed}. {include}."
+        remedy = f"Hosts outside --limit or keyops_hosts were not searched: {listed}. " + include + "."
         yield from _build_for_hosts(Kind.SEARCH_HOST, sorted(left_out), remedy)
 
     limited = [name for name, copies in fleet.items() if copies.has_reached_limit]
     if limited:
-        remedy = f"The search of {join_first(limited, _MAX_NAMED_HOSTS)} reached a limit. {host_keys.explain_limit()}."
+        listed = join_first(limited, _MAX_NAMED_HOSTS)
+        remedy = f"The search of {listed} reached a limit. " + host_keys.explain_limit() + "."
         yield from _build_for_hosts(Kind.SEARCH_HOST, limited, remedy)
 
     incomplete = [name for name, copies in fleet.items() if copies.problem and name not in left_out]
     partly_known = [name for name in incomplete if fleet[name].has_unreadable_lists]
     for name in partly_known:
-        remedy = f"Not all keys of {name} are known: {fleet[name].problem}. Run this again after the correction."
-        yield Obligation(Kind.SEARCH_HOST, name, remedy=remedy)
+        cause = f"Not all keys of {name} are known: {fleet[name].problem}"
+        yield Obligation(Kind.SEARCH_HOST, name, cause=cause, remedy=Remedy("Run this again after the correction."))
 
     unreached = [name for name in incomplete if not fleet[name].has_reached_limit and name not in partly_known]
     if unreached:
         text = f"Make {join_first(unreached, _MAX_NAMED_HOSTS)} reachable, and run this again with that host included."
-        for name in unreached:
-            offer(text, "reach_host", host=name)
-        yield from _build_for_hosts(Kind.SEARCH_HOST, unreached, text)
+        remedy = offer_each(text, "reach_host", [{"host": name} for name in unreached])
+        yield from _build_for_hosts(Kind.SEARCH_HOST, unreached, remedy)
 
     in_use = [key for key in stolen_copies.list_in_use(fleet) if key.host not in waiting]
     if in_use:
@@ -93,16 +93,16 @@ def list_for_hosts(
         removal = "delete only that key from its file" if any(key.may_share_file for key in needed) else "remove it"
         remedy = (
             f"Keep {_join(needed)} for now: it may have encrypted data, and today's agents cannot recover it, so "
-            f"this may be the only usable copy. {decrypt}, or {archive}. Then {removal}, and run this again."
-        )
+            "this may be the only usable copy. "
+        ) + (decrypt + ", or " + archive + f". Then {removal}, and run this again.")
         yield from _build_for_copies(Kind.REMOVE_COPY, needed, remedy)
 
 
-def _build_for_hosts(kind: Kind, hosts: Iterable[str], remedy: str) -> list[Obligation]:
+def _build_for_hosts(kind: Kind, hosts: Iterable[str], remedy: Remedy) -> list[Obligation]:
     return [Obligation(kind, host, remedy=remedy) for host in hosts]
 
 
-def _build_for_copies(kind: Kind, keys: Iterable[IdentifiedKey], remedy: str) -> list[Obligation]:
+def _build_for_copies(kind: Kind, keys: Iterable[IdentifiedKey], remedy: Remedy) -> list[Obligation]:
     return [Obligation(kind, key.host, key.key_id, key.path, remedy=remedy) for key in keys]
 
 
@@ -134,7 +134,7 @@ def list_for_unavailable_algorithms(fleet: FleetCopies, stolen_algorithms: Colle
             if suspects[0].algorithm and not is_post_quantum(suspects[0].algorithm):
                 problem += ". Move the file to such a host of the inventory, where it can be identified"
             repeat = offer("Then run this again", "repeat")
-            remedy = f"{host} may have the stolen key, but cannot identify {problem}. {repeat}."
+            remedy = f"{host} may have the stolen key, but cannot identify {problem}. " + repeat + "."
             obligations += [Obligation(Kind.READ_KEY, host, location=key.path, remedy=remedy) for key in suspects]
     return obligations
 
@@ -155,11 +155,11 @@ def list_for_unreadable_keys(fleet: FleetCopies) -> Iterator[Obligation]:
     for host, copies in fleet.items():
         for key in copies.unseen_in_use:
             advice = _explain_unreadable_key(host, key)
-            remedy = f"{host} may use a stolen key, but cannot read {key.problem}. {advice}. Then run this again."
+            remedy = f"{host} may use a stolen key, but cannot read {key.problem}. " + advice + ". Then run this again."
             yield Obligation(Kind.READ_KEY, host, location=key.path, remedy=remedy)
 
 
-def _explain_unreadable_key(host: str, key: UnreadableKey | NotSearched) -> str:
+def _explain_unreadable_key(host: str, key: UnreadableKey | NotSearched) -> Remedy:
     """Return how to make a key readable, or how to do without it."""
     if isinstance(key, NotSearched) or host_keys.needs_pin(key.path):
         return host_keys.explain_access(key.path)
@@ -168,7 +168,8 @@ def _explain_unreadable_key(host: str, key: UnreadableKey | NotSearched) -> str:
     restore = offer("restore the file", "restore_file", host=host, path=key.path)
     move = offer("Otherwise move it to another directory", "move_file", host=host, path=key.path)
     generate = offer("generate a new key with the playbook provision", "run", playbook="provision")
-    return f"{correct}, or {restore}. {move} and {generate}; an archived key needs 'lost: replace' in its item for that"
+    replace_key = move + " and " + generate + "; an archived key needs 'lost: replace' in its item for that"
+    return correct + ", or " + restore + ". " + replace_key
 
 
 def _list_for_removal(keys: Sequence[IdentifiedKey]) -> Iterator[Obligation]:
@@ -176,36 +177,33 @@ def _list_for_removal(keys: Sequence[IdentifiedKey]) -> Iterator[Obligation]:
     matches = [key for key in keys if key.is_match]
     if matches:
         remove = _offer_for_copies(f"remove {_join(matches)}", "remove_file", matches)
-        remedy = f"Make the application start a new key, {remove}, and run this again."
+        remedy = "Make the application start a new key, " + remove + ", and run this again."
         yield from _build_for_copies(Kind.REMOVE_COPY, matches, remedy)
 
     keys = [key for key in keys if not key.is_match]
     whole_files = [key for key in keys if key.is_in_file and not key.may_share_file]
     if whole_files:
         remove = _offer_for_copies(f"Remove {_join(whole_files)}", "remove_file", whole_files)
-        remedy = f"{remove}, and run this again."
+        remedy = remove + ", and run this again."
         if not all(KeyLocation.parse(key.path).is_predecessor(key.key_id) for key in whole_files):
             in_use = f"{REPLACE_IN_PLAY}. Add any other key that is in use to keyops_keys"
-            remedy = f"{remove} if it is not in use. {in_use}. Then run this again."
+            remedy = remove + f" if it is not in use. {in_use}. Then run this again."
         yield from _build_for_copies(Kind.REMOVE_COPY, whole_files, remedy)
 
     for key in keys:
         if not key.is_in_file:
             text = f"Remove {_join([key])} with its token's tools, or with provision and an item with state: absent"
-            remedy = f"{offer(text, 'remove_file', host=key.host, path=key.path)}. Then run this again."
+            remedy = offer(text, "remove_file", host=key.host, path=key.path) + ". Then run this again."
             yield from _build_for_copies(Kind.REMOVE_COPY, [key], remedy)
         elif key.may_share_file:
             name = "the key" if key.part is None else f"key number {key.part}"
             text = f"Replace or delete only {name} in {key.host}:{key.path}, and keep the rest of that file"
-            remedy = f"{offer(text, 'investigate', key_id=key.key_id)}. Then run this again."
+            remedy = offer(text, "investigate", key_id=key.key_id) + ". Then run this again."
             yield from _build_for_copies(Kind.REMOVE_COPY, [key], remedy)
 
 
-def _offer_for_copies(text: str, action: str, keys: Iterable[IdentifiedKey]) -> str:
-    """Offer an action for each key, and return the text."""
-    for key in keys:
-        offer(text, action, host=key.host, path=key.path)
-    return text
+def _offer_for_copies(text: str, action: str, keys: Iterable[IdentifiedKey]) -> Remedy:
+    return offer_each(text, action, [{"host": key.host, "path": key.path} for key in keys])
 
 
 def _join(keys: Iterable[IdentifiedKey]) -> str:
@@ -216,18 +214,17 @@ def explain_stolen_agents(recorded: Sequence[Obligation]) -> list[Obligation]:
     """Return the vault's obligations for recovery agents whose own keys are stolen, with their remedy."""
     names = list(dict.fromkeys(obligation.person for obligation in recorded))
     text = f"Report the recovery agent {', '.join(names)} as lost (docs/reference/agents.md)."
-    for name in names:
-        offer(text, "replace_agent", agent=name)
-    return [replace(obligation, remedy=text) for obligation in recorded]
+    remedy = offer_each(text, "replace_agent", [{"agent": name} for name in names])
+    return [replace(obligation, remedy=remedy) for obligation in recorded]
 
 
-def explain_rebuilding(host: str, unrecoverable: Sequence[str]) -> str:
+def explain_rebuilding(host: str, unrecoverable: Sequence[str]) -> Remedy:
     """Return the remedy for a host that is still compromised. ``unrecoverable`` names keys that only it may have."""
     rebuild = offer(f"Rebuild {host}", "rebuild_host", host=host)
     repeat = offer("run this again with keyops_rebuilt=true", "repeat", keyops_rebuilt="true")
-    remedy = f"{rebuild} and {repeat}, or retire it."
+    remedy = rebuild + " and " + repeat + ", or retire it."
     if not unrecoverable:
         return remedy
 
     save = offer("Save its disk before you wipe it", "investigate")
-    return f"{remedy} {save}: today's agents cannot recover {', '.join(unrecoverable)}."
+    return remedy + " " + save + f": today's agents cannot recover {', '.join(unrecoverable)}."

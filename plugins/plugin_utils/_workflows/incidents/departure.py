@@ -22,7 +22,7 @@ from ....module_utils._base.errors import OptionError
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.locations import spellings
 from ....module_utils._base.locations.location import KeyLocation
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import offer
 from ....module_utils._pki.disks import locations
 from ....module_utils._protocol.incidents import IncidentOptions
 from ..._custody.owners import certified_names
@@ -154,7 +154,7 @@ class Departure:
     def cancel(self) -> Outcome:
         """Record that the owner has returned, or raise OptionError if they have never left."""
         if not standing.has_ever_left(self.vault, self.owner):
-            raise OptionError(f"returned: {self.owner!r} has never left; {offer('correct the name', 'correct')}")
+            raise OptionError(f"returned: {self.owner!r} has never left", offer("correct the name", "correct"))
         has_left = bool(standing.find_departed_owners(self.vault, [self.owner]))
         if has_left:
             departures.set_unfinished(self.vault, self.owner, False)
@@ -175,7 +175,7 @@ class Departure:
         all_hosts = {statement.host for statement in known.latest.values()}.union(hosts)
         if self.owner in map(owner_spellings.normalize, all_hosts):
             remedy = offer("Name a person's key_owner or email address, or use the playbook retire_host", "correct")
-            raise OptionError(f"departed_owner: {self.owner!r} is a host. {remedy}")
+            raise OptionError(f"departed_owner: {self.owner!r} is a host", remedy)
 
     def _require_known(self, selected: OwnerKeys) -> None:
         """Raise OptionError if no key or certificate has the name."""
@@ -184,7 +184,7 @@ class Departure:
             addresses = sorted(name for name in selected.names if name.startswith(f"{self.owner}@"))
             hint = suggest(addresses[0] if addresses else self.owner, selected.names)
             remedy = offer("Give the person's key_owner or full email address", "correct")
-            raise OptionError(f"departed_owner: {problem}{hint}. {remedy}")
+            raise OptionError(f"departed_owner: {problem}{hint}", remedy)
 
     def _require_no_dependents(self, known: KnownKeys, selected: OwnerKeys, items: Sequence[OwnedItem]) -> None:
         """Raise OptionError if the departure would end the key of a declared service or CA."""
@@ -206,7 +206,8 @@ class Departure:
             )
             raise OptionError(
                 f"departed_owner: a service or CA depends on a key of {self.owner!r}, so nothing was changed: "
-                f"{escape_controls(', '.join(blocking))}. {offer(remedy, 'correct')}"
+                f"{escape_controls(', '.join(blocking))}",
+                offer(remedy, "correct"),
             )
 
     def _spare_servers(self, known: KnownKeys, selected: OwnerKeys, items: Sequence[OwnedItem]) -> dict[str, str]:

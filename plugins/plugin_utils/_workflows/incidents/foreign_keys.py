@@ -24,7 +24,7 @@ from functools import cached_property
 
 from ....module_utils._base.errors import HostError
 from ....module_utils._base.formats.names import escape_controls
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import offer
 from ....module_utils._protocol import host_retirement as protocol
 from ..._lifecycle.removal.token_removal import format_hosts
 from ..._oversight.host_survey.survey import HostSurvey
@@ -141,8 +141,8 @@ class Ownership:
         repeat = offer("set keyops_host_is_gone=true", "repeat", keyops_host_is_gone="true")
         raise HostError(
             f"{host}: the machine that answered has keys of {owners}, and none that the vault knows only on {host}. "
-            f"It seems to be another machine, so nothing was revoked or removed. {correct}. If its own machine cannot "
-            f"be reached, wipe that, and {repeat}"
+            "It seems to be another machine, so nothing was revoked or removed",
+            correct + ". If its own machine cannot be reached, wipe that, and " + repeat,
         )
 
     def list_other_holders(self, key_id: str) -> tuple[str, ...]:

@@ -12,7 +12,7 @@ from collections.abc import Collection, Iterable
 from ....module_utils._base.errors import OptionError
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.locations.location import KeyLocation
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import Remedy, offer
 from ..._oversight.host_survey.survey import HostSurvey
 from ..._state.ledger import standing
 from ..._state.ledger.entries import key_notes
@@ -24,12 +24,12 @@ from ..._state.vault.suggestion import suggest
 def require_known_host(host: str, inventory: Collection[str], is_in_vault: bool, option: str) -> None:
     """Raise OptionError if neither the inventory nor the vault has the host, whose name is then probably mistyped."""
     if host not in inventory and not is_in_vault:
-        problem = offer(f"neither the inventory nor the vault has {host!r}", "correct")
-        raise OptionError(f"{option}: {problem}{suggest(host, inventory)}")
+        cause = f"{option}: neither the inventory nor the vault has {host!r}{suggest(host, inventory)}"
+        raise OptionError(cause, offer("Correct the name", "correct"))
 
 
-def warn_if_no_keys_known(vault: Vault, host: str, key_ids: Collection[str]) -> list[str]:
-    """Return a warning if the vault knows no key of the host, because it may then be the wrong vault."""
+def describe_if_no_keys_known(vault: Vault, host: str, key_ids: Collection[str]) -> list[str]:
+    """Return a report's line if the vault knows no key of the host, because it may then be the wrong vault."""
     if key_ids:
         return []
     return [
@@ -58,7 +58,7 @@ def needs_pin(path: str) -> bool:
     return KeyLocation.parse(path).capabilities.unlocked_by == "pin"
 
 
-def explain_limit() -> str:
+def explain_limit() -> Remedy:
     """Return the remedy for a search that a limit has ended."""
     text = (
         "Raise that limit in keyops_audit_search (max_files, max_seconds or max_results), or add directories without "
@@ -67,10 +67,10 @@ def explain_limit() -> str:
     return offer(text, "correct")
 
 
-def explain_access(path: str) -> str:
+def explain_access(path: str) -> Remedy:
     """Return how to let the search reach a key's location, or how to do without the key."""
     if not needs_pin(path):
         return offer("Run as a user who may enter its directory, for example with --become", "correct")
     correct = offer("Attach its token, or correct its URI or PIN in keyops_keys", "correct")
     remove = offer("If the token no longer exists, remove the key's item", "correct")
-    return f"{correct}. {remove}"
+    return correct + ". " + remove

@@ -14,7 +14,7 @@ from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, field
 
 from ....module_utils._base.formats.names import escape_controls
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import Remedy, offer
 from ..._items.list_advice import DECLARE_OTHER_ROLE, REPLACE_IN_PLAY
 from ..._oversight.host_survey.survey import HostSurvey, UnreadableKey
 from ..._state.ledger import undeclared_keys
@@ -88,10 +88,10 @@ def _list_unreadable_without_item(copies: HostCopies) -> Iterator[UnreadableKey]
             yield key
 
 
-def _explain_unchanged(host: str, file: RecordedFile) -> str:
+def _explain_unchanged(host: str, file: RecordedFile) -> Remedy:
     problem = escape_controls(f"{host} had a stolen key in {file.path}, and cannot read that file")
     add = offer("Otherwise add it to keyops_keys with its usage and passphrase", "add_item", host=host, key=file.path)
-    return f"{problem}. {REPLACE_IN_PLAY}. {add}. Then run this again. {DECLARE_OTHER_ROLE}."
+    return f"{problem}. {REPLACE_IN_PLAY}. " + add + f". Then run this again. {DECLARE_OTHER_ROLE}."
 
 
 def _explain_changed(host: str, file: RecordedFile) -> str:

@@ -14,7 +14,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import replace
 
 from ....module_utils._base.formats.names import escape_controls
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import Remedy, offer
 from ..._oversight.status import incident_steps
 from ..._state.ledger.obligations import Kind, Obligation
 
@@ -36,7 +36,7 @@ def list_for_theft(
     for obligation in _drop_found_certificates(recorded, found):
         if obligation.certificate:
             if obligation.key_id not in keys_in_use:
-                yield _explain(obligation, obligation.kind, "Have its CA revoke it, and run this again")
+                yield _explain(obligation, obligation.kind, Remedy("Have its CA revoke it, and run this again"))
         elif copies.isdisjoint({(obligation.host, obligation.key_id), (obligation.host, "")}):
             yield _explain_copy(obligation, is_accounted_for(obligation.host))
 
@@ -44,8 +44,8 @@ def list_for_theft(
 def list_for_retirement(recorded: Iterable[Obligation], found: Sequence[Obligation]) -> Iterator[Obligation]:
     """Yield the vault's obligations that a finished retirement has not found itself. ``found`` are its own."""
     for obligation in _drop_found_certificates(recorded, found):
-        advice = "This run has left the key alone. Check whether another host or a person still needs it"
-        yield _explain(obligation, Kind.CHECK_RECORD, advice)
+        check = Remedy("Check whether another host or a person still needs it")
+        yield _explain(obligation, Kind.CHECK_RECORD, check, "This run has left the key alone")
 
 
 def _concerns_keys(obligation: Obligation) -> bool:
@@ -69,15 +69,16 @@ def _drop_found_certificates(recorded: Iterable[Obligation], found: Sequence[Obl
 def _explain_copy(obligation: Obligation, is_accounted_for: bool) -> Obligation:
     """Return the obligation for a host on which the vault expects a stolen key that the run has not found."""
     if is_accounted_for:
-        advice = (
-            "This run has not found it there. If the key is gone, give it an item with state: absent, and run "
-            "provision. If its file has other keys, leave the item as it is, and only run provision"
+        remedy = Remedy(
+            "If the key is gone, give it an item with state: absent, and run provision. If its file has other keys, "
+            "leave the item as it is, and only run provision"
         )
-        return _explain(obligation, Kind.CHECK_RECORD, advice)
-    include = offer(f"Add {obligation.host} to keyops_hosts, and run this again", "correct")
-    return _explain(obligation, obligation.kind, f"That host was not searched. {include}")
+        return _explain(obligation, Kind.CHECK_RECORD, remedy, "This run has not found it there")
+    include = offer(escape_controls(f"Add {obligation.host} to keyops_hosts, and run this again"), "correct")
+    return _explain(obligation, obligation.kind, include, "That host was not searched")
 
 
-def _explain(obligation: Obligation, kind: Kind, advice: str) -> Obligation:
-    remedy = f"The vault shows that {incident_steps.describe(obligation)}. {escape_controls(advice)}."
-    return replace(obligation, kind=kind, remedy=remedy)
+def _explain(obligation: Obligation, kind: Kind, remedy: Remedy, finding: str = "") -> Obligation:
+    """Return one of the vault's obligations with a cause and a remedy. ``finding`` is what this run adds to it."""
+    cause = f"The vault shows that {incident_steps.describe(obligation)}"
+    return replace(obligation, kind=kind, cause=f"{cause}. {finding}" if finding else cause, remedy=remedy + ".")

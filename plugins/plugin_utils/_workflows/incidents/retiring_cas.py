@@ -13,7 +13,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import Remedy, offer
 from ....module_utils._lifecycle.key_access import removal_reasons
 from ....module_utils._lifecycle.key_access.removal_evidence import OperatorRequest, RemovalEvidence, RetiredHolder
 from ....module_utils._pki.usage import ca_evidence
@@ -57,19 +57,19 @@ def divide(keys: Sequence[KeyToRemove], declared: Sequence[Declaration], is_issu
     return division
 
 
-def explain_kept(item: KeyToRemove) -> str:
+def explain_kept(item: KeyToRemove) -> Remedy:
     """Return the report's line for a CA's key that stays, with the way to remove it."""
     path = item.key.path
     if item.key.is_named:
         text = "set destroy_unarchived: true in its item"
         remedy = offer(text, "set_option", key=path, option="destroy_unarchived", value="true")
     else:
-        remedy = "give it an item of its own with usage: certificate_signing and destroy_unarchived: true"
+        remedy = Remedy("give it an item of its own with usage: certificate_signing and destroy_unarchived: true")
     return (
         f"{path}: the key {str(item.key.key_id)[:16]}... may be its CA's only one. If the CA is to go on, move it and "
         f"its records to another host, and run provision there. To destroy it, and revoke its certificate unless "
-        f"another host has provisioned an item for it, {remedy}, and run retire_host again"
-    )
+        "another host has provisioned an item for it, "
+    ) + (remedy + ", and run retire_host again")
 
 
 def _is_ca(item: KeyToRemove, declared: Declaration, is_issuer: Callable[[str], bool]) -> bool:

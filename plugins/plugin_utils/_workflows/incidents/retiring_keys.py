@@ -15,7 +15,7 @@ from ....module_utils._base.errors import KeyopsError, NotArchivedRefused
 from ....module_utils._base.formats import age_locations
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.locations.location import KeyLocation
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import Remedy, offer
 from ....module_utils._lifecycle.key_access.key_removal import Removal
 from ....module_utils._protocol.host_retirement import OldKeyRow, Row
 from ....module_utils._protocol.private_key_info import AGE, PREDECESSOR, TSS2
@@ -101,14 +101,14 @@ class Selection:
     Attributes:
         problem: Why the host must be searched again before anything else, or None.
         to_remove: The keys in ``keyops_keys``, their successors and predecessors, and copies of the host's keys.
-        obstacles: A message for each location of such keys whose content is unknown, which prevents the retirement.
+        obstacles: An error for each location of such keys whose content is unknown, which prevents the retirement.
         staying: The paths of all other keys.
         omissions: The messages about what the search has skipped.
     """
 
     problem: str | None = None
     to_remove: list[KeyToRemove] = field(default_factory=list)
-    obstacles: list[str] = field(default_factory=list)
+    obstacles: list[NotArchivedRefused] = field(default_factory=list)
     staying: list[str] = field(default_factory=list)
     omissions: list[str] = field(default_factory=list)
 
@@ -151,7 +151,7 @@ def select(found: HostSurvey, host_key_ids: Collection[str], waived: Collection[
         elif location.extent is Extent.HOST or location.extent is Extent.BEYOND_LIMIT:
             selection.problem = selection.problem or location.reason
         elif location.extent is Extent.NAMED_KEY:
-            selection.obstacles.append(f"{location.problem}. {host_keys.explain_access(location.path)}")
+            selection.obstacles.append(NotArchivedRefused(location.problem, host_keys.explain_access(location.path)))
         elif location.extent is Extent.SKIPPED:
             selection.omissions.append(location.problem)
         else:
@@ -201,9 +201,10 @@ def _has_name_of_key_in_use(key: ObservedKey) -> bool:
     return kind.get_name(key.path) == kind.get_name(key.belongs_to)
 
 
-def _explain_interrupted_switch(path: str) -> str:
+def _explain_interrupted_switch(path: str) -> NotArchivedRefused:
     finish = offer("Finish that with the playbook rotate", "run", playbook="rotate")
-    return f"{path}: its rotation was interrupted while two keys had this name. {finish}, and run this again"
+    cause = f"{path}: its rotation was interrupted while two keys had this name"
+    return NotArchivedRefused(cause, finish + ", and run this again")
 
 
 def _can_remove_alone(key: ObservedKey) -> bool:
@@ -213,45 +214,45 @@ def _can_remove_alone(key: ObservedKey) -> bool:
     return key.container != TSS2 and not key.may_share_file
 
 
-def _explain_unreadable(key: UnreadableKey) -> str:
+def _explain_unreadable(key: UnreadableKey) -> NotArchivedRefused:
     """Return why an unreadable key prevents the retirement, with the remedy."""
     if key.needs_library:
-        return key.problem
+        return NotArchivedRefused(key.problem)
     if host_keys.needs_pin(key.path) and not key.is_named:
         remedy = offer("Repair it with the token's own tools, or give it another label and keep it", "investigate")
-        return f"{key.problem}. {remedy}: it may be the only copy"
+        return NotArchivedRefused(key.problem, remedy + ": it may be the only copy")
     if host_keys.needs_pin(key.path):
-        return f"{key.problem}. {host_keys.explain_access(key.path)}"
+        return NotArchivedRefused(key.problem, host_keys.explain_access(key.path))
     if key.is_unsupported:
-        return f"{key.problem}. To retire the host, {_offer_moving(key.path)}"
+        return NotArchivedRefused(key.problem, "To retire the host, " + _offer_moving(key.path))
     return _explain_missing_passphrase(key.path)
 
 
-def _explain_missing_passphrase(path: str) -> str:
-    return f"{path}: it cannot be read. Give its passphrase in keyops_keys; or {_offer_moving(path)}"
+def _explain_missing_passphrase(path: str) -> NotArchivedRefused:
+    remedy = "Give its passphrase in keyops_keys; or " + _offer_moving(path)
+    return NotArchivedRefused(f"{path}: it cannot be read", remedy)
 
 
-def _offer_moving(path: str) -> str:
-    return f"{offer('move the file away, and keep it', 'move_file', path=path)}: it may be the only copy"
+def _offer_moving(path: str) -> Remedy:
+    return offer("move the file away, and keep it", "move_file", path=path) + ": it may be the only copy"
 
 
-def list_unrecoverable(survey: Survey, key_ids: Collection[str]) -> list[str]:
-    """Return a line with cause and remedy for each given archived key that the current recovery agents cannot recover.
+def list_unrecoverable(survey: Survey, key_ids: Collection[str]) -> list[NotArchivedRefused]:
+    """Return an error for each given archived key that the current recovery agents cannot recover.
 
     ``survey`` has the assessments of at least these keys.
     """
-    lines = []
+    refusals = []
     for key_id in sorted(survey.keys.keys() & key_ids):
         assessed = survey.keys[key_id]
         if assessed.needs_attention:
             cause = explanations.explain_obstacle(assessed, survey.roster)
-            lines.append(
-                f"{explanations.format_key_name(assessed.key)} (key {key_id[:16]}): {cause.text}. {cause.remedy}"
-            )
-    return lines
+            text = f"{explanations.format_key_name(assessed.key)} (key {key_id[:16]}): {cause.text}"
+            refusals.append(NotArchivedRefused(escape_controls(text), Remedy() + cause.remedy))
+    return refusals
 
 
-def warn_of_banned_keys(vault: Vault, found: HostSurvey, staying: Collection[str]) -> list[str]:
+def describe_banned_keys(vault: Vault, found: HostSurvey, staying: Collection[str]) -> list[str]:
     """Return a line for each banned key that the retirement leaves in place."""
     key_ids = {key.path: key.key_id for key in found.keys if key.key_id and key.path in staying}
     banned = standing.find_banned(vault, key_ids.values())
@@ -259,7 +260,9 @@ def warn_of_banned_keys(vault: Vault, found: HostSurvey, staying: Collection[str
     return [f"{path}: this key is banned, but it stays; delete it once no data needs it" for path in paths]
 
 
-def warn_of_unsearched_tokens(vault: Vault, found: HostSurvey, host: str, declared: Sequence[Declaration]) -> list[str]:
+def describe_unsearched_tokens(
+    vault: Vault, found: HostSurvey, host: str, declared: Sequence[Declaration]
+) -> list[str]:
     """Return a line for each key that stays on a token because the search skips items with ``state: absent``."""
     absent = [item for item in declared if item.has_key and item.is_absent]
     if not absent:
@@ -290,28 +293,23 @@ def require_recoverable(
     vault: Vault,
     recovery_groups: Sequence[Mapping[str, Any]],
     keys: Sequence[KeyToRemove],
-    obstacles: Sequence[str],
-    unrecoverable: Sequence[str],
+    obstacles: Sequence[KeyopsError],
 ) -> None:
     """Raise NotArchivedRefused if removing these keys from a retiring host could lose one that is needed to decrypt.
 
     The module private_key repeats this check on the host, where it sees each key's file and certificates.
 
     Args:
-        obstacles: A message for each of the host's keys that cannot be checked.
-        unrecoverable: A message for each of the host's archived keys that cannot be recovered and was not found on it.
-            The host may have a copy that the search has missed.
+        obstacles: An error for each of the host's keys that cannot be checked, and for each archived key that cannot be
+            recovered and was not found. The host may have a copy that the search has missed.
     """
     removals = [_build_removal(item) for item in keys if isinstance(item.key, IdentifiedKey)]
     # The playbook passes the groups of the whole inventory.
     by_location = removal_check.find_refusals(vault, recovery_groups, lambda _is_required: [], removals)
-    refusals: list[KeyopsError] = list(by_location.values())
-    refusals += map(NotArchivedRefused, obstacles)
-    for line in unrecoverable:
-        refusals.append(NotArchivedRefused(escape_controls(line.removesuffix("."))))
-
+    refusals = [*by_location.values(), *obstacles]
     if refusals:
-        raise NotArchivedRefused(f"Nothing was changed. {removal_check.join_refusals(refusals)}.")
+        joined = removal_check.join_refusals(refusals)
+        raise NotArchivedRefused(f"Nothing was changed. {joined.cause}", joined.remedy)
 
 
 def _build_removal(item: KeyToRemove) -> Removal:

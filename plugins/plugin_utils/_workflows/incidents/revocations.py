@@ -12,7 +12,7 @@ from typing import Any
 
 from ....module_utils._base.errors import OptionError
 from ....module_utils._base.formats.names import escape_controls
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import Remedy, offer
 from ....module_utils._pki.keys import pem
 from ..._custody.recoverability.survey import Survey
 from ..._state.ledger import certificate_standing, unexpired_certificates
@@ -116,18 +116,18 @@ class RevocationStatus:
         obligations = []
         if self.unpublished:
             repeat = offer("Do what the report says about it, and run this again.", "repeat")
-            remedy = f"A CA withholds its CRL, so {len(self.unpublished)} certificate(s) are still valid. {repeat}"
+            remedy = f"A CA withholds its CRL, so {len(self.unpublished)} certificate(s) are still valid. " + repeat
             obligations += _build_obligations(kind, self.unpublished, remedy)
         if self.by_hand:
             waiver = "then give their serial numbers as keyops_revoked_by_hand"
             by_hand = offer(f"Have their CAs revoke {len(self.by_hand)} certificate(s), {waiver}.", "investigate")
             other = offer("Where the report names an issuer's error, correct that and run again instead.", "repeat")
             former = offer(_DECLARE_FORMER, "correct")
-            obligations += _build_obligations(kind, self.by_hand, f"{by_hand} {other} {former}")
+            obligations += _build_obligations(kind, self.by_hand, by_hand + " " + other + " " + former)
         return obligations
 
 
-def _build_obligations(kind: Kind, unrevoked: Iterable[Unrevoked], remedy: str) -> list[Obligation]:
+def _build_obligations(kind: Kind, unrevoked: Iterable[Unrevoked], remedy: Remedy) -> list[Obligation]:
     certificates = [item.certificate for item in unrevoked]
     return [Obligation(kind, key_id=item.key_id, certificate=item, remedy=remedy) for item in certificates]
 
@@ -192,8 +192,10 @@ def _require_known_serials(serials: set[str], certificates: Iterable[Certificate
     unknown_serials = serials - known_serials
     if unknown_serials:
         serial = min(unknown_serials)
-        mistake = offer(f"no valid certificate of these keys has the serial number {serial}", "correct")
-        raise OptionError(f"revoked_by_hand: {mistake}. Correct it, or omit it if the certificate has expired")
+        raise OptionError(
+            f"revoked_by_hand: no valid certificate of these keys has the serial number {serial}",
+            offer("Correct it, or omit it if the certificate has expired", "correct"),
+        )
 
 
 def _add_certificate(status: RevocationStatus, certificate: Certificate, evidence: _Evidence) -> None:

@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 
 from ....module_utils._base.formats.names import escape_controls, join_first
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import Remedy, offer
 from ..._ansible.managed_host import ListLocations
 from ..._items.list_advice import DECLARE_ROLE
 from ..._state.ledger import undeclared_keys
@@ -52,20 +52,20 @@ def list_for_retirement(files: Sequence[CrlFile]) -> list[Obligation]:
     older = [file for file in files if file.needs_update]
     text = "Once the inventory has no retired host, run the playbook rotate to update it"
     rotate = offer(text, "run", playbook="rotate")
-    return _build(Kind.CHECK_CRL_FILE, older, f"may still accept a revoked certificate. {rotate}.")
+    return _build(Kind.CHECK_CRL_FILE, older, "may still accept a revoked certificate", rotate)
 
 
-def _explain_obstacle(file: CrlFile, list_locations: ListLocations, has_roots: Callable[[str], bool]) -> str | None:
+def _explain_obstacle(file: CrlFile, list_locations: ListLocations, has_roots: Callable[[str], bool]) -> Remedy | None:
     """Return why the playbook compromise cannot update a file, with the remedy, or None if it can."""
     problem = escape_controls(f"The crl_file of {file.host}:{file.key} still accepts a revoked certificate")
     declared = list_locations(file.host)
     if declared is not None and not undeclared_keys.is_declared(file.key, declared):
         remedy = offer("Add it to keyops_keys, or run the play that declares it, and run this again", "add_item")
         removal = "If its service is gone, provision an item for the key with state: absent"
-        return f"{problem}, because that key is not in keyops_keys. {remedy}. {removal}. {DECLARE_ROLE}"
+        return f"{problem}, because that key is not in keyops_keys. " + remedy + f". {removal}. {DECLARE_ROLE}"
     if not has_roots(file.host):
         remedy = offer("Set it in the inventory, and run this again", "correct")
-        return f"{problem}, because its host has no keyops_trusted_roots. {remedy}."
+        return f"{problem}, because its host has no keyops_trusted_roots. " + remedy + "."
     return None
 
 
@@ -77,22 +77,22 @@ def list_unconfirmed(files: Sequence[CrlFile], members: Members, is_theft: bool)
     interrupted = [file for file in files if file.host in unfinished]
     repeat = offer("Fix the failure, or the task that has ended the play, and run this again", "repeat")
     cause = "its host has not finished the play that updates it"
-    yield from _build(kind, interrupted, f"may not be in effect, because {cause}. {repeat}.")
+    yield from _build(kind, interrupted, f"may not be in effect, because {cause}", repeat)
 
     older = [file for file in files if file.is_older and file.host not in unfinished]
     skipped = [file for file in older if file.lacks_known_crl]
     include = offer("Include its host, correct what the warnings above name, and run this again", "repeat")
     provision = offer("If its item no longer has a crl_file, run provision first", "run", playbook="provision")
-    yield from _build(kind, skipped, f"still accepts a revoked certificate. {include}. {provision}.")
+    yield from _build(kind, skipped, "still accepts a revoked certificate", include + ". " + provision)
 
     # A foreign CA may have signed its CRL before the operator reported the revocation.
     foreign = [file for file in older if not file.lacks_known_crl]
-    advice = "Check that the CRL in keyops_crls lists the certificate"
-    yield from _build(Kind.CHECK_CRL_FILE, foreign, f"has a CRL from before the revocation was recorded. {advice}.")
+    check = Remedy("Check that the CRL in keyops_crls lists the certificate")
+    yield from _build(Kind.CHECK_CRL_FILE, foreign, "has a CRL from before the revocation was recorded", check)
 
 
-def _build(kind: Kind, files: Sequence[CrlFile], statement: str) -> list[Obligation]:
-    """Return an obligation for each file. Their common remedy names the files, and continues with ``statement``."""
+def _build(kind: Kind, files: Sequence[CrlFile], statement: str, remedy: Remedy) -> list[Obligation]:
+    """Return an obligation for each file. Their common cause names the files, and continues with ``statement``."""
     names = join_first([f"{file.host}:{file.key}" for file in files], _MAX_NAMED_FILES)
-    remedy = escape_controls(f"The crl_file of {names} {statement}")
-    return [Obligation(kind, file.host, location=file.key, remedy=remedy) for file in files]
+    cause = escape_controls(f"The crl_file of {names} {statement}")
+    return [Obligation(kind, file.host, location=file.key, cause=cause, remedy=remedy + ".") for file in files]

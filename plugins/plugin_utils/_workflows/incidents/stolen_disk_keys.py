@@ -15,7 +15,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from ....module_utils._base.formats.names import escape_controls
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import Remedy, offer
 from ....module_utils._pki.disks import headers, locations
 from ....module_utils._protocol.disk_keys import Volume
 from ..._custody.disks import slot_checks, volume_reports
@@ -50,7 +50,7 @@ class _StolenKey:
     def is_in_use(self) -> bool:
         return self.note is not None and self.note.state != FORMER
 
-    def require_replacement(self, remedy: str) -> Obligation:
+    def require_replacement(self, remedy: Remedy) -> Obligation:
         return Obligation(Kind.REPLACE_STOLEN_KEY, self.host, self.key_id, self.device, remedy=remedy)
 
 
@@ -147,7 +147,7 @@ def _evaluate_seen(
     if key.is_in_use or has_recorded_slot:
         outcome.in_use.append(key.name)
         text = f"List {key.name} in keyops_disks with a working passphrase or key_file and without retired"
-        remedy = f"{offer(text, 'set_credential', host=key.host, device=key.device)}, and run this again."
+        remedy = offer(text, "set_credential", host=key.host, device=key.device) + ", and run this again."
         outcome.obligations.append(key.require_replacement(remedy))
         return
 
@@ -193,20 +193,20 @@ def _require_removal(key_id: str, host: str, volume: Volume, number: int) -> Obl
     text = escape_controls(f"Remove keyslot {number} of the volume {volume['uuid']} on {host}")
     remove = offer(text, "remove_slot", host=host, device=device, uuid=volume["uuid"], slot=str(number))
     command = escape_controls(headers.build_command("luksKillSlot", device, volume["uuid"], str(number)))
-    remedy = f"{remove} with {command}, which asks for the passphrase of another slot, and run this again."
+    remedy = remove + f" with {command}, which asks for the passphrase of another slot, and run this again."
     return Obligation(Kind.REMOVE_COPY, host, key_id, device, remedy=remedy)
 
 
-def _explain_unseen(key: _StolenKey, has_answered: bool) -> str:
+def _explain_unseen(key: _StolenKey, has_answered: bool) -> Remedy:
     if has_answered:
         attach = offer(
             f"Attach the volume of {key.name}", "attach_disk", host=key.host, device=key.device, uuid=key.uuid
         )
-        return f"{attach}. {slot_notes.explain_retirement(key.uuid)}. Run this again."
+        return attach + ". " + slot_notes.explain_retirement(key.uuid) + ". Run this again."
     reach = offer(f"Include the host of {key.name}", "reach_host", host=key.host)
     text = "if it is gone or renamed, run retire_host with keyops_host_is_gone=true"
     retire = offer(text, "retire_if_gone", host=key.host)
-    return f"{reach} or, {retire}. Run this again."
+    return reach + " or, " + retire + ". Run this again."
 
 
 def _list_headers(found: HostSurvey | None) -> list[Volume]:

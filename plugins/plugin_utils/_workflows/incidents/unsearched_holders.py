@@ -12,10 +12,10 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping
 
-from ....module_utils._base import remedies
 from ....module_utils._base.errors import AlgorithmUnavailable
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.locations.location import KeyLocation
+from ....module_utils._base.remedies import Remedy
 from ..._oversight.host_survey.survey import HostSurvey
 from ..._state.ledger import holders, presence
 from ..._state.ledger.key_evidence import KeyEvidence
@@ -46,11 +46,9 @@ def list_left_out(evidence: KeyEvidence, left_out: Collection[str]) -> list[Obli
     obligations = []
     for host, observed in sorted(evidence.read_observed(left_out).items()):
         for key_id in sorted(unarchived.intersection(observed.values())):
-            remedy = escape_controls(
-                f"{host} was last seen with the stolen key {key_id[:16]}, and was not searched. Add {host} to "
-                "keyops_hosts, and run this again."
-            )
-            obligations.append(Obligation(Kind.CHECK_UNSEARCHED_HOST, host, key_id, remedy=remedy))
+            cause = escape_controls(f"{host} was last seen with the stolen key {key_id[:16]}, and was not searched")
+            remedy = Remedy(escape_controls(f"Add {host} to keyops_hosts, and run this again."))
+            obligations.append(Obligation(Kind.CHECK_UNSEARCHED_HOST, host, key_id, cause=cause, remedy=remedy))
     return obligations
 
 
@@ -65,11 +63,12 @@ def list_on_tokens(evidence: KeyEvidence, searches: Mapping[str, HostSurvey]) ->
     for host, journal in evidence.read_journals(answered).items():
         for location, key_id in sorted(journal.current.items()):
             if key_id in evidence.key_ids and not _has_searched_token(searches[host], location):
-                remedy = escape_controls(
+                cause = escape_controls(
                     f"{host} was last seen with the stolen key {key_id[:16]} at {location}, and this run has not "
-                    "looked there. To remove that key, give it an item with state: absent, and run provision."
+                    "looked there"
                 )
-                obligations.append(Obligation(Kind.CHECK_RECORD, host, key_id, location, remedy=remedy))
+                remedy = Remedy("To remove that key, give it an item with state: absent, and run provision.")
+                obligations.append(Obligation(Kind.CHECK_RECORD, host, key_id, location, cause=cause, remedy=remedy))
     return obligations
 
 
@@ -83,8 +82,9 @@ def _list_unknown(evidence: KeyEvidence, inventory: Collection[str], consequence
     copies = _find_unknown_copies(evidence, {*inventory, "localhost"})
     if not copies:
         return []
-    warning = remedies.format_line(*presence.explain_unknown({host for host, _key_id in copies}, consequence))
-    return [Obligation(Kind.CHECK_UNSEARCHED_HOST, host, key_id, remedy=f"{warning}.") for host, key_id in copies]
+    cause, remedy = presence.explain_unknown({host for host, _key_id in copies}, consequence)
+    kind = Kind.CHECK_UNSEARCHED_HOST
+    return [Obligation(kind, host, key_id, cause=cause, remedy=remedy + ".") for host, key_id in copies]
 
 
 def _find_unknown_copies(evidence: KeyEvidence, inventory: Collection[str]) -> list[tuple[str, str]]:

@@ -17,7 +17,7 @@ from collections.abc import Callable, Collection, Iterator, Sequence
 from ....module_utils._base.errors import OptionError
 from ....module_utils._base.formats.names import escape_controls, join_first
 from ....module_utils._base.locations.location import KeyLocation
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import offer
 from ..._items.declarations import Declaration
 from ..._state.ledger import holdings
 from ..._state.ledger.history_index import HistoryIndex
@@ -57,8 +57,8 @@ def require_none(
     raise OptionError(
         f"host: the vault ({vault.address}) knows no key of {listed}, where keyops_keys has a file of the same name as "
         "one of this host's, or cannot be evaluated. If it has a copy, the retirement would revoke a certificate in "
-        f"use, so nothing was revoked or removed. {correct}. Otherwise {provision}, or take them out of the inventory, "
-        "and run this again."
+        "use, so nothing was revoked or removed",
+        correct + ". Otherwise " + provision + ", or take them out of the inventory, and run this again.",
     )
 
 

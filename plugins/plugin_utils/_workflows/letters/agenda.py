@@ -17,7 +17,8 @@ from itertools import product
 from ....module_utils._base.errors import PolicyError, PostQuantumLayerRefused
 from ....module_utils._base.formats import times
 from ....module_utils._base.formats.record import RecordedAgent
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.messages import Message
+from ....module_utils._base.remedies import Remedy, offer
 from ....module_utils._custody.membership.successions import find_successor, get_group_id
 from ....module_utils._pki.statements.letter_statement import Addressee, Step
 from ....module_utils._pki.statements.quorum import has_voted, would_reach_quorum
@@ -80,7 +81,7 @@ class Agenda:
         codes: By digest, the purpose of each code that the officer reads out to the agents.
         problems: The problems that no letter can solve, each with its remedy.
         notes: Notes for the officer that require no action.
-        warnings: The rules of a policy that a planned change violates, and that do not prevent it.
+        violations: The rules of a policy that a planned change violates, and that do not prevent it.
     """
 
     survey: Survey
@@ -94,9 +95,9 @@ class Agenda:
     old_shares: ShareRetirement | None = None
     is_approved: bool = False
     codes: dict[str, str] = field(default_factory=dict)
-    problems: list[str] = field(default_factory=list)
+    problems: list[Remedy] = field(default_factory=list)
     notes: list[str] = field(default_factory=list)
-    warnings: list[str] = field(default_factory=list)
+    violations: list[Message] = field(default_factory=list)
 
 
 def read_agenda(
@@ -119,7 +120,7 @@ def read_agenda(
     """
     builder = _AgendaBuilder(vault, groups)
     agenda = builder.agenda
-    agenda.problems.extend(message.format() for message in known_heads.list_doubts(vault))
+    agenda.problems.extend(Remedy(doubt.format(), doubt.remedy.steps) for doubt in known_heads.list_doubts(vault))
     agenda.problems.extend(builder.describe_lost_agents())
 
     is_changing = builder.add_agent_changes(find_policy)
@@ -187,15 +188,15 @@ class _AgendaBuilder:
                         names.update(agent.name for agent in group.agents)
         return names
 
-    def describe_lost_agents(self) -> Iterator[str]:
+    def describe_lost_agents(self) -> Iterator[Remedy]:
         """Yield a problem message for each agent who is reported as lost but is still in a recovery group."""
         for agent in self._survey.roster.agents:
             if agent.is_lost:
                 name = agent.name
                 remedy = f"Replace them in agents, and add 'successors: {{{name}: NAME}}' to the group."
-                yield f"{name} is lost. {offer(remedy, 'replace_agent', agent=name)}"
+                yield f"{name} is lost. " + offer(remedy, "replace_agent", agent=name)
 
-    def describe_unrecoverable_keys(self) -> list[str]:
+    def describe_unrecoverable_keys(self) -> list[Remedy]:
         """Return a message for each reason why archived keys are damaged or lack enough agents to recover them."""
         causes: Counter[str] = Counter()
         for status in self._survey.keys.values():
@@ -206,7 +207,7 @@ class _AgendaBuilder:
         problems = []
         for text, count in causes.items():
             remedy = offer("See the playbook status.", "run", playbook="status")
-            problems.append(f"{format_key_count(count)} NOT recoverable: {text}. {remedy}")
+            problems.append(f"{format_key_count(count)} NOT recoverable: {text}. " + remedy)
         return problems
 
     def describe_lasting_quorums(self) -> list[str]:
@@ -232,7 +233,7 @@ class _AgendaBuilder:
             self._mark_sent_shares(difference)
         changes, blocked_problems = change_plan.plan_changes(differences, self._survey.roster)
         unlisted_problems, unlisted_notes = change_plan.explain_unlisted_groups(self._groups, changeable)
-        self.agenda.problems += blocked_problems + unlisted_problems
+        self.agenda.problems += [*blocked_problems, *map(Remedy, unlisted_problems)]
         blocked = [group for group in differences if all(change.difference is not group for change in changes)]
         if blocked_problems:
             self.agenda.problems += blocking_keys.describe(self._survey, self._in_use, blocked, exempt_ids)
@@ -269,11 +270,11 @@ class _AgendaBuilder:
         try:
             verdict = group_policy.evaluate(find_policy, groups, options, revisions)
         except PolicyError as error:
-            self.agenda.problems.append(f"No group can be changed: {error}.")
+            self.agenda.problems.append(Remedy(f"No group can be changed: {error}.", error.remedy.steps))
             return []
 
-        self.agenda.warnings = verdict.warnings
-        self.agenda.problems += [verdict.explain_refusal(name) for name in verdict.refusals]
+        self.agenda.violations = verdict.advice
+        self.agenda.problems += [Remedy(verdict.explain_refusal(name)) for name in verdict.refusals]
         return [change for change in changes if change.difference.group.name not in verdict.refusals]
 
     def _find_unused_disk_keys(self) -> set[str]:
@@ -326,7 +327,8 @@ class _AgendaBuilder:
         try:
             needs_letters = rounds.add_next_letters()
         except PostQuantumLayerRefused as error:
-            self.agenda.problems.append(f"The group {change.difference.group.name} cannot be changed: {error}.")
+            text = f"The group {change.difference.group.name} cannot be changed: {error}."
+            self.agenda.problems.append(Remedy(text, error.remedy.steps))
             return
         if needs_letters:
             self.agenda.codes.update(rounds.codes)
@@ -390,7 +392,7 @@ class _AgendaBuilder:
 
         Each agent who has yet to approve gets a letter (a task file). Agents authenticate it with a code that they hear
         by telephone. That code is not shown to the operator: any holder of a vault credential can store a request, so
-        the requester must call the agents. This also collects the audit log's warnings that an archived key seems to be
+        the requester must call the agents. This also collects the audit log's alarms that an archived key seems to be
         used for signing.
         """
         events = activity.read_events(self._vault)

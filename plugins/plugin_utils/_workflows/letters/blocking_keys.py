@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence, Set
 
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import Remedy, offer, offer_each
 from ..._custody.recoverability.assessment import FROZEN, is_beyond_recovery
 from ..._custody.recoverability.explanations import format_key_count
 from ..._custody.recoverability.survey import Survey
@@ -29,7 +29,7 @@ def collect_key_ids(blocked: Sequence[OutdatedGroup]) -> set[str]:
 
 def describe(
     survey: Survey, in_use: ValidRevisions, blocked: Sequence[OutdatedGroup], exempt_ids: Set[str]
-) -> list[str]:
+) -> list[Remedy]:
     """Return the problems, each with its remedy.
 
     Args:
@@ -72,19 +72,18 @@ def _find_left_to_other_groups(survey: Survey, in_use: ValidRevisions, blocked: 
     return key_ids
 
 
-def _advise_archiving_again(survey: Survey, means: str, key_ids: Collection[str]) -> list[str]:
+def _advise_archiving_again(survey: Survey, means: str, key_ids: Collection[str]) -> list[Remedy]:
     """Return a list with one message that names the oldest of these keys, which only ``means`` can recover."""
     if not key_ids:
         return []
 
-    remedy = "Do not write these off: recover those that are on no host, and archive them again."
+    text = "Do not write these off: recover those that are on no host, and archive them again."
     named_ids = _select_oldest(survey, key_ids)
-    for key_id in named_ids:
-        offer(remedy, "archive_again", key_id=key_id)
-    return [f"Only {means} can recover {format_key_count(len(key_ids))}, such as {', '.join(named_ids)}. {remedy}"]
+    remedy = offer_each(text, "archive_again", [{"key_id": key_id} for key_id in named_ids])
+    return [f"Only {means} can recover {format_key_count(len(key_ids))}, such as {', '.join(named_ids)}. " + remedy]
 
 
-def _advise_unfreezing(survey: Survey, key_ids: Collection[str]) -> list[str]:
+def _advise_unfreezing(survey: Survey, key_ids: Collection[str]) -> list[Remedy]:
     """Return a list with one message that names the oldest of these keys that are frozen, but still have a quorum."""
     frozen_ids = []
     for key_id in key_ids:
@@ -94,14 +93,12 @@ def _advise_unfreezing(survey: Survey, key_ids: Collection[str]) -> list[str]:
     if not frozen_ids:
         return []
 
-    remedy = "run this playbook with its ID in keyops_unfreeze, and keyops_reason"
+    text = "run this playbook with its ID in keyops_unfreeze, and keyops_reason"
     named_ids = _select_oldest(survey, frozen_ids)
-    for key_id in named_ids:
-        offer(remedy, "run", playbook="agents", keyops_unfreeze=key_id, keyops_reason="REASON")
-    return [
-        f"Frozen, with a quorum only among other agents: {format_key_count(len(frozen_ids))}, such as "
-        f"{', '.join(named_ids)}. If a key's data is still needed, {remedy}. Otherwise destroy it (decide)."
-    ]
+    runs = [{"playbook": "agents", "keyops_unfreeze": key_id, "keyops_reason": "REASON"} for key_id in named_ids]
+    remedy = "If a key's data is still needed, " + offer_each(text, "run", runs) + ". Otherwise destroy it (decide)."
+    keys = f"{format_key_count(len(frozen_ids))}, such as {', '.join(named_ids)}"
+    return [f"Frozen, with a quorum only among other agents: {keys}. " + remedy]
 
 
 def _select_oldest(survey: Survey, key_ids: Collection[str]) -> list[str]:
@@ -109,7 +106,7 @@ def _select_oldest(survey: Survey, key_ids: Collection[str]) -> list[str]:
     return oldest_first[:_MAX_NAMED_KEYS]
 
 
-def _describe_absent_volumes(survey: Survey, key_ids: set[str]) -> list[str]:
+def _describe_absent_volumes(survey: Survey, key_ids: set[str]) -> list[Remedy]:
     """Return a message for each volume that needs a new disk key in place of one of these, but was absent."""
     problems = []
     for host, notes in survey.slot_notes.items():
@@ -117,8 +114,7 @@ def _describe_absent_volumes(survey: Survey, key_ids: set[str]) -> list[str]:
             if note.key_id in key_ids and not note.is_checked and survey.keys[note.key_id].is_recoverable:
                 attach = offer("Attach it", "attach_disk", host=host, device=note.device, uuid=note.uuid)
                 archive = offer("run the playbook archive", "run", playbook="archive")
-                problems.append(
-                    f"{host}: the volume {note.uuid} needs a new disk key, but was absent or unreadable. "
-                    f"{attach}, and {archive}. {slot_notes.explain_retirement(note.uuid)}."
-                )
+                cause = f"{host}: the volume {note.uuid} needs a new disk key, but was absent or unreadable. "
+                retire = slot_notes.explain_retirement(note.uuid)
+                problems.append(cause + attach + ", and " + archive + ". " + retire + ".")
     return problems

@@ -20,7 +20,7 @@ from itertools import product
 
 from ....module_utils._base.errors import RecoveryGroupError
 from ....module_utils._base.formats.record import RecordedAgent, RecordedGroup
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import Remedy, offer
 from ....module_utils._custody.membership.successions import GroupRef
 from ....module_utils._custody.sealing.sealed_keys import RecoveryAgent, RecoveryGroup
 from ....module_utils._pki.keys.identity import key_id_of_certificate
@@ -266,7 +266,7 @@ def _has_common_agent(group: RecordedGroup, candidates: Iterable[DesiredGroup]) 
     return any(candidate.has_member(agent) for candidate, agent in product(candidates, group.agents))
 
 
-def plan_changes(differences: Sequence[OutdatedGroup], roster: Roster) -> tuple[list[AgentChange], list[str]]:
+def plan_changes(differences: Sequence[OutdatedGroup], roster: Roster) -> tuple[list[AgentChange], list[Remedy]]:
     """Choose how to update each recovery group whose agents or threshold in the archive differ from the inventory.
 
     A departing agent hands their secret shares to a successor, a quorum reconstructs a lost agent's shares, or a quorum
@@ -315,19 +315,19 @@ def _collect_lost_ids(differences: Sequence[OutdatedGroup], roster: Roster) -> s
     return lost_ids
 
 
-def _explain_blocked(difference: OutdatedGroup, lost_ids: Set[str]) -> str:
+def _explain_blocked(difference: OutdatedGroup, lost_ids: Set[str]) -> Remedy:
     """Return a message that explains why lost agents prevent the change of a recovery group, with the remedy."""
     fact = f"{difference.group.name}: {len(difference.group_refs)} record(s) cannot be changed"
     lost_members = [agent.name for agent in difference.desired.group.agents if agent.agent_id in lost_ids]
     if lost_members and _choose_helpers(difference, lost_ids):
         remedy = offer("Replace them.", "replace_agent")
-        return f"{fact} while the group lists {', '.join(lost_members)}: lost, or with a failed proof. {remedy}"
+        return f"{fact} while the group lists {', '.join(lost_members)}: lost, or with a failed proof. " + remedy
 
     replace = offer("Replace lost agents in the inventory", "replace_agent")
     archive = offer("run the playbook archive for keys that are still on their hosts", "run", playbook="archive")
     write_off = offer("Write off those that nobody can recover, with keyops_write_off and keyops_reason.", "write_off")
     cause = "too many of their agents are lost or have failed a proof"
-    return f"{fact}, because {cause}. {replace}, and {archive}. {advise_declaring()} {write_off}"
+    return f"{fact}, because {cause}. " + replace + ", and " + archive + ". " + advise_declaring() + " " + write_off
 
 
 def _require_configured_recipient(changes: Sequence[AgentChange]) -> None:
@@ -377,8 +377,8 @@ def _pair_successors(difference: OutdatedGroup) -> dict[RecordedAgent, RecoveryA
         if declared in staying_names or declared_names.count(declared) > 1:
             remedy = offer("or null for none", "remove_successor", agent=str(declared))
             raise RecoveryGroupError(
-                f"recovery_groups: group {desired.group.name!r}: successors: {declared!r} would have two shares; "
-                f"give each departing agent a different successor from {', '.join(sorted(joining))}, {remedy}"
+                f"recovery_groups: group {desired.group.name!r}: successors: {declared!r} would have two shares",
+                f"give each departing agent a different successor from {', '.join(sorted(joining))}, " + remedy,
             )
 
     pairing = {}
@@ -506,6 +506,6 @@ def _require_known_names(context: str, option_name: str, names: Iterable[str | N
         if name and name not in known:
             remove = offer("remove it if that change is complete", "remove_agent", agent=name)
             raise RecoveryGroupError(
-                f"{context}: {option_name}: {name!r} is not one of its agents{suggest(name, known)}; correct it, or "
-                f"{remove}"
+                f"{context}: {option_name}: {name!r} is not one of its agents{suggest(name, known)}",
+                "correct it, or " + remove,
             )

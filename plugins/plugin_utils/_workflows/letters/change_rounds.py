@@ -15,7 +15,7 @@ from dataclasses import dataclass, field, replace
 
 from ....module_utils._base.formats import paths, spoken_code
 from ....module_utils._base.formats.record import RecordedAgent
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import offer
 from ....module_utils._custody.membership import successions
 from ....module_utils._custody.membership.successions import GroupRef, build_new_group
 from ....module_utils._custody.sealing import layer_requirement, post_quantum_layer

@@ -20,7 +20,7 @@ from ....module_utils._base.errors import OptionError
 from ....module_utils._base.formats import paths, times
 from ....module_utils._base.fs import safe_files
 from ....module_utils._base.fs.draft_files import NewFile
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import Remedy, offer, offer_each
 from ....module_utils._pki.statements.letter_statement import (
     DECLINED,
     DONE,
@@ -297,12 +297,12 @@ class Outbox:
                 files.setdefault(match[1], []).append(str(path))
         return files
 
-    def describe(self, letters: Sequence[Row], codes: Mapping[str, str]) -> list[str]:
+    def describe(self, letters: Sequence[Row], codes: Mapping[str, str]) -> list[str | Remedy]:
         """Return instructions for the operator: which task files (letters) to send to which recovery agents.
 
         ``codes`` has, by purpose, the digits that the operator reads out by telephone to authenticate the letters.
         """
-        lines = []
+        lines: list[str | Remedy] = []
         for row in letters:
             lines.append(mailbox.format_status_line(row))
             label = "send" if row["new"] else "sent"
@@ -323,7 +323,7 @@ class Outbox:
 
         if self.check_mode:
             remedy = offer("Run without --check to write the new ones.", "repeat")
-            lines.append(f"(check mode) No letter was written. {remedy}")
+            lines.append("(check mode) No letter was written. " + remedy)
         elif self.directory:
             lines.append(offer(f"Save the replies in {self.directory}/inbox.", "collect_replies"))
         else:
@@ -353,20 +353,16 @@ def _list_volumes(objects: Mapping[str, bytes], scope: LetterScope) -> list[str]
     return disk_requests.describe_for_agents(records.read_valid(enclosed, scope.key_ids))
 
 
-def _explain_silence(letters: Sequence[Row]) -> list[str]:
+def _explain_silence(letters: Sequence[Row]) -> list[Remedy]:
     """Return what to do if the agents who still owe the reply to an earlier letter can never send it."""
     names = [row["agent"] for row in letters if not row["new"] and not row["optional"]]
-    for name in names:
-        offer(_LOST_KEYS_REMEDY, "replace_agent", agent=name)
-    return [_LOST_KEYS_REMEDY] if names else []
+    return [offer_each(_LOST_KEYS_REMEDY, "replace_agent", [{"agent": name} for name in names])] if names else []
 
 
-def _explain_failed_handovers(letters: Sequence[Row]) -> list[str]:
+def _explain_failed_handovers(letters: Sequence[Row]) -> list[Remedy]:
     """Return how to replace the agents whose handover has failed, for example because a restore has lost a share."""
     names = [row["agent"] for row in letters if row["step"] == "hand_over" and row["state"] == FAILED]
-    for name in names:
-        offer(_FAILED_HANDOVER_REMEDY, "replace_agent", agent=name)
-    return [_FAILED_HANDOVER_REMEDY] if names else []
+    return [offer_each(_FAILED_HANDOVER_REMEDY, "replace_agent", [{"agent": name} for name in names])] if names else []
 
 
 def _has_all_parts(files: Sequence[str]) -> bool:

@@ -21,7 +21,7 @@ from dataclasses import dataclass
 
 from ....module_utils._base.errors import OptionError
 from ....module_utils._base.formats import times
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import offer
 from ....module_utils._pki.statements.letter_statement import ALL_SHARES, DONE, Step
 from ..._custody.approvals import mailbox
 from ..._custody.approvals.mailbox import SentLetter
@@ -66,7 +66,7 @@ def parse_sample(option: str | None) -> int | None:
         return ALL_SHARES
     if not re.fullmatch(r"[1-9][0-9]{0,8}", option):
         remedy = offer("Give a number of shares from 1 to 999999999, or the word all", "correct")
-        raise OptionError(f"proof_sample: {option!r} is not a valid size of a sample. {remedy}")
+        raise OptionError(f"proof_sample: {option!r} is not a valid size of a sample", remedy)
     return int(option)
 
 

@@ -130,7 +130,7 @@ def is_stored(vault: Vault, reply: Reply) -> bool:
 
 
 def explain_objection(vault: Vault, decline: Reply) -> str | None:
-    """Return a warning if a recovery agent's reply declines a task that they had already agreed to, or else None."""
+    """Return a message if a recovery agent's reply declines a task that they had already agreed to, or else None."""
     sent = mailbox.read_letter(vault, decline.sent.letter_id)
     if sent is None or sent.answer is None or sent.state != DONE:
         return None

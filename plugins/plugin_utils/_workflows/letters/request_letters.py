@@ -18,12 +18,14 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
+from ....module_utils._base import messages
 from ....module_utils._base.errors import FileError, FormatError, ObjectNotFound, RecoveryError, VaultError
 from ....module_utils._base.formats import paths
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.formats.record import Record, RecordedAgent
 from ....module_utils._base.fs import safe_files
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.messages import Message
+from ....module_utils._base.remedies import offer
 from ....module_utils._pki.statements import approval_statement
 from ....module_utils._pki.statements.letter_statement import DECLINED, Letter, Step
 from ....module_utils._pki.statements.quorum import Poll, count_votes
@@ -48,7 +50,6 @@ class Dispatch:
 
     changed: bool = False
     lines: list[str] = field(default_factory=list)
-    warnings: list[str] = field(default_factory=list)
 
 
 @dataclass(frozen=True)
@@ -86,7 +87,9 @@ class RequestLetters:
                 outbox.create_directories(self.directory)
             rows, changed = outbox.Outbox(self.vault, self.directory, self.check_mode).add(due_letters)
         except (FileError, VaultError) as error:
-            return Dispatch(lines=[remedy], warnings=[f"the letters were not written: {error}"])
+            cause = f"the letters were not written: {error.cause}"
+            messages.report(Message("letters-not-written", cause, error.remedy, place=self.directory or ""))
+            return Dispatch(lines=[remedy])
 
         if not rows:
             return Dispatch(lines=[APPROVED])
@@ -189,14 +192,15 @@ class RequestLetters:
                 stored_files.update(reply.files)
         return stored_files
 
-    def withdraw(self) -> list[str]:
-        """Withdraw the letters of this request, which is complete, and return warnings."""
+    def withdraw(self) -> None:
+        """Withdraw the letters of this request, which is complete."""
         try:
             outbox.Outbox(self.vault, self.directory, self.check_mode).withdraw(self._names_request)
         except (FileError, VaultError) as error:
             remedy = offer("The playbook agents withdraws them", "run", playbook="agents")
-            return [f"the letters of this request are still open: {error}. {remedy}"]
-        return []
+            cause = f"the letters of this request are still open: {error.cause}"
+            remedy = error.remedy + ". " + remedy if error.remedy else remedy
+            messages.report(Message("letters-not-withdrawn", cause, remedy, place=self.directory or ""))
 
     def _names_request(self, letter: Letter) -> bool:
         return self._is_own(letter) or self.request_id in letter.step.request_ids

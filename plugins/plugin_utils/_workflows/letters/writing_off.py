@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from ....module_utils._base.errors import ObjectNotFound, OptionError
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import Remedy, offer
 from ....module_utils._pki.statements.codec import check_reason
 from ..._custody.recoverability import assessment, explanations
 from ..._custody.recoverability.assessment import Recoverability
@@ -88,27 +88,28 @@ def _find_unrecoverable_keys(survey: Survey, selector: str) -> list[Recoverabili
     try:
         matches = key_lookup.find_keys(survey, selector)
     except ObjectNotFound as error:
-        raise ObjectNotFound(f"write_off: {str(error).removeprefix('find: ')}") from error
+        raise ObjectNotFound(f"write_off: {error.cause.removeprefix('find: ')}", error.remedy) from error
 
     unrecoverable = [status for status in matches if assessment.is_beyond_recovery(status.key, survey.roster)]
     if not unrecoverable:
-        raise OptionError(_explain_refusal(survey, selector, matches))
+        raise _explain_refusal(survey, selector, matches)
     return unrecoverable
 
 
-def _explain_refusal(survey: Survey, selector: str, matches: Sequence[Recoverability]) -> str:
+def _explain_refusal(survey: Survey, selector: str, matches: Sequence[Recoverability]) -> OptionError:
     """Return why none of the keys that match a selector can be written off, and what to do instead."""
     refusal = f"write_off: no key of {selector!r} is beyond recovery, so nothing was written off"
     blocked = [status for status in matches if status.needs_attention]
     if not blocked:
         remedy = offer("Name only keys that the playbook status lists as not recoverable", "correct")
         lost = offer("If agents have lost their keys, first list them in the group's lost", "replace_agent")
-        return f"{refusal}: each is recoverable or destroyed. {remedy}. {lost}"
+        return OptionError(f"{refusal}: each is recoverable or destroyed", remedy + ". " + lost)
 
     first = blocked[0]
     cause = explanations.explain_obstacle(first, survey.roster)
-    problem = f"{explanations.format_key_name(first.key)}: {cause.text}. {cause.remedy}"
+    problem = f"{explanations.format_key_name(first.key)}: {cause.text}"
     if first.obstacle == assessment.APPROVED_FOR_DESTRUCTION:
-        return f"write_off: nothing was written off, because a destruction must be completed instead. {problem}"
+        refusal = "write_off: nothing was written off, because a destruction must be completed instead"
+        return OptionError(f"{refusal}. {problem}", Remedy() + cause.remedy)
     text = "If former agents cannot hand over their shares, list them in the group's lost and successors"
-    return f"{refusal}. {problem} {offer(text, 'replace_agent')}"
+    return OptionError(f"{refusal}. {problem}", cause.remedy + " " + offer(text, "replace_agent"))

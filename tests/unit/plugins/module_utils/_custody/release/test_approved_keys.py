@@ -12,7 +12,7 @@ from agents.memory_archive import archive, build_group, release_shares
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base import errors
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats.canonical import hash_bytes
-from ansible_collections.keyops.lifecycle.plugins.module_utils._base.remedy_rows import COLLECT_REPLIES
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.remedies import COLLECT_REPLIES
 from ansible_collections.keyops.lifecycle.plugins.module_utils._custody.release.approved_keys import (
     RecoveryInputs,
     recover_with_quorum,
