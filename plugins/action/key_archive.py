@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
 from ..module_utils._base.errors import OptionError
+from ..module_utils._base.messages import Message
 from ..module_utils._protocol.common import ErrorRow, TaskResult
 from ..modules.key_archive import ARGUMENT_SPEC
 from ..plugin_utils._ansible import guards, role_drift
@@ -90,11 +91,11 @@ class ActionModule(LifecycleAction):
         role_drift.check(self._templar, self._variables)
         scope = VariableScope(self._templar, self._variables)
         declared = declarations.read(scope.read_items("__keyops_keys", declarations.SELECTING_OPTIONS))
-        optional = _explain_missing_role_keys(task.host, declared)
+        optional = _explain_missing_role_keys(declared)
         return run(task, key_locations.list_signing_files(declared), optional, [item.coverage for item in declared])
 
 
-def _explain_missing_role_keys(host: str, declared: Sequence[Declaration]) -> dict[str, str]:
+def _explain_missing_role_keys(declared: Sequence[Declaration]) -> dict[str, Message]:
     """Return, by location, the warning for each key of a role in case it does not exist yet."""
     of_roles = [item for item in declared if item.role]
     if not of_roles:
@@ -102,4 +103,4 @@ def _explain_missing_role_keys(host: str, declared: Sequence[Declaration]) -> di
     # Not at the top: it loads the code for certificates, which archiving does not need otherwise.
     from ..plugin_utils._certificates import role_names
 
-    return {item.key: role_names.explain_missing(host, item, "key") for item in of_roles}
+    return {item.key: role_names.explain_missing(item, "key") for item in of_roles}

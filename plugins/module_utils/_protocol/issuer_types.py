@@ -43,6 +43,8 @@ class _OptionalIssued(TypedDict, total=False):
     issued_by: str | None
     #: Present only if this CSR failed.
     error: str
+    #: The steps of the remedy in ``error``, if it has any.
+    remedies: list[dict[str, str]]
     #: The CA's reference for a request that it holds, such as its number. A later order has it as ``reference``.
     pending: str
     #: Whether the CA has denied the request for the reason in ``error``. It is then not submitted again.
@@ -61,6 +63,8 @@ class _RecordedRevocation(TypedDict, total=False):
     recorded: bool
     #: The path of the CRL that lists the certificate, on the CA's machine. Merged rows and a former key's have it.
     crl: str
+    #: The steps of the remedy in ``problem``, if it has any.
+    remedies: list[dict[str, str]]
 
 
 class RevocationRow(_RecordedRevocation):

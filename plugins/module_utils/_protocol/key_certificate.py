@@ -194,6 +194,7 @@ class ProofRow(TypedDict):
 
     answer: str
     problem: str
+    remedies: list[dict[str, str]]
     #: Whether the key was not asked: it is on a card, or else ``problem`` says why the task cannot reach it.
     is_skipped: bool
 
@@ -214,6 +215,7 @@ class SelfSigningRow(TypedDict):
 
     issued: str
     problem: str
+    remedies: list[dict[str, str]]
     #: Whether it renews a root that names its own serial number, and could not keep that.
     drops_serial: bool
 

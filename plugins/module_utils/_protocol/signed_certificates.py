@@ -54,7 +54,7 @@ class NewRecords(TypedDict):
     """The host's extra result ``new_records``, if the CA had no records. The controller decides whether to warn."""
 
     key_id: str
-    warnings: list[str]
+    path: str
 
 
 DESCRIBE: Step[None, None, CaRow] = Step("describe")

@@ -60,8 +60,8 @@ class _CsrPlan:
         key: If it is missing in check mode, this and all later fields are None.
         content: The desired content of the CSR.
         existing, before: The existing CSR file, and its content if it verifies.
-        archive_warning: In check mode, that the key has no receipt yet.
-        warnings: The other warnings about the key and its new CSR.
+        missing_receipt: In check mode, that the key has no receipt yet.
+        advice: What the key's store has to say about its new CSR.
         statement: The statement of possession of a key that cannot sign.
     """
 
@@ -73,8 +73,8 @@ class _CsrPlan:
     content: csr_profiles.Content | None = None
     existing: safe_files.ExistingFile | None = field(default=None, repr=False)
     existing_content: csr_profiles.Content | None = None
-    archive_warning: str | None = None
-    warnings: tuple[Message, ...] = ()
+    missing_receipt: Message | None = None
+    advice: Message | None = None
     statement: Any = field(default=None, repr=False)
 
     @property
@@ -127,14 +127,14 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
 def _draft_csrs(plans: Sequence[_CsrPlan], request: protocol.DraftRequest) -> protocol.DraftReply | None:
     """Sign the new CSRs and return them, if each is the first of a key file, in which signing changes nothing."""
     to_sign = [plan for plan in plans if plan.needs_signing]
-    if not to_sign or any(plan.key is None or plan.warnings for plan in plans):
+    if not to_sign or any(plan.key is None or plan.advice for plan in plans):
         return None
     if any(plan.existing or plan.statement or KeyLocation.parse(plan.item["key"]).file is None for plan in to_sign):
         return None
 
     to_archive = {}
     for plan in plans:
-        if plan.key and plan.usage and (plan.needs_archive or plan.archive_warning):
+        if plan.key and plan.usage and (plan.needs_archive or plan.missing_receipt):
             to_archive[plan.key.facts.key_id] = plan.usage
     if to_archive and not request["is_sealing"]:
         return None
@@ -194,15 +194,12 @@ def _build_result(plans: Sequence[_CsrPlan], written: Mapping[str, bytes]) -> Fl
     changes = [plan.needs_signing or plan.needs_attribute_change for plan in plans]
     rows = []
     diff = []
-    warnings: list[str] = []
     for plan, changed in zip(plans, changes):
-        if plan.archive_warning:
-            warnings.append(plan.archive_warning)
-        messages.report(*plan.warnings)
+        messages.report(*filter(None, (plan.missing_receipt, plan.advice)))
         rows.append(_build_row(plan, changed, written.get(plan.path)))
         if changed:
             diff.append(_build_diff(plan))
-    return FlowResult(any(changes), rows, diff=diff, warnings=warnings)
+    return FlowResult(any(changes), rows, diff=diff)
 
 
 def _check_paths(items: Sequence[protocol.KeyItem]) -> None:
@@ -217,7 +214,7 @@ def _plan_item(item: protocol.KeyItem, state_dir: str, check_mode: bool, stores:
     try:
         return _build_plan(item, state_dir, check_mode, stores)
     except KeyopsError as error:
-        raise type(error)(f"{item['key']}: {error}") from error
+        raise type(error)(f"{item['key']}: {error.cause}", error.remedy) from error
 
 
 def _build_plan(item: protocol.KeyItem, state_dir: str, check_mode: bool, stores: keys.Stores) -> _CsrPlan:
@@ -230,8 +227,8 @@ def _build_plan(item: protocol.KeyItem, state_dir: str, check_mode: bool, stores
         return _CsrPlan(item, path, mode)
 
     usage = keys.determine_usage(item, key)
-    archive_warning = keys.check_archived(item, key, usage, state_dir, check_mode)
-    warnings = []
+    missing_receipt = keys.check_archived(item, key, usage, state_dir, check_mode)
+    advice = None
     statement = keys.read_possession_statement(item, key, stores)
     content = keys.build_csr_content(item, key, usage, statement)
 
@@ -241,8 +238,7 @@ def _build_plan(item: protocol.KeyItem, state_dir: str, check_mode: bool, stores
         content = existing_content
     else:
         safe_files.check_target(path, item["owner"], item["group"], new_directories.list_missing(item["key"], path))
-        if not statement and (message := key.check_new_csr(content, item["key"])):
-            warnings.append(message)
+        advice = None if statement else key.check_new_csr(content, item["key"])
     if content.challenge_password:
         mode = _choose_secret_mode(mode, existing)
     return _CsrPlan(
@@ -254,8 +250,8 @@ def _build_plan(item: protocol.KeyItem, state_dir: str, check_mode: bool, stores
         content=content,
         existing=existing,
         existing_content=existing_content,
-        archive_warning=archive_warning,
-        warnings=tuple(warnings),
+        missing_receipt=missing_receipt,
+        advice=advice,
         statement=statement,
     )
 

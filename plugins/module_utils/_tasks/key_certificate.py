@@ -28,7 +28,7 @@ import os
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
-from .._base import receipt_files
+from .._base import messages, receipt_files, remedies
 from .._base.errors import CertificateRefused, FileError, KeyopsError, KeyUnreadable, OptionError, TokenMissing
 from .._base.formats import clocks, times
 from .._base.fs import safe_directories, safe_files
@@ -36,8 +36,9 @@ from .._base.fs.safe_directories import explain_error
 from .._base.host_task import AnyFlowResult, FlowResult, HostTask
 from .._base.locations.batches import StoreContext
 from .._base.locations.location import SUCCESSOR_SUFFIX, KeyLocation
+from .._base.messages import Message
 from .._base.model import KeyFacts
-from .._base.remedy_rows import offer
+from .._base.remedies import offer
 from .._lifecycle.certification import (
     certificate_files,
     held_requests,
@@ -99,8 +100,7 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
         notes[refused["path"]] = refused_certificates.read_note(state_dir, refused["path"])
 
     items_by_path = {item["certificate"]: item for item in items}
-    warnings: list[str] = []
-    rows = _install_certificates(request["write"], items_by_path, state_dir, warnings)
+    rows = _install_certificates(request["write"], items_by_path, state_dir)
     for new, row in zip(request["write"], rows):
         if row["error"]:
             _keep_uninstalled(new, items_by_path[new["path"]], row["error"], state_dir)
@@ -112,14 +112,10 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
     failed_paths = {row["path"] for row in rows if row["error"]}
     for path in request["remove"]:
         if path not in failed_paths:
-            warnings.extend(_remove_issued_files(items_by_path[path]))
+            _remove_issued_files(items_by_path[path])
     for path in request["prepare"]:
         safe_directories.create_if_missing(os.path.dirname(issued_files.build_path(items_by_path[path])))
-    return FlowResult(True, rows, relay=notes, warnings=warnings)
-
-
-def _describe_error(error: KeyopsError) -> ErrorRow:
-    return {"class": type(error).__name__, "message": str(error)}
+    return FlowResult(True, rows, relay=notes)
 
 
 def _prove_possession(task: HostTask[protocol.Options]) -> list[protocol.ProofRow]:
@@ -132,7 +128,9 @@ def _prove_possession(task: HostTask[protocol.Options]) -> list[protocol.ProofRo
         try:
             rows.append(_answer_challenge(item, request, state_dir))
         except KeyopsError as error:
-            rows.append({"answer": "", "problem": str(error), "is_skipped": isinstance(error, TokenMissing)})
+            steps = remedies.list_steps([error.remedy])
+            is_skipped = isinstance(error, TokenMissing)
+            rows.append({"answer": "", "problem": str(error), "remedies": steps, "is_skipped": is_skipped})
     return rows
 
 
@@ -144,17 +142,18 @@ def _answer_challenge(item: protocol.KeyItem, request: protocol.ProofRequest, st
 
     access = KeyAccess(key=item["key"] or "", passphrase=item["passphrase"], pin=item["pin"])
     if _lacks_pin(item):
-        return {"answer": "", "problem": "pin is missing", "is_skipped": True}
+        return {"answer": "", "problem": "pin is missing", "remedies": [], "is_skipped": True}
     with contextlib.ExitStack() as stack:
         context = StoreContext([access], state_dir, read_only=False, stack=stack)  # a token must be locked
         key = open_store(KeyLocation.parse(access["key"]).kind, context).find_proving_key(access)
         if key is None:
             raise explain_missing_key()
         if not key.is_challenged:
-            return {"answer": "", "problem": "", "is_skipped": True}
+            return {"answer": "", "problem": "", "remedies": [], "is_skipped": True}
         return {
             "answer": key.answer_challenge(request["key_id"], request["challenge"]),
             "problem": "",
+            "remedies": [],
             "is_skipped": False,
         }
 
@@ -168,7 +167,8 @@ def _self_sign(task: HostTask[protocol.Options]) -> list[protocol.SelfSigningRow
         try:
             rows.append(_issue_self_signed(items_by_path[request["path"]], request, state_dir))
         except KeyopsError as error:
-            rows.append({"issued": "", "problem": str(error), "drops_serial": False})
+            steps = remedies.list_steps([error.remedy])
+            rows.append({"issued": "", "problem": str(error), "remedies": steps, "drops_serial": False})
     return rows
 
 
@@ -240,7 +240,7 @@ def _inspect_item(item: protocol.KeyItem, state_dir: str) -> protocol.Inspection
             "uninstalled": {"path": "", "content": "", "asked": "", "issuer_id": "", "restored": ""},
             "key_id": "",
             "foreign_key": False,
-            "error": _describe_error(error),
+            "error": error.build_row(),
             "target_error": None,
             "issued_error": None,
             "lacks_issued_directory": False,
@@ -297,7 +297,7 @@ def _find_target_error(item: protocol.KeyItem, state_dir: str) -> ErrorRow | Non
                 key_bundles.check_rewritable(existing.content, item["passphrase"])
         installed_certificates.check_writable(state_dir)
     except KeyopsError as error:
-        return _describe_error(error)
+        return error.build_row()
     return None
 
 
@@ -306,7 +306,7 @@ def _find_issued_error(path: str) -> ErrorRow | None:
     try:
         safe_files.check_target(path)
     except FileError as error:
-        return _describe_error(error)
+        return error.build_row()
     return None
 
 
@@ -400,13 +400,13 @@ def _check_kind(file: CertificateFile | None, path: str, kind: str) -> Certifica
     return file
 
 
-def install(item: protocol.KeyItem, content: str, now: str, state_dir: str, warnings: list[str]) -> protocol.WriteRow:
+def install(item: protocol.KeyItem, content: str, now: str, state_dir: str) -> protocol.WriteRow:
     """Install a validated PEM chain that the operator has obtained. The caller prevents concurrent changes."""
     current = _read_certificate(item)
     path = item["certificate"]
     digest = current.digest if current else ""
     new = protocol.NewCertificate(path=path, content=content, digest=digest, asked="", now=now)
-    (row,) = _install_certificates([new], {path: item}, state_dir, warnings)
+    (row,) = _install_certificates([new], {path: item}, state_dir)
     if not row["error"]:
         uninstalled_certificates.remove(state_dir, path)
         held_requests.remove(state_dir, path)
@@ -414,10 +414,7 @@ def install(item: protocol.KeyItem, content: str, now: str, state_dir: str, warn
 
 
 def _install_certificates(
-    new_certificates: Sequence[protocol.NewCertificate],
-    items: Mapping[str, protocol.KeyItem],
-    state_dir: str,
-    warnings: list[str],
+    new_certificates: Sequence[protocol.NewCertificate], items: Mapping[str, protocol.KeyItem], state_dir: str
 ) -> list[protocol.WriteRow]:
     """Install new certificates, after backing up the old ones and recording each one's CSR and issuer."""
     installations = {}
@@ -426,10 +423,10 @@ def _install_certificates(
         try:
             installations[new["path"]] = _plan_installation(new, items[new["path"]], state_dir)
         except KeyopsError as error:
-            errors[new["path"]] = _describe_error(error)
+            errors[new["path"]] = error.build_row()
 
-    for path, failure in _update_stores(installations, items, state_dir, warnings).items():
-        errors[path] = _describe_error(failure)
+    for path, failure in _update_stores(installations, items, state_dir).items():
+        errors[path] = failure.build_row()
         del installations[path]
 
     try:
@@ -446,10 +443,7 @@ def _install_certificates(
 
 
 def _update_stores(
-    installations: Mapping[str, _Installation],
-    items: Mapping[str, protocol.KeyItem],
-    state_dir: str,
-    warnings: list[str],
+    installations: Mapping[str, _Installation], items: Mapping[str, protocol.KeyItem], state_dir: str
 ) -> dict[str, KeyopsError]:
     """Put the new certificates into the stores that hold them with their keys; return the errors by path."""
     paths = [path for path in installations if _may_be_stored_with_key(items[path])]
@@ -468,7 +462,7 @@ def _update_stores(
     except FileError as error:
         return dict.fromkeys(paths, error)
     certificates = [(items[path], installations[path].der) for path in paths]
-    return stored_certificates.update(certificates, open_store, state_dir, warnings)
+    return stored_certificates.update(certificates, open_store, state_dir)
 
 
 def _may_be_stored_with_key(item: protocol.KeyItem) -> bool:
@@ -485,7 +479,7 @@ def _plan_installation(new: protocol.NewCertificate, item: protocol.KeyItem, sta
     existing = safe_files.read_existing(path)
     digest = hashlib.sha256(existing.content).hexdigest() if existing else ""
     if digest != new["digest"]:
-        raise FileError(f"{path}: another process changed it meanwhile; {offer('run again', 'repeat')}")
+        raise FileError(f"{path}: another process changed it meanwhile", offer("run again", "repeat"))
 
     old = _read_certificate(item)
     chain = certificate_reading.parse(new["content"].encode(), path)
@@ -514,7 +508,7 @@ def _require_no_clock_conflict(path: str, new: CertificateFacts, installed: Cert
         return
     conflict = clocks.find_conflict(_read_validity(new), _read_validity(installed), times.now())
     if conflict:
-        raise CertificateRefused(f"{path}: {conflict}")
+        raise CertificateRefused(f"{path}: {conflict}", clocks.offer_correction())
 
 
 def _read_validity(certificate: CertificateFacts) -> clocks.Validity | None:
@@ -551,7 +545,7 @@ def _write_separately(installations: Mapping[str, _Installation], state_dir: str
             if existing is None or existing.content != installation.new_file.content:
                 _write_files([installation], state_dir)
         except FileError as error:
-            errors[path] = _describe_error(error)
+            errors[path] = error.build_row()
     return errors
 
 
@@ -570,12 +564,12 @@ def _keep_uninstalled(new: protocol.NewCertificate, item: protocol.KeyItem, fail
         failure["message"] += f". The issued certificate could not be saved for the next run: {error}"
 
 
-def _remove_issued_files(item: protocol.KeyItem) -> list[str]:
-    """Remove the CA's reply that the user's tasks have written for an item, and return a warning if that fails."""
+def _remove_issued_files(item: protocol.KeyItem) -> None:
+    """Remove the CA's reply that the user's tasks have written for an item, and warn if that fails."""
     try:
         for path in issued_files.list_paths(item):
             if os.path.lexists(path):
                 safe_files.remove(path)
     except FileError as error:
-        return [f"the CA's reply was processed, but its file is still there; remove it: {error}"]
-    return []
+        cause = f"the CA's reply was processed, but its file is still there: {error.cause}"
+        messages.report(Message("leftover-ca-reply", cause, error.remedy, place=item["certificate"]))

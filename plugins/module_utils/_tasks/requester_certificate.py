@@ -13,11 +13,12 @@ from __future__ import annotations
 import datetime
 from typing import Any
 
-from .._base import algorithms
+from .._base import algorithms, messages
 from .._base.errors import OptionError, record_missing_library
 from .._base.formats import times, x509_loading
 from .._base.fs import safe_files
 from .._base.host_task import FlowResult, HostTask
+from .._base.messages import Message
 from .._custody.sealing.agent_certificate import get_validity_time, read_certificate
 from .._lifecycle.key_access.key_files import MAX_KEY_FILE_SIZE, read_private_key
 from .._pki.keys import identity, reference
@@ -51,8 +52,8 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
         matches_key = identity.key_id_of_certificate(der) == identity.key_id_of_private_key(key)
         expiry = get_validity_time(certificate, "not_valid_after")
         if certificate.issuer != certificate.subject:
-            warnings = _check_ca_issued_certificate(path, matches_key, expiry, now)
-            return _build_result(path, changed=False, warnings=warnings)
+            _check_ca_issued_certificate(path, matches_key, expiry, now)
+            return _build_result(path, changed=False)
         if matches_key and expiry - now > datetime.timedelta(days=_RENEW_BEFORE_DAYS):
             return _build_result(path, changed=False)
 
@@ -65,8 +66,8 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
 
 def _check_ca_issued_certificate(
     path: str, matches_key: bool, expiry: datetime.datetime, now: datetime.datetime
-) -> list[str]:
-    """Return a warning if a CA-issued certificate expires soon or has expired.
+) -> None:
+    """Warn if a CA-issued certificate expires soon or has expired.
 
     Raises:
         OptionError: The certificate is for another key.
@@ -77,11 +78,10 @@ def _check_ca_issued_certificate(
             "move it away to get a self-signed one"
         )
     if expiry - now > datetime.timedelta(days=_RENEW_BEFORE_DAYS):
-        return []
+        return
     verb = "expires" if expiry > now else "expired"
-    return [
-        f"the requester's certificate {path} {verb} on {times.format_time(expiry)}; have a new one issued by its CA"
-    ]
+    cause = f"the requester's certificate {path} {verb} on {times.format_time(expiry)}"
+    messages.report(Message("expiring-requester-certificate", cause, place=path))
 
 
 def _issue_self_signed(name: str, key: Any, now: datetime.datetime) -> bytes:
@@ -112,6 +112,6 @@ def _issue_self_signed(name: str, key: Any, now: datetime.datetime) -> bytes:
     return pem
 
 
-def _build_result(path: str, changed: bool, warnings: list[str] | None = None) -> FlowResult[None, protocol.Row]:
+def _build_result(path: str, changed: bool) -> FlowResult[None, protocol.Row]:
     """Return the module's result for the certificate file at ``path``."""
-    return FlowResult(changed, [{"path": path, "changed": changed}], warnings=warnings or [])
+    return FlowResult(changed, [{"path": path, "changed": changed}])

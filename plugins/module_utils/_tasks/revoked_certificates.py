@@ -19,7 +19,7 @@ import os
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
-from .._base import messages
+from .._base import messages, remedies
 from .._base.errors import (
     FileError,
     FormatError,
@@ -45,7 +45,7 @@ from .._pki.ca import (
     shared_revocations,
 )
 from .._pki.ca.authority import CertificateAuthority
-from .._pki.ca.ca_records import CRL_PEM, KEY_COMPROMISE, Records, Revocation
+from .._pki.ca.ca_records import CRL_PEM, KEY_COMPROMISE, Records, Revocation, describe_new_records
 from .._pki.ca.crl_update import CrlUpdate, NotesNeeded, has_new_notes, require_notes
 from .._pki.keys import identity, pem
 from .._protocol import revoked_certificates as protocol
@@ -59,7 +59,7 @@ except ImportError as error:
     record_missing_library(error)
 
 
-class _CrlWithheld(Exception):
+class _CrlWithheld(KeyopsError):
     """The revocations are recorded, but no CRL is signed."""
 
 
@@ -67,11 +67,10 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[str, RevocationRow]:
     """Revoke those of the given certificates that this CA issued, and update its CRL."""
     certificates = read_certificates(task.params["certificates"]) if task.step != protocol.COPY.name else []
     ca = CertificateAuthority(safe_files.read_file(task.params["certificate"], follow_links=True))
-    warnings: list[str] = []
-    former_names.attach(ca, task.params, warnings)
+    former_names.attach(ca, task.params)
     if task.step == protocol.COPY.name:
-        copy = ca_copy.build(task.params, ca, warnings)
-        return FlowResult(False, [], relay="", warnings=warnings, extra={"ca_copy": copy})
+        copy = ca_copy.build(task.params, ca)
+        return FlowResult(False, [], relay="", extra={"ca_copy": copy})
 
     try:
         outcome = former_ca_keys.run_with_each_key(task, ca, certificates, _process_certificates)
@@ -83,7 +82,7 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[str, RevocationRow]:
     extra = dict(outcome.extra)
     days = task.params.get("days")
     if days is not None:
-        warnings += ca.list_expiry_warnings(days, times.now())
+        messages.report(*ca.check_expiry(days, times.now(), task.params["certificate"]))
         extra["ca_lineage"] = ca.list_key_identifiers()
         extra["ca_subject"] = {"name_id": ca.name_id, "is_root": ca.chain[0].subject == ca.chain[0].issuer}
     if days is not None or outcome.changed:
@@ -91,12 +90,12 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[str, RevocationRow]:
             ca, Records(task.params["records"], task.params["certificate"], ca.key_id)
         )
     if days is not None or task.params.get("offline"):
-        extra["ca_copy"] = ca_copy.build(task.params, ca, warnings)
+        extra["ca_copy"] = ca_copy.build(task.params, ca)
     notes = task.read_relay(protocol.REVOKE)
     if notes and notes.get("lists_revoked"):
         records = Records(task.params["records"], task.params["certificate"], ca.key_id)
         extra["revoked_keys"] = records.read_revoked_keys()
-    return replace(outcome, warnings=list(dict.fromkeys([*outcome.warnings, *warnings])), extra=extra)
+    return replace(outcome, extra=extra)
 
 
 def _process_certificates(
@@ -112,27 +111,26 @@ def _process_certificates(
     extra: Mapping[str, object] = {}
     changed = False
     error_class = IssuerRefused.__name__
-    warnings: list[str] = []
     records = Records(task.params["records"], task.params["certificate"], ca.key_id)
     has_new_records = False
     if revocable or (not certificates and _needs_crl(task, ca)):
         try:
             had_records = records.is_in_use()
-            changed, newly_listed, extra = _revoke(task, ca, others, list(revocable.values()), warnings)  # 2, 3
+            changed, newly_listed, extra = _revoke(task, ca, others, list(revocable.values()))  # 2, 3
             has_new_records = not had_records
             rows.update(_describe_revoked(ca, records, revocable, newly_listed))
         except _CrlWithheld as refusal:
             if not certificates:
-                raise StateError(str(refusal)) from None
+                raise StateError(refusal.cause, refusal.remedy) from None
             for der in revocable:
-                rows[der] = build_row(der, "failed", str(refusal))
+                rows[der] = build_failed_row(der, refusal)
                 rows[der]["recorded"] = not task.check_mode
             error_class = StateError.__name__
         except KeyopsError as error:
             if not certificates:
                 raise
             for der in revocable:
-                rows[der] = build_row(der, "failed", str(error))
+                rows[der] = build_failed_row(der, error)
             error_class = type(error).__name__
 
     results = [rows[der] for der in certificates]
@@ -140,7 +138,7 @@ def _process_certificates(
         extra = {**extra, "started_records": [crl_dates.describe_new_records(ca, records)]}
     if ca.former_names:
         extra = {**extra, "former_crls": former_names.list_crls(ca, records)}
-    return FlowResult(changed, results, relay=error_class, warnings=warnings, extra=extra)
+    return FlowResult(changed, results, relay=error_class, extra=extra)
 
 
 def _select_revocable(
@@ -216,6 +214,14 @@ def build_row(der: bytes, state: str, problem: str | None = None, changed: bool 
     return {"digest": canonical.hash_bytes(der), "state": state, "changed": changed, "problem": problem}
 
 
+def build_failed_row(der: bytes, error: KeyopsError) -> RevocationRow:
+    """Return the item of ``results`` for a certificate whose revocation an error has prevented."""
+    row = build_row(der, "failed", str(error))
+    if error.remedy.steps:
+        row["remedies"] = remedies.list_steps([error.remedy])
+    return row
+
+
 def _read_key_id(certificate: x509.Certificate) -> str:
     """Return the SHA-256 digest of the certificate's public key, even if the library does not know its type."""
     return identity.key_id_of_certificate(certificate.public_bytes(Encoding.DER))
@@ -226,9 +232,8 @@ def _revoke(
     ca: CertificateAuthority,
     others: Sequence[CertificateAuthority],
     certificates: Sequence[x509.Certificate],
-    warnings: list[str],
 ) -> tuple[bool, list[Revocation], Mapping[str, object]]:
-    """Record the revocations, issue a new CRL if one is due, and add to ``warnings``.
+    """Record the revocations, and issue a new CRL if one is due.
 
     Returns:
         Whether the CRL changed, the revocations that are new in it, and the module's return values about the CRL.
@@ -246,35 +251,30 @@ def _revoke(
         notes = task.read_relay(protocol.REVOKE)
         if not certificates and not has_new_notes(records, notes):
             unchanged = _describe_current_crl(ca, records, params["crl_days"], params.get("offline", False))
-            sources = shared_revocations.list_sources(ca, records, others, warnings)
-            if unchanged is not None and not shared_revocations.find_missing(records, sources, warnings):
+            sources = shared_revocations.list_sources(ca, records, others)
+            if unchanged is not None and not shared_revocations.find_missing(records, sources):
                 return False, [], unchanged
 
         update = CrlUpdate(ca, records, params, others)
         update.add(_list_revocations(records, certificates, params["reason"]))  # 2
         update.plan(notes, task.check_mode)
         unlisted = update.crl.find_unlisted(update.revocations)
-        creation_warnings = records.warn_if_new(task.check_mode)
+        is_new = not records.is_in_use()
         if not task.check_mode:
             _record_former_names(ca, records, certificates)
         _apply(task, ca, update)  # 3
 
-    warnings += creation_warnings + update.warnings
+    if is_new:
+        messages.report(describe_new_records(records.path, task.check_mode))
     if update.is_withheld:
-        raise _CrlWithheld(_explain_withheld(update))
+        withheld = update.explain_withheld()
+        raise _CrlWithheld(withheld.cause, withheld.remedy)
+    messages.report(*update.notices)
     serials = [revocation.serial for revocation in unlisted]
     result = protocol.CrlResult(crl=update.crl.path, next_update=update.crl.next_update, serials=serials)
     if update.late_revocations:
         return update.is_due, unlisted, {**result, "late_revocations": update.late_revocations}
     return update.is_due, unlisted, result
-
-
-def _explain_withheld(update: CrlUpdate) -> str:
-    # A task that fails as a whole returns no warnings, and they may explain why a CRL was not imported.
-    lines = [". ".join([update.refusal or "No CRL is signed", *update.warnings])]
-    for doubt in update.doubts:
-        lines += [doubt.format(), messages.explain_acceptance(doubt)]
-    return "\n".join(lines)
 
 
 def _record_former_names(ca: CertificateAuthority, records: Records, certificates: Sequence[x509.Certificate]) -> None:

@@ -107,10 +107,9 @@ def _install_supplied(task: HostTask[Any]) -> FlowResult[None, WriteRow]:
     request = task.read_relay(protocol.INSTALL_SUPPLIED)
     supplied = rotation_certificates.read_supplied(item, request["key_id"], request["digest"])
     rotation_certificates.warn_of_dropped_names(item)
-    warnings: list[str] = []
     state_dir = receipt_files.choose_state_dir(task.params["state_dir"])
-    row = key_certificate.install(item, supplied.text, request["now"], state_dir, warnings)
-    return FlowResult(not row["error"], [row], warnings=warnings)
+    row = key_certificate.install(item, supplied.text, request["now"], state_dir)
+    return FlowResult(not row["error"], [row])
 
 
 def _remove_supplied(task: HostTask[Any]) -> FlowResult[None, None]:

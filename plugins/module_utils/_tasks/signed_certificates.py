@@ -19,10 +19,11 @@ from __future__ import annotations
 import contextlib
 from typing import Any
 
-from .._base import messages
+from .._base import messages, remedies
 from .._base.errors import IssuerRefused, KeyopsError, record_missing_library
 from .._base.host_task import AnyFlowResult, FlowResult, HostTask
-from .._base.remedy_rows import offer
+from .._base.messages import Message
+from .._base.remedies import offer
 from .._lifecycle.key_access import key_file_facts, personal_keys
 from .._pki.ca import ca_copy, ca_settings, crl_dates, foreign_csrs, former_keys, former_names, revocation_index
 from .._pki.ca.authority import CertificateAuthority, build_url_extensions
@@ -49,9 +50,8 @@ class _Revocations:
         """Read the revocations unless the index suffices. Raise StateError if they are damaged or incomplete."""
         self._records = records
         self._update: CrlUpdate | None = None
-        self.warnings: list[str] = []
         self._former_compromise_times: dict[str, str] = {}
-        formers = former_keys.find(task.params, ca, self.warnings)
+        formers = former_keys.find(task.params, ca)
         for former in formers:
             self._read_former_records(former, task.params["crl_url"] or None)
         if _has_fresh_crl(ca, records, task.params) and revocation_index.is_current(records):
@@ -61,11 +61,9 @@ class _Revocations:
             self._update.plan(task.read_relay(protocol.SIGN), task.check_mode)
         else:
             self._update.check_complete()
-        self.warnings += self._update.warnings
+        messages.report(*self._update.doubts)
         if self._update.refusal:
-            self.warnings.append(self._update.refusal)
-        for doubt in self._update.doubts:
-            messages.report(doubt)
+            messages.report(self._update.refusal)
         self._compromise_times = revocation_index.collect_compromise_times(self._update.revocations.values())
 
     def _read_former_records(self, former: former_keys.FormerKey, crl_url: str | None) -> None:
@@ -73,9 +71,10 @@ class _Revocations:
         try:
             revocations = former.records.read_revocations().values()
             self._former_compromise_times.update(revocation_index.collect_compromise_times(revocations))
-            self.warnings += former_keys.warn_of_shared_url(former, crl_url)
+            messages.report(*former_keys.check_shared_url(former, crl_url))
         except KeyopsError as error:
-            self.warnings.append(f"The records of a former key of the CA were not read: {error}")
+            cause = f"The records of a former key of the CA were not read: {error.cause}"
+            messages.report(Message("unread-former-ca-records", cause, error.remedy, place=former.certificate))
 
     def find_compromise_time(self, key_id: str) -> str | None:
         """Return when a key was revoked as compromised, or None if it was not."""
@@ -84,6 +83,11 @@ class _Revocations:
         if self._update is None:
             return revocation_index.find_compromise_time(self._records, key_id)
         return self._compromise_times.get(key_id)
+
+    @property
+    def notices(self) -> list[Message]:
+        """What the import of the CA's earlier CRLs has found."""
+        return self._update.notices if self._update else []
 
     @property
     def late(self) -> list[LateRevocations]:
@@ -128,18 +132,17 @@ def _issue(task: HostTask[protocol.Options]) -> FlowResult[str, IssuedRow]:
     ca_settings.check_values(params)
     ca = ca_settings.load_ca(params)
     records = Records(params["records"], params["certificate"], ca.key_id)
-    warnings: list[str] = []
     unwritable = ca_settings.check_records(records, params)
     is_writable = unwritable is None
     writes_records = is_writable and not task.check_mode
-    former_names.attach(ca, params, warnings)
+    former_names.attach(ca, params)
     if is_writable and not _has_fresh_crl(ca, records, params):
         require_notes(task.read_relay(protocol.SIGN))  # early, so that the key is not opened in both calls
 
     with personal_keys.open_keys(params, ["key"]) as (key,):
         ca.check_key(key)
         with records.locked() if writes_records else contextlib.nullcontext():
-            creation_warnings = records.warn_if_new(task.check_mode) if is_writable else []
+            has_new_records = is_writable and not records.is_in_use()
             revocations = _Revocations(task, ca, records, is_writable)
             builders, errors = _prepare_certificates(ca, params, revocations, unwritable)  # 1
             if unwritable and builders:
@@ -155,27 +158,30 @@ def _issue(task: HostTask[protocol.Options]) -> FlowResult[str, IssuedRow]:
                 records.add_issued(signed.values())
                 has_new_crl = revocations.refresh_crl(key)
 
+    messages.report(*revocations.notices)
     rows = [_build_row(signed.get(index), ca) for index in range(len(params["requests"]))]
-    for index, message in errors.items():
-        rows[index]["error"] = message
+    for index, error in errors.items():
+        rows[index]["error"] = str(error)
+        if error.remedy.steps:
+            rows[index]["remedies"] = remedies.list_steps([error.remedy])
     extra: dict[str, object] = {"ca_chain": ca.encode_chain()}
     if params.get("offline") or has_new_crl:
-        extra["ca_copy"] = ca_copy.build(params, ca, warnings)
+        extra["ca_copy"] = ca_copy.build(params, ca)
 
     if has_new_crl:
         extra["ca_dates"] = crl_dates.describe(ca, records)
     if revocations.late:
         extra["late_revocations"] = revocations.late
-    if creation_warnings:
-        extra["new_records"] = protocol.NewRecords(key_id=ca.key_id, warnings=creation_warnings)
+    if has_new_records:
+        extra["new_records"] = protocol.NewRecords(key_id=ca.key_id, path=records.path)
         extra["started_records"] = [crl_dates.describe_new_records(ca, records)]
-    return FlowResult(bool(builders) or has_new_crl, rows, warnings=warnings + revocations.warnings, extra=extra)
+    return FlowResult(bool(builders) or has_new_crl, rows, extra=extra)
 
 
 def _prepare_certificates(
-    ca: CertificateAuthority, params: protocol.Options, revocations: _Revocations, unwritable: messages.Message | None
-) -> tuple[dict[int, x509.CertificateBuilder], dict[int, str]]:
-    """Validate the CSRs. Return the certificates to sign and the refusal messages, both by the CSR's index."""
+    ca: CertificateAuthority, params: protocol.Options, revocations: _Revocations, unwritable: Message | None
+) -> tuple[dict[int, x509.CertificateBuilder], dict[int, IssuerRefused]]:
+    """Validate the CSRs. Return the certificates to sign and the refusals, both by the CSR's index."""
     url_extensions = build_url_extensions(params, ca.key_id)
     possession_verified = params.get("possession_verified", False)
     purposes = params.get("purpose")
@@ -194,13 +200,14 @@ def _prepare_certificates(
                 remedy = offer("replace the key", "replace_key", key_id=key_id)
                 raise IssuerRefused(
                     f"the key {key_id[:16]}... was revoked as compromised at {compromise_time}, and is "
-                    f"never certified again; {remedy}"
+                    "never certified again",
+                    remedy,
                 )
             builders[index] = builder
         except IssuerRefused as error:
             if params["on_refusal"] == "fail":
-                raise IssuerRefused(f"requests[{index}]: {error}") from error
-            errors[index] = str(error)
+                raise IssuerRefused(f"requests[{index}]: {error.cause}", error.remedy) from error
+            errors[index] = error
     return builders, errors
 
 

@@ -12,17 +12,21 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping, Sequence
+from dataclasses import replace
 from typing import Any
 
+from ...module_utils._base import messages, remedies
 from ...module_utils._base.errors import FileMissing, FormatError, HostError, KeyNotFound, TokenMissing
 from ...module_utils._base.formats import times
 from ...module_utils._base.formats.names import escape_controls
 from ...module_utils._base.locations.location import KeyLocation
+from ...module_utils._base.messages import Message
 from ...module_utils._base.playbook_names import choose
-from ...module_utils._base.remedy_rows import offer
+from ...module_utils._base.remedies import Remedy, offer
 from ...module_utils._protocol.common import TaskResult
 from ...module_utils._protocol.issuer_types import CaOptions
 from .._ansible import named_hosts
+from .._ansible.failures import Failure
 from .._state.ledger import known_cas, observed_standing, standing
 from .._state.ledger.commands import format_key_run
 from .._state.ledger.entries import ca_copies
@@ -51,23 +55,25 @@ def apply_defaults(params: dict[str, Any], given: Mapping[str, Any]) -> dict[str
     return params
 
 
-def add_remedy(message: str, error_class: object, params: CaOptions) -> str:
-    """Return the message of a CA's failure, with the remedy if the CA is absent."""
-    if error_class not in ERRORS:
-        return message
-    remedy = f"{offer(NEEDED, 'bring_ca_online')}, and repeat this command" if params.get("offline") else OPTION_HINT
-    if error_class == FileMissing.__name__ and not params.get("offline"):
-        create = offer(
-            f"run {choose('provision', 'the play that declares it')} if the CA is new in keyops_keys",
-            "run",
-            playbook="provision",
-        )
-        remedy = f"Correct the path, restore the file, or {create}. {remedy}"
-    elif error_class in KEY_ERRORS and not params.get("offline"):
-        remedy = f"{offer('Correct issuer.authority.key, or restore the key', 'correct')}. {remedy}"
-    elif not params.get("offline"):
-        remedy = f"Make the CA's host available, and run again. {remedy}"
-    return append_sentence(message, remedy)
+def add_remedy(failure: Failure, params: CaOptions) -> Failure:
+    """Return a CA's failure, with the remedy if the CA is absent."""
+    if failure.error_class not in ERRORS:
+        return failure
+    remedy = _offer_presence(failure.error_class, params)
+    message = remedies.format_line(failure.message.rstrip().rstrip(".:;, "), remedy)
+    return replace(failure, message=message, remedies=[*failure.remedies, *remedy.steps])
+
+
+def _offer_presence(error_class: str, params: CaOptions) -> Remedy:
+    if params.get("offline"):
+        return offer(NEEDED, "bring_ca_online") + ", and repeat this command"
+    if error_class == FileMissing.__name__:
+        play = choose("provision", "the play that declares it")
+        create = offer(f"run {play} if the CA is new in keyops_keys", "run", playbook="provision")
+        return "Correct the path, restore the file, or " + create + f". {OPTION_HINT}"
+    if error_class in KEY_ERRORS:
+        return offer("Correct issuer.authority.key, or restore the key", "correct") + f". {OPTION_HINT}"
+    return Remedy(f"Make the CA's host available, and run again. {OPTION_HINT}")
 
 
 def append_sentence(message: str, sentence: str) -> str:
@@ -77,14 +83,13 @@ def append_sentence(message: str, sentence: str) -> str:
 
 def explain_failure(failure: TaskResult, params: CaOptions) -> TaskResult:
     """Return a CA's failed result, with the remedy if the CA is absent."""
-    return {**failure, "msg": add_remedy(str(failure.get("msg", "")), failure.get("error_class"), params)}
+    return {**failure, **add_remedy(Failure.read(failure), params).dump()}
 
 
-def describe_ceremony(inventory: Sequence[str]) -> str:
+def offer_ceremony(inventory: Sequence[str]) -> Remedy:
     """Return the instruction that renews whatever is due at an offline CA."""
-    return (
-        f"{offer('Bring its host and key online', 'bring_ca_online')}, and run: {format_key_run(inventory, 'rotate')}"
-    )
+    command = escape_controls(format_key_run(inventory, "rotate"))
+    return offer("Bring its host and key online", "bring_ca_online") + f", and run: {command}"
 
 
 def read_copy(vault: Vault | None, host: str, key: str) -> CaCopy | None:
@@ -101,15 +106,15 @@ def parse_copy(host: str, params: CaOptions, reported: object) -> CaCopy:
     return ca_copies.parse({**reported, "host": _name_host(host), "key": key, "path": params["certificate"]})
 
 
-def keep_copy(vault: Vault | None, host: str, params: CaOptions, reported: object) -> list[str]:
-    """Store the copy that a CA's host has reported, if any, and return warnings."""
+def keep_copy(vault: Vault | None, host: str, params: CaOptions, reported: object) -> None:
+    """Store the copy that a CA's host has reported, if any."""
     if reported is None:
-        return []
+        return
     try:
         ca_copies.record(vault, parse_copy(host, params, reported))
     except FormatError as error:
-        return [f"the vault's copy of the CA {params['certificate']} was not updated: {error}"]
-    return []
+        cause = f"the vault's copy of the CA {params['certificate']} was not updated: {error.cause}"
+        messages.report(Message("malformed-ca-copy", cause, error.remedy, place=params["certificate"]))
 
 
 def _name_host(host: str) -> str:
@@ -137,15 +142,16 @@ def is_due(copy: CaCopy) -> bool:
     return times.parse(find_due_time(copy)) <= times.now()
 
 
-def describe_need(copy: CaCopy, inventory: Sequence[str]) -> str:
+def describe_need(copy: CaCopy, inventory: Sequence[str]) -> Message:
     """Return when an offline CA is needed, why, and with which command."""
     when = "now" if is_due(copy) else f"from {find_due_time(copy)}"
     subject = {copy.not_after: "certificate", copy.next_update: "CRL"}.get(copy.expires, "former key's CRL")
     verb = "expired" if has_expired(copy) else "expires"
-    return escape_controls(
+    cause = (
         f"The offline CA {copy.path} on {copy.host or 'the controller'} is needed {when}: its {subject} {verb} at "
-        f"{copy.expires}. {describe_ceremony(inventory)}"
+        f"{copy.expires}"
     )
+    return Message("offline-ca-needed", escape_controls(cause), offer_ceremony(inventory), place=copy.path)
 
 
 def may_stay_absent(vault: Vault | None, host: str, key: str, named: Collection[str] = ()) -> bool:

@@ -7,10 +7,13 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from ...module_utils._base import remedies
+from ...module_utils._base.errors import CertificateRefused
 from ...module_utils._base.formats import clocks, times
-from ...module_utils._base.remedy_rows import offer
+from ...module_utils._base.remedies import offer
 from ...module_utils._pki.discovery import describe
 from ...module_utils._protocol.common import ErrorRow
+from .._ansible.failures import Failure
 from . import issued
 from .certificate_plans import CertificatePlan
 from .current_certificates import do_clocks_differ
@@ -21,7 +24,7 @@ def describe_failure(plan: CertificatePlan) -> ErrorRow | None:
     if plan.error:
         return plan.error
     if plan.reply and plan.reply.error:
-        return {"class": plan.reply.error_class, "message": plan.reply.error}
+        return plan.reply.failure.build_row()
     if plan.refusal:
         return _summarize_refusals([plan])
     return None
@@ -41,12 +44,14 @@ def summarize(plans: Sequence[CertificatePlan]) -> ErrorRow | None:
         message = error["message"]
         if has_several and not message.startswith(path):
             message = f"{path}: {message}"
-        item_failures.append({"class": error["class"], "message": message})
+        item_failures.append({**error, "message": message})
 
     failures = item_failures + failures
     if not failures:
         return None
-    return {"class": failures[0]["class"], "message": ". ".join(failure["message"] for failure in failures)}
+    steps = remedies.list_steps(map(remedies.read, failures))
+    message = ". ".join(failure["message"] for failure in failures)
+    return Failure(message, failures[0]["class"], remedies=steps).build_row()
 
 
 def describe_refusal(plan: CertificatePlan) -> str:
@@ -68,12 +73,13 @@ def _summarize_refusals(refused_plans: Sequence[CertificatePlan]) -> ErrorRow:
     """Return one failure for all certificates that a CA issued but that failed validation."""
     by_clock = [plan for plan in refused_plans if _is_explained_by_clock(plan)]
     others = [plan for plan in refused_plans if not _is_explained_by_clock(plan)]
-    messages = []
+    errors = []
     if by_clock:
-        messages.append(_explain_clocks(by_clock))
+        errors.append(_explain_clocks(by_clock))
     if others:
-        messages.append(_explain_faulty_certificates(others))
-    return {"class": type(refused_plans[0].refusal).__name__, "message": ". ".join(messages)}
+        errors.append(_explain_faulty_certificates(others))
+    steps = remedies.list_steps(error.remedy for error in errors)
+    return Failure(". ".join(map(str, errors)), type(refused_plans[0].refusal).__name__, remedies=steps).build_row()
 
 
 def _is_explained_by_clock(plan: CertificatePlan) -> bool:
@@ -82,37 +88,34 @@ def _is_explained_by_clock(plan: CertificatePlan) -> bool:
     return do_clocks_differ(plan.inspection) and issued.is_valid_despite_refusal(str(plan.refusal), host_time)
 
 
-def _explain_clocks(refused_plans: Sequence[CertificatePlan]) -> str:
+def _explain_clocks(refused_plans: Sequence[CertificatePlan]) -> CertificateRefused:
     paths = ", ".join(plan.item["certificate"] for plan in refused_plans)
-    return (
+    return CertificateRefused(
         f"{paths}: the issued certificate is valid on the host's clock ({refused_plans[0].inspection['now']}), but "
-        f"not on the controller's, so the existing files are unchanged. {clocks.offer_correction()}"
+        f"not on the controller's, so the existing files are unchanged",
+        clocks.offer_correction(),
     )
 
 
-def _explain_faulty_certificates(refused_plans: Sequence[CertificatePlan]) -> str:
+def _explain_faulty_certificates(refused_plans: Sequence[CertificatePlan]) -> CertificateRefused:
     reasons = "; ".join(describe_refusal(plan) for plan in refused_plans)
-    remedy = offer("correct the request or the issuer's configuration", "correct")
-    message = (
-        f"the issued certificate was rejected, and the existing files are unchanged: {reasons}. Have it revoked, and "
-        f"{remedy}"
-    )
+    cause = f"the issued certificate was rejected, and the existing files are unchanged: {reasons}"
+    remedy = "Have it revoked, and " + offer("correct the request or the issuer's configuration", "correct")
     inspection = refused_plans[0].inspection
     if do_clocks_differ(inspection):
-        message += f". The host's clock shows {inspection['now']}, unlike the controller's"
-        message += f". {clocks.offer_correction()}"
-    return message
+        cause += f". The host's clock shows {inspection['now']}, unlike the controller's"
+        remedy += ". " + clocks.offer_correction()
+    return CertificateRefused(cause, remedy)
 
 
 def _list_issuer_failures(plans: Sequence[CertificatePlan]) -> list[ErrorRow]:
     """Return one failure for each distinct reason why an issuer returned no certificate."""
-    keys_by_reason: dict[tuple[str, str], list[str]] = {}
+    keys_by_reason: dict[Failure, list[str]] = {}
     for plan in plans:
         if plan.reply and plan.reply.error:
-            reason = (plan.reply.error, plan.reply.error_class)
-            keys_by_reason.setdefault(reason, []).append(plan.item["key"] or plan.item["path"])
+            keys_by_reason.setdefault(plan.reply.failure, []).append(plan.item["key"] or plan.item["path"])
 
     failures: list[ErrorRow] = []
-    for (error, error_class), keys in keys_by_reason.items():
-        failures.append({"class": error_class, "message": f"No certificate for {', '.join(keys)}: {error}"})
+    for reason, keys in keys_by_reason.items():
+        failures.append(reason.add_context(f"No certificate for {', '.join(keys)}").build_row())
     return failures

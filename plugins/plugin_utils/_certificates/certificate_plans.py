@@ -12,6 +12,8 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from ...module_utils._base.errors import CertificateRefused, FileMissing, OptionError, Refusal
+from ...module_utils._base.messages import Message
+from ...module_utils._base.remedies import Remedy
 from ...module_utils._lifecycle.rotation import issued_files, rotation_files
 from ...module_utils._pki.discovery import describe
 from ...module_utils._protocol.common import Diff, ErrorRow
@@ -29,7 +31,7 @@ from .current_certificates import (
     HostCsr,
     PredictedKey,
     evaluate_current_certificate,
-    list_warnings,
+    list_advice,
     predict_csr,
     read_host_csr,
 )
@@ -57,7 +59,7 @@ class CertificatePlan:
         refusal: Why the issued certificate is not installed.
         refused_certificate: The issued certificate, if it is refused and readable.
         refusal_note: The host's note of this refusal, or of an earlier one that still applies.
-        warnings: Warnings for the user.
+        advice: The messages about the item, which are reported unless it has an error.
         backup_path: The path of the host's backup of the replaced certificate, if any.
         reply: The issuer's reply, if it was called or found unusable in this task, or the certificate that the host
             has kept from an earlier reply.
@@ -74,11 +76,15 @@ class CertificatePlan:
     refusal: Refusal | None = None
     refused_certificate: IssuedCertificate | None = None
     refusal_note: RefusalNote | None = None
-    warnings: tuple[str, ...] = ()
+    advice: tuple[Message, ...] = ()
     backup_path: str | None = None
     reply: IssuerReply | None = field(default=None, repr=False)
     held: HeldNote | None = None
     error: ErrorRow | None = None
+
+    def add_advice(self, *advice: Message) -> CertificatePlan:
+        """Return a copy with further messages."""
+        return replace(self, advice=(*self.advice, *advice))
 
     @property
     def needs_certificate(self) -> bool:
@@ -155,10 +161,10 @@ def build_plan(
     else:
         csr = read_host_csr(item, inspection, check_mode, presume_requests)
     current, problem = evaluate_current_certificate(csr, inspection, item)
-    warnings: tuple[str, ...] = ()
+    advice: tuple[Message, ...] = ()
     if csr and current and not problem:
-        warnings = tuple(list_warnings(item, inspection, csr, current))
-    plan = CertificatePlan(item, inspection, csr, current, problem, warnings=warnings)
+        advice = tuple(list_advice(item, inspection, csr, current))
+    plan = CertificatePlan(item, inspection, csr, current, problem, advice=advice)
     if not problem:
         return plan
 
@@ -201,13 +207,13 @@ def find_uninstalled_certificate(plan: CertificatePlan) -> IssuedCertificate | N
 def use_uninstalled_certificate(plan: CertificatePlan, certificate: IssuedCertificate) -> CertificatePlan:
     """Return the plan with the host's kept certificate in place of a CA's reply."""
     kept = plan.inspection["uninstalled"]
-    warnings = plan.warnings
     if kept["restored"]:
-        warnings += (
-            f"{plan.item['certificate']}: the certificate that a service rejected is tried again. If it is rejected "
-            f"again, correct the service, or remove {describe.escape_for_display(kept['path'])} to order a new one",
-        )
-    return replace(plan, reply=IssuerReply(certificate.pem), warnings=warnings)
+        path = plan.item["certificate"]
+        cause = f"{path}: the certificate that a service rejected is tried again"
+        kept_path = describe.escape_for_display(kept["path"])
+        remedy = Remedy(f"If it is rejected again, correct the service, or remove {kept_path} to order a new one")
+        plan = plan.add_advice(Message("rejected-certificate-retried", cause, remedy, place=path))
+    return replace(plan, reply=IssuerReply(certificate.pem))
 
 
 def require_certificate_source(plan: CertificatePlan) -> None:
@@ -248,15 +254,15 @@ def validate_new_certificate(plan: CertificatePlan, policy: object) -> Certifica
     try:
         certificate = issued.read(reply.issued, csr.content.key_id)
         terms = issued.Requirements(csr.content, csr.usage, policy, reply.issued_by, days=item["days"])
-        warnings = issued.validate(certificate, terms, item["certificate"])
+        advice = issued.validate(certificate, terms, item["certificate"])
         _subject, alt_names = certificate.names
-        warnings += server_names.warn_of_bare_host_name(csr.content, csr.usage, alt_names, item["certificate"])
-        warnings += client_limits.list_warnings(certificate)
-        warnings += constrained_common_names.list_warnings(certificate, item["key"] or item["certificate"])
-        warnings += due_dates.warn_of_short_lifetime(item["certificate"], *certificate.validity)
+        advice += server_names.check_bare_host_name(csr.content, csr.usage, alt_names, item["certificate"])
+        advice += client_limits.check(certificate)
+        advice += constrained_common_names.check(certificate, item["key"] or item["certificate"])
+        advice += due_dates.check_short_lifetime(item["certificate"], *certificate.validity)
     except Refusal as error:
         return replace(plan, refusal=error, refused_certificate=certificate)
-    return replace(plan, new_certificate=certificate, warnings=plan.warnings + tuple(warnings))
+    return replace(plan, new_certificate=certificate).add_advice(*advice)
 
 
 def build_row(plan: CertificatePlan, check_mode: bool, error: ErrorRow | None, held: HeldRow | None) -> Row:

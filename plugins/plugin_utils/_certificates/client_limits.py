@@ -15,6 +15,7 @@ from collections.abc import Sequence
 
 from ...module_utils._base.errors import CertificateRefused
 from ...module_utils._base.formats.names import escape_controls
+from ...module_utils._base.messages import Message
 from ...module_utils._pki.keys import certificate_parts, identity
 from ...module_utils._pki.usage import usages
 from ...module_utils._protocol.issuer_types import IssuedRow
@@ -25,37 +26,37 @@ _APPLE_LIFETIME = datetime.timedelta(days=825)
 _REJECTING_CLIENTS = {"ed25519": "Browsers", "ed448": "Browsers", "ec-p521": "Chrome and Edge"}
 
 
-def list_warnings(certificate: issued.IssuedCertificate) -> list[str]:
-    """Return a warning for each limit of clients that a server's certificate exceeds."""
+def check(certificate: issued.IssuedCertificate) -> list[Message]:
+    """Return advice for each limit of clients that a server's certificate exceeds."""
     purposes = certificate.facts.extended_key_usage or ()
     if certificate.description["ca"] or usages.EXTENDED_KEY_USAGES["serverAuth"] not in purposes:
         return []
     subject, alt_names = certificate.names
     name = escape_controls(alt_names[0] if alt_names else subject)
 
-    warnings = []
+    advice = []
     start, end = certificate.validity
     if end - start > _APPLE_LIFETIME:
-        warnings.append(
+        cause = (
             f"macOS and iOS reject the server certificate for {name}, because it lasts more than "
-            f"{_APPLE_LIFETIME.days} days. If they connect to it, lower the issuer's days, and replace it"
+            f"{_APPLE_LIFETIME.days} days"
         )
+        advice.append(Message("lifetime-rejected-by-clients", cause, key_id=certificate.facts.key_id))
     public_key = certificate_parts.read(certificate.facts.der, tolerant=True).public_key
     algorithm = identity.read_algorithm_name(public_key)
     if algorithm in _REJECTING_CLIENTS:
-        warnings.append(
-            f"{_REJECTING_CLIENTS[algorithm]} reject the server certificate for {name}, because its key is "
-            f"{algorithm}. If they connect to it, rotate to a key with algorithm: ec-p256"
-        )
-    return warnings
+        clients = _REJECTING_CLIENTS[algorithm]
+        cause = f"{clients} reject the server certificate for {name}, because its key is {algorithm}"
+        advice.append(Message("algorithm-rejected-by-clients", cause, key_id=certificate.facts.key_id))
+    return advice
 
 
-def warn_of_signed(rows: Sequence[IssuedRow]) -> list[str]:
-    """Return the warnings for the certificates in a CA's result."""
-    warnings = []
+def check_signed(rows: Sequence[IssuedRow]) -> list[Message]:
+    """Return the advice for the certificates in a CA's result."""
+    advice = []
     for row in rows:
         text = row.get("issued")
         if text:
             with contextlib.suppress(CertificateRefused):  # key_certificate reports an unreadable one
-                warnings += list_warnings(issued.read(text))
-    return warnings
+                advice += check(issued.read(text))
+    return advice

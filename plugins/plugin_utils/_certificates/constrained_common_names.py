@@ -16,6 +16,8 @@ from collections.abc import Sequence
 from ...module_utils._base.errors import CertificateRefused, FormatError, record_missing_library
 from ...module_utils._base.formats import x509_loading
 from ...module_utils._base.formats.names import escape_controls
+from ...module_utils._base.messages import Message
+from ...module_utils._base.remedies import Remedy
 from ...module_utils._pki.ca import name_constraints
 from ...module_utils._pki.usage import usages
 from ...module_utils._protocol.issuer_types import IssuedRow
@@ -30,8 +32,8 @@ _JAVA_HOST_NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9-]*(?:\.[A-Za-z0-9][A-Za-z0-
 _NUMBERS = re.compile(r"[0-9.]+")
 
 
-def list_warnings(certificate: issued.IssuedCertificate, key: str) -> list[str]:
-    """Return a warning that begins with ``key`` if Java or GnuTLS rejects the certificate's common name."""
+def check(certificate: issued.IssuedCertificate, key: str) -> list[Message]:
+    """Return advice that begins with ``key`` if Java or GnuTLS rejects the certificate's common name."""
     _subject, alt_names = certificate.names
     attributes = certificate.chain[0].subject.get_attributes_for_oid(x509.NameOID.COMMON_NAME)
     if not attributes or any(name.startswith("DNS:") for name in alt_names):
@@ -41,25 +43,26 @@ def list_warnings(certificate: issued.IssuedCertificate, key: str) -> list[str]:
     if not verifiers or not _is_forbidden_host_name(common_name, certificate.chain[1:]):
         return []
 
-    remedy = "add a permitted host name to names"
+    change = "add a permitted host name to names"
     if certificate.facts.is_authority:
-        remedy = "give the CA a name of several words"
-    return [
+        change = "give the CA a name of several words"
+    cause = (
         f"{key}: its certificate is rejected by {' and '.join(verifiers)}, where the common name "
-        f"{escape_controls(common_name)} counts as a host name that the CA's name constraints forbid. If such a "
-        f"program must accept it, {remedy}, and have it certified again"
-    ]
+        f"{escape_controls(common_name)} counts as a host name that the CA's name constraints forbid"
+    )
+    remedy = Remedy(f"If such a program must accept it, {change}, and have it certified again")
+    return [Message("constrained-common-name", cause, remedy, key, certificate.facts.key_id)]
 
 
-def warn_of_signed(rows: Sequence[IssuedRow]) -> list[str]:
-    """Return the warnings for the certificates in a CA's result."""
-    warnings = []
+def check_signed(rows: Sequence[IssuedRow]) -> list[Message]:
+    """Return the advice for the certificates in a CA's result."""
+    advice = []
     for index, row in enumerate(rows):
         text = row.get("issued")
         if text:
             with contextlib.suppress(CertificateRefused):  # an unreadable certificate has no name to warn of
-                warnings += list_warnings(issued.read(text), f"requests[{index}]")
-    return warnings
+                advice += check(issued.read(text), f"requests[{index}]")
+    return advice
 
 
 def _list_checking_verifiers(certificate: issued.IssuedCertificate, common_name: str) -> list[str]:

@@ -21,8 +21,9 @@ from ...module_utils._base.errors import (
     record_missing_library,
 )
 from ...module_utils._base.formats import canonical, clocks, times
+from ...module_utils._base.messages import Message
 from ...module_utils._base.playbook_names import ROTATE
-from ...module_utils._base.remedy_rows import offer
+from ...module_utils._base.remedies import Remedy, offer
 from ...module_utils._pki.discovery import describe
 from ...module_utils._pki.keys import certificate_parts, identity, post_quantum
 from ...module_utils._pki.keys.usage_attribute import CONFLICT, classify_bits
@@ -329,43 +330,51 @@ def _list_differences(current: IssuedCertificate, csr: HostCsr) -> list[str]:
     return differences
 
 
-def list_warnings(item: KeyItem, inspection: InspectionRow, csr: HostCsr, current: IssuedCertificate) -> Iterator[str]:
-    """Yield warnings about a key's current certificate, which is kept although it differs from the inventory.
+def list_advice(
+    item: KeyItem, inspection: InspectionRow, csr: HostCsr, current: IssuedCertificate
+) -> Iterator[Message]:
+    """Yield messages about a key's current certificate, which is kept although it differs from the inventory.
 
     They concern a certificate that the library cannot parse; one that another tool installed, if its names or extended
     key usages differ from the CSR; a placeholder; and one from another CA than the configured one.
     """
+    path = item["certificate"]
+    key_id = csr.content.key_id
+    place = item["key"] or path
+    command = f"run {ROTATE.playbook} with {format_rotation_option(key_id)}"
     unmet_limits = ca_limits.list_unmet(item, current.facts.der)
     if unmet_limits:
-        yield (
-            f"{item['certificate']}: it lacks the declared {' and '.join(unmet_limits)}. With the issuer authority or "
-            f"self_signed, run {ROTATE.playbook}; otherwise ask the CA for a certificate with these limits"
+        cause = f"{path}: it lacks the declared {' and '.join(unmet_limits)}"
+        remedy = Remedy(
+            f"With the issuer authority or self_signed, run {ROTATE.playbook}; otherwise ask the CA for a certificate "
+            "with these limits"
         )
+        yield Message("unmet-ca-limits", cause, remedy, place, key_id)
 
     parsing_problem = _find_parsing_problem(current)
     if parsing_problem:
-        yield (
-            f"{item['certificate']}: it is kept, but not compared with request, because {parsing_problem}. To replace "
-            f"it and its key, run {ROTATE.playbook} with {format_rotation_option(csr.content.key_id)}"
-        )
+        cause = f"{path}: it is kept, but not compared with request, because {parsing_problem}"
+        yield Message("uncompared-certificate", cause, Remedy(f"To replace it and its key, {command}"), place, key_id)
     elif inspection["foreign_key"]:
         differences = _list_differences(current, csr)
         if all(_list_differences(current, other) for other in _list_equivalent_csrs(csr, item, item["issuer_id"])):
-            key_id = csr.content.key_id
-            command = f"run {ROTATE.playbook} with {format_rotation_option(key_id)}"
-            yield (
-                f"{item['certificate']}: another tool installed this certificate, so it is kept, although it "
-                f"{describe.escape_for_display('; '.join(differences))}. Correct request, or replace it and its key "
-                f"now: {offer(command, 'replace_key', key_id=key_id)}"
+            cause = (
+                f"{path}: another tool installed this certificate, so it is kept, although it "
+                f"{describe.escape_for_display('; '.join(differences))}"
             )
+            remedy = "Correct request, or replace it and its key now: " + offer(command, "replace_key", key_id=key_id)
+            yield Message("foreign-certificate-differs", cause, remedy, place, key_id)
 
     current_issuer = inspection["issuer_id"]
     if current_issuer and item["issuer_id"] and current_issuer != item["issuer_id"]:
-        is_root = placeholders.is_own_root(csr.usage, current_issuer)
-        remedy = placeholders.explain_kept_root() if is_root else f"Run {ROTATE.playbook} to replace it"
-        yield (
-            f"{item['certificate']}: it is from the issuer {describe.escape_for_display(current_issuer)}, but the "
-            f"inventory specifies {item['issuer_id']}. {remedy}"
+        cause = (
+            f"{path}: it is from the issuer {describe.escape_for_display(current_issuer)}, but the inventory specifies "
+            f"{item['issuer_id']}"
         )
+        remedy = Remedy(f"Run {ROTATE.playbook} to replace it")
+        if placeholders.is_own_root(csr.usage, current_issuer):
+            cause += f". {placeholders.KEPT_ROOT}"
+            remedy = placeholders.offer_root_change()
+        yield Message("certificate-from-other-issuer", cause, remedy, place, key_id)
     elif _is_placeholder(current, csr, inspection, item):
-        yield placeholders.explain_kept(item["certificate"], csr.content.key_id)
+        yield placeholders.explain_kept(path, key_id)

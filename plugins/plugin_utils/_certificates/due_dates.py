@@ -14,7 +14,9 @@ import time
 
 from ...module_utils._base.errors import FormatError, OptionError
 from ...module_utils._base.formats import periods, times
+from ...module_utils._base.messages import Message
 from ...module_utils._base.playbook_names import ROTATE
+from ...module_utils._base.remedies import Remedy
 
 #: The default of ``keyops_rotate_ahead``.
 DEFAULT_AHEAD = datetime.timedelta(days=periods.DEFAULT_AHEAD_DAYS)
@@ -49,29 +51,28 @@ def compute_overdue_time(
     return end - compute_lead_time(start, end, ahead) / 2
 
 
-def warn_of_short_lifetime(name: str, start: datetime.datetime, end: datetime.datetime) -> list[str]:
-    """Return a warning if a new certificate can become due and expire between two daily runs."""
+def check_short_lifetime(name: str, start: datetime.datetime, end: datetime.datetime) -> list[Message]:
+    """Return advice if a new certificate can become due and expire between two daily runs."""
     lead_time = compute_lead_time(start, end, DEFAULT_AHEAD)
     if round(lead_time / _HOUR) * _HOUR >= _DAY:
         return []
-    return [f"{name}: the certificate can expire between two daily runs. {_explain_schedule(lead_time)}"]
+    return [_explain_schedule(name, "the certificate can expire between two daily runs", lead_time)]
 
 
-def warn_of_expiry_before_next_run(
+def check_expiry_before_next_run(
     name: str, start: datetime.datetime, end: datetime.datetime, ahead: datetime.timedelta, now: datetime.datetime
-) -> list[str]:
-    """Return a warning if a certificate is not due yet, but expires within a day."""
+) -> list[Message]:
+    """Return advice if a certificate is not due yet, but expires within a day."""
     lead_time = compute_lead_time(start, end, ahead)
     if not lead_time < end - now <= _DAY:
         return []
-    return [f"{name}: its certificate expires before the next daily run. {_explain_schedule(lead_time)}"]
+    return [_explain_schedule(name, "its certificate expires before the next daily run", lead_time)]
 
 
-def _explain_schedule(lead_time: datetime.timedelta) -> str:
-    return (
-        f"It is due only in its last {lead_time / _HOUR:.2g} hours, so run {ROTATE.name} more often than that, or "
-        "have the CA issue for at least three days"
-    )
+def _explain_schedule(name: str, risk: str, lead_time: datetime.timedelta) -> Message:
+    cause = f"{name}: {risk}. It is due only in its last {lead_time / _HOUR:.2g} hours"
+    remedy = Remedy(f"run {ROTATE.name} more often than that, or have the CA issue for at least three days")
+    return Message("short-lived-certificate", cause, remedy, place=name)
 
 
 def read_ahead(period: str, now: datetime.datetime) -> datetime.timedelta:

@@ -14,7 +14,7 @@ from __future__ import annotations
 import datetime
 import enum
 from collections.abc import Collection, Iterable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from ...module_utils._base import remedies
 from ...module_utils._base.formats import periods, times
@@ -105,7 +105,7 @@ class Reason:
 
     Attributes:
         is_overdue: A scheduled rotation should have acted on this expiry by now.
-        futility: Why a renewal would not help, with the remedy; empty if it would.
+        futility: Why a renewal would not help; empty if it would.
         remedy: What ends the futility.
     """
 
@@ -205,8 +205,8 @@ def _check_issuer(key: KeyFacts, certificate: InstalledCertificate, _criteria: C
     wanted = key.options.issuer_id
     if certificate.issuer_id and wanted and certificate.issuer_id != wanted:
         text = f"its certificate is from the issuer {escape_controls(certificate.issuer_id)}, and {wanted} is wanted"
-        futility = placeholders.explain_kept_root() if certificate.is_own_root else ""
-        yield Reason(Check.ISSUER_CHANGED, text, futility=futility)
+        reason = Reason(Check.ISSUER_CHANGED, text)
+        yield _keep_root(reason) if certificate.is_own_root else reason
     elif certificate.is_placeholder and key.options.replaces_placeholder:
         yield Reason(Check.PLACEHOLDER, "its certificate is a self-signed placeholder")
 
@@ -218,20 +218,25 @@ def _check_installation(key: KeyFacts, criteria: Criteria) -> Iterator[Reason]:
     options = key.options
     if key.certificate and key.certificate.was_installed_before(criteria.renew_before, criteria.now):
         text = f"{INSTALLED_BEFORE_TEXT} {times.format_time(criteria.renew_before)}"
-        yield Reason(Check.INSTALLED_BEFORE, text, futility=_explain_kept_certificate(key, key.certificate))
+        if key.certificate.is_own_root and options.issuer_id not in (None, key.certificate.issuer_id):
+            yield _keep_root(Reason(Check.INSTALLED_BEFORE, text))
+        else:
+            yield Reason(Check.INSTALLED_BEFORE, text, futility=_explain_kept_certificate(key))
     elif options.is_selected and not options.certificate:
         futility = "Its item has no certificate. To replace the key, set keyops_rotate_before instead"
         yield Reason(Check.INSTALLED_BEFORE, "keyops_renew_before does not apply to it", futility=futility)
 
 
-def _explain_kept_certificate(key: KeyFacts, certificate: InstalledCertificate) -> str:
+def _keep_root(reason: Reason) -> Reason:
+    return replace(reason, futility=placeholders.KEPT_ROOT, remedy=placeholders.offer_root_change())
+
+
+def _explain_kept_certificate(key: KeyFacts) -> str:
     """Return why ``keyops_renew_before`` leaves a certificate as it is, or an empty string.
 
     A selected key without an issuer has no such excuse, so its plan fails.
     """
     options = key.options
-    if certificate.is_own_root and options.issuer_id not in (None, certificate.issuer_id):
-        return placeholders.explain_kept_root()
     if options.is_selected:
         return ""
     if not options.can_certify:
@@ -257,8 +262,8 @@ def _check_expiry(key: KeyFacts, certificate: InstalledCertificate, criteria: Cr
     if criteria.now < due_dates.compute_due_time(start, end, criteria.ahead):
         return
     is_overdue = due_dates.compute_overdue_time(start, end, criteria.ahead) <= criteria.now
-    futility = _explain_ca_expiry(key.options, end)
-    yield Reason(Check.EXPIRY, f"its certificate expires at {times.format_time(end)}", is_overdue, futility)
+    reason = Reason(Check.EXPIRY, f"its certificate expires at {times.format_time(end)}", is_overdue)
+    yield _add_ca_expiry(reason, key.options, end)
 
 
 def _check_chain_expiry(key: KeyFacts, certificate: InstalledCertificate, criteria: Criteria) -> Iterator[Reason]:
@@ -269,17 +274,17 @@ def _check_chain_expiry(key: KeyFacts, certificate: InstalledCertificate, criter
         return
 
     options = key.options
-    futility = _explain_ca_expiry(options, end)
+    text = f"a CA certificate in its chain expires at {times.format_time(end)}"
+    is_overdue = end - lead_time / 2 <= criteria.now
+    reason = _add_ca_expiry(Reason(Check.CHAIN_EXPIRY, text, is_overdue), options, end)
     # A CA that outlasts one of its cross-signed certificates sends that until it expires.
     may_resend = options.issuer_not_after is None or certificate.issuer_id == options.issuer_id
-    if not futility and may_resend and _was_just_sent(certificate, lead_time, criteria):
-        futility = "It came with the present certificate"
+    if not reason.futility and may_resend and _was_just_sent(certificate, lead_time, criteria):
+        reason = replace(reason, futility="It came with the present certificate")
         if options.certificate:  # callers that only ask whether it is due give no path
-            remedy = offer("Put the CA's current chain into", "update_chain", path=options.certificate)
-            futility += f". {remedy} {options.certificate}"
-    is_overdue = end - lead_time / 2 <= criteria.now
-    text = f"a CA certificate in its chain expires at {times.format_time(end)}"
-    yield Reason(Check.CHAIN_EXPIRY, text, is_overdue, futility)
+            update = offer("Put the CA's current chain into", "update_chain", path=options.certificate)
+            reason = replace(reason, remedy=update + f" {options.certificate}")
+    yield reason
 
 
 def _was_just_sent(certificate: InstalledCertificate, lead_time: datetime.timedelta, criteria: Criteria) -> bool:
@@ -294,12 +299,13 @@ def _was_just_sent(certificate: InstalledCertificate, lead_time: datetime.timede
     return end <= start or criteria.now < due_dates.compute_due_time(start, end, criteria.ahead)
 
 
-def _explain_ca_expiry(options: KeyOptions, end: datetime.datetime) -> str:
-    """Return why the issuer cannot certify the key beyond ``end``, or an empty string if it can or may."""
+def _add_ca_expiry(reason: Reason, options: KeyOptions, end: datetime.datetime) -> Reason:
+    """Return a reason, with its futility if the issuer cannot certify the key beyond ``end``."""
     if options.issuer_not_after is None or options.issuer_not_after > end:
-        return ""
-    remedy = offer("Renew the CA's certificate", "renew_ca")
-    return (
-        f"A new one would last no longer, because the issuer's own chain expires at "
-        f"{times.format_time(options.issuer_not_after)}. {remedy}, or configure another issuer"
+        return reason
+    futility = (
+        "A new one would last no longer, because the issuer's own chain expires at "
+        f"{times.format_time(options.issuer_not_after)}"
     )
+    remedy = offer("Renew the CA's certificate", "renew_ca") + ", or configure another issuer"
+    return replace(reason, futility=futility, remedy=remedy)

@@ -14,8 +14,10 @@ import re
 from collections.abc import Collection
 from typing import TYPE_CHECKING
 
+from ...module_utils._base import messages
 from ...module_utils._base.errors import KeyopsError, VaultError, record_missing_library
 from ...module_utils._base.formats import times
+from ...module_utils._base.messages import Message
 from ...module_utils._base.playbook_names import ROTATE
 from ...module_utils._pki.ca import crl_dates
 from ...module_utils._pki.ca.authority import CertificateAuthority, get_utc_time
@@ -35,15 +37,15 @@ except ImportError as error:
 _MOUNT = re.compile(r"\w[\w.-]*(?:/\w[\w.-]*)*", re.ASCII)
 
 
-def record_mounts(vault: Vault | None, mounts: Collection[str]) -> list[str]:
-    """Add these mounts to the recorded ones, if the vault is a server. Return a warning if that fails."""
+def record_mounts(vault: Vault | None, mounts: Collection[str]) -> None:
+    """Add these mounts to the recorded ones, if the vault is a server. Warn if that fails."""
     if vault is None or not mounts or not hasattr(vault, "server"):
-        return []
+        return
     try:
         engine_mounts.add(vault, mounts)
     except VaultError as error:
-        return [f"the status may lack a PKI engine until {ROTATE.playbook} records it: {error}"]
-    return []
+        cause = f"the status may lack a PKI engine until {ROTATE.playbook} records it: {error.cause}"
+        messages.report(Message("unrecorded-pki-engine", cause, error.remedy))
 
 
 def read_all(vault: Vault) -> dict[str, CaDates]:

@@ -20,7 +20,8 @@ from dataclasses import replace
 from ...module_utils._base.errors import CertificateRefused, IssuerRefused
 from ...module_utils._base.formats import canonical, times
 from ...module_utils._base.formats.names import escape_controls
-from ...module_utils._base.remedy_rows import offer
+from ...module_utils._base.messages import Message
+from ...module_utils._base.remedies import offer
 from ...module_utils._lifecycle.certification import held_requests
 from ...module_utils._lifecycle.certification.held_requests import DENIED, PENDING
 from ...module_utils._protocol.key_certificate import HeldNote, HeldRow
@@ -48,11 +49,10 @@ def recall(plan: CertificatePlan, check_mode: bool) -> CertificatePlan:
     if note["denial"]:
         return replace(plan, reply=_explain_denial(note))
     if check_mode:
-        warning = (
-            f"{plan.item['certificate']}: check mode does not ask the CA whether it has decided on request "
-            f"{note['reference']}"
-        )
-        return replace(plan, reply=IssuerReply(pending=note["reference"]), warnings=(*plan.warnings, warning))
+        path = plan.item["certificate"]
+        cause = f"{path}: check mode does not ask the CA whether it has decided on request {note['reference']}"
+        plan = plan.add_advice(Message("pending-request-not-checked", cause, place=path))
+        return replace(plan, reply=IssuerReply(pending=note["reference"]))
     return plan
 
 
@@ -124,7 +124,7 @@ def explain_pending(held: HeldRow) -> str:
 def explain_urgency(held: HeldRow, cause: str) -> IssuerRefused:
     """Return the failure of a key that cannot wait for its request, for a ``cause`` such as "it is banned"."""
     remedy = offer("Have the request approved at the CA, and run this again", "repeat")
-    return IssuerRefused(f"{explain_pending(held)}, but {cause}. {remedy}")
+    return IssuerRefused(f"{explain_pending(held)}, but {cause}", remedy)
 
 
 def explain_kept(note: HeldNote) -> str:
@@ -158,31 +158,30 @@ def _hold(plan: CertificatePlan, reference: str, denial: str) -> CertificatePlan
     earlier = plan.inspection["held"]
     since = plan.held["since"] if plan.held else times.format_time(times.now())
     note = HeldNote(path=earlier["path"], order=_compute_order(plan), reference=reference, denial=denial, since=since)
-    warnings = plan.warnings
     if plan.held is None and earlier["reference"] and not earlier["denial"]:
-        warnings += (
-            f"{plan.item['certificate']}: the earlier request {escape_controls(earlier['reference'])} was for another "
-            "CSR or issuer, and is no longer followed. Have the CA deny it, or revoke its certificate if it is issued",
+        path = plan.item["certificate"]
+        cause = (
+            f"{path}: the earlier request {escape_controls(earlier['reference'])} was for another CSR or issuer, and "
+            "is no longer followed"
         )
-    return replace(plan, held=note, warnings=warnings)
+        plan = plan.add_advice(Message("abandoned-ca-request", cause, place=path))
+    return replace(plan, held=note)
 
 
 def _explain_denial(note: HeldNote) -> IssuerReply:
     request = f"request {note['reference']}" if note["reference"] else "the request"
-    remedy = offer(
-        f"To submit it again, remove {note['path']} on the host, and run this again", "remove_file", path=note["path"]
-    )
-    message = escape_controls(f"the CA has denied {request}: {note['denial']}. {remedy}")
-    return IssuerReply(error=message, error_class=IssuerRefused.__name__)
+    text = escape_controls(f"To submit it again, remove {note['path']} on the host, and run this again")
+    cause = escape_controls(f"the CA has denied {request}: {note['denial']}")
+    return IssuerReply.of_error(IssuerRefused(cause, offer(text, "remove_file", path=note["path"])))
 
 
 def _explain_unusable_reference(reference: str) -> IssuerReply:
     remedy = offer("Have the issuer answer with 'pending' and the CA's name for the request", "correct")
-    message = (
+    cause = (
         f"the request is pending, but its reference {reference[:40]!r} is not up to 200 letters, digits and "
-        f"characters of ._:/=+@-. {remedy}"
+        f"characters of ._:/=+@-"
     )
-    return IssuerReply(error=message, error_class=IssuerRefused.__name__)
+    return IssuerReply.of_error(IssuerRefused(cause, remedy))
 
 
 def _is_urgent(plan: CertificatePlan) -> bool:

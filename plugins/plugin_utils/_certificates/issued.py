@@ -29,6 +29,7 @@ from dataclasses import dataclass, field
 
 from ...module_utils._base.errors import CertificateRefused, FormatError, record_missing_library
 from ...module_utils._base.formats import clocks, times, x509_loading
+from ...module_utils._base.messages import Message
 from ...module_utils._pki.ca import ca_replies, name_constraints
 from ...module_utils._pki.discovery import describe
 from ...module_utils._pki.keys import certificate_parts, certificate_signature
@@ -184,10 +185,10 @@ def read(pem: str, key_id: str | None = None) -> IssuedCertificate:
         raise CertificateRefused(f"it is not a readable certificate: {error}") from error
 
 
-def validate(certificate: IssuedCertificate, terms: Requirements, path: str) -> list[str]:
+def validate(certificate: IssuedCertificate, terms: Requirements, path: str) -> list[Message]:
     """Check a new certificate's key, validity period, key usages, CA flag and signatures, and apply the key policy.
 
-    ``terms`` has the content of the CSR and the user's policy. Return warnings, such as for names that the CA has
+    ``terms`` has the content of the CSR and the user's policy. Return messages, such as for names that the CA has
     changed; each begins with ``path``, the certificate's file.
 
     Raises:
@@ -205,23 +206,31 @@ def validate(certificate: IssuedCertificate, terms: Requirements, path: str) -> 
         excess_usages = _check_excess_usages(facts, terms, terms.usage)  # 3, 4
     if certificate.description["ca"] and not requested.certificate_authority:  # 5
         raise CertificateRefused("it is a CA certificate, which was not requested")
-    unverified = _verify_signatures(certificate, terms.issued_by)  # 6
+    found = _verify_signatures(certificate, terms.issued_by, path)  # 6
 
     differences = list(excess_usages)
     differences.extend(_list_content_differences(certificate, requested))
     differences.extend(_list_constraint_differences(certificate, terms, bool(excess_usages)))
-    warnings = [f"{path}: {text}" for text in unverified]
     if differences:
-        warnings.append(f"{path}: the certificate differs from the CSR: {'; '.join(differences)}")
+        cause = f"{path}: the certificate differs from the CSR: {'; '.join(differences)}"
+        if _lacks_requested_content(certificate, requested):
+            found.append(Message("certificate-lacks-requested-content", cause, place=path, key_id=facts.key_id))
+        else:
+            found.append(Message("certificate-differs-from-csr", cause, place=path, key_id=facts.key_id))
     if certificate.unused_subjects:
-        warnings.append(
-            f"{path}: ignored certificates in the reply that are not part of its chain: {certificate.unused_subjects}"
-        )
-
+        cause = f"{path}: ignored certificates in the reply that are not part of its chain: "
+        found.append(Message("unused-certificates-in-reply", cause + certificate.unused_subjects, place=path))
     if terms.usage:
-        policy_warnings = _check_policy(terms.policy, path, terms.usage, certificate)  # 7
-        warnings.extend(policy_warnings)
-    return warnings
+        found += _check_policy(terms.policy, path, terms.usage, certificate)  # 7
+    return found
+
+
+def _lacks_requested_content(certificate: IssuedCertificate, requested: Content) -> bool:
+    """Return whether the CA has left out an alternative name, or has left out or changed a further extension."""
+    _subject, alternative_names = certificate.names
+    if not set(requested.alt_names).issubset(alternative_names):
+        return True
+    return bool(_list_extension_differences(certificate, requested))
 
 
 def _require_requested_purposes(facts: CertificateFacts, requested: Content) -> None:
@@ -265,10 +274,10 @@ def _check_excess_usages(facts: CertificateFacts, terms: Requirements, usage: st
     return []
 
 
-def _check_policy(policy: object, path: str, usage: str, certificate: IssuedCertificate) -> list[str]:
+def _check_policy(policy: object, path: str, usage: str, certificate: IssuedCertificate) -> list[Message]:
     """Raise PolicyRefused if the user's key policy forbids a certificate's validity period or key usages.
 
-    Otherwise return the policy's warnings. ``path`` names the certificate in messages, and ``usage`` is the purpose of
+    Otherwise return its violations. ``path`` names the certificate in messages, and ``usage`` is the purpose of
     its key, such as ``signature``.
     """
     if policy is None:
@@ -285,8 +294,7 @@ def _check_policy(policy: object, path: str, usage: str, certificate: IssuedCert
         key_usage=certificate.facts.key_usage or (),
         extended_key_usage=certificate.facts.extended_key_usage or (),
     )
-    advice = policy_enforcement.refuse_violations((path, violation) for violation in violations)
-    return [message.format() for message in advice]
+    return policy_enforcement.refuse_violations((path, violation) for violation in violations)
 
 
 def _validate_key_usage(facts: CertificateFacts, allowed_bits: tuple[str, ...], usage: str) -> None:
@@ -337,13 +345,13 @@ def _validate_extended_key_usage(facts: CertificateFacts, requested: Content, us
         )
 
 
-def _verify_signatures(certificate: IssuedCertificate, issued_by: str | None) -> list[str]:
+def _verify_signatures(certificate: IssuedCertificate, issued_by: str | None, file: str) -> list[Message]:
     """Raise CertificateRefused unless each certificate in each path of the chain is signed by the next one.
 
     The first must also be signed by ``issued_by``, the issuing CA's PEM certificate, unless that is None.
 
     Returns:
-        A warning for each signature that the library cannot verify.
+        A message about ``file`` for each signature that the library cannot verify.
     """
     links = []
     if issued_by is not None:
@@ -353,14 +361,14 @@ def _verify_signatures(certificate: IssuedCertificate, issued_by: str | None) ->
         certificates = [by_der[part.der] for part in path]
         links.extend(zip(certificates, certificates[1:]))
 
-    warnings = []
+    unverified = []
     with _refuse_unreadable():
         for subject, issuer in dict.fromkeys(links):
-            warnings += _check_signed_by(subject, issuer)
-    return warnings
+            unverified += _check_signed_by(subject, issuer, file)
+    return unverified
 
 
-def _check_signed_by(certificate: x509.Certificate, issuer: x509.Certificate) -> list[str]:
+def _check_signed_by(certificate: x509.Certificate, issuer: x509.Certificate, file: str) -> list[Message]:
     """Raise CertificateRefused unless the certificate has this issuer's name and signature; warn if that is unknown."""
     outcome = Verification.INVALID
     if certificate.issuer == issuer.subject:
@@ -371,11 +379,12 @@ def _check_signed_by(certificate: x509.Certificate, issuer: x509.Certificate) ->
     subject_name = describe.escape_for_display(certificate.subject.rfc4514_string())
     issuer_name = describe.escape_for_display(issuer.subject.rfc4514_string())
     if outcome is Verification.UNSUPPORTED:
-        return [
-            f"the signature of {issuer_name} on the certificate of {subject_name} was not verified, because the "
-            f"library cryptography cannot verify this algorithm ({certificate.signature_algorithm_oid.dotted_string}). "
-            "Upgrade it on the controller, or check the chain with openssl verify"
-        ]
+        cause = (
+            f"{file}: the signature of {issuer_name} on the certificate of {subject_name} was not verified, because "
+            "the library cryptography cannot verify this algorithm "
+            f"({certificate.signature_algorithm_oid.dotted_string})"
+        )
+        return [Message("unverified-signature", cause, place=file)]
     if outcome is Verification.WEAK_HASH:
         raise CertificateRefused(
             f"the certificate of {subject_name} is signed with SHA-1 or a weaker hash, which proves nothing; have "
@@ -398,6 +407,11 @@ def _list_content_differences(certificate: IssuedCertificate, requested: Content
         if names:
             changes.append(f"{verb} {describe.escape_for_display(', '.join(sorted(names)))}")
 
+    return changes + _list_extension_differences(certificate, requested)
+
+
+def _list_extension_differences(certificate: IssuedCertificate, requested: Content) -> list[str]:
+    changes = []
     values = certificate_parts.read(certificate.facts.der, tolerant=True).extensions or {}
     for oid, value in requested.describe()["extensions"].items():
         if values.get(oid, b"").hex() != value:

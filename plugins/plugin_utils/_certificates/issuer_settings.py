@@ -11,26 +11,24 @@ from typing import Any, cast
 
 from ...module_utils._base import masking, option_specs
 from ...module_utils._base.errors import OptionError
+from ...module_utils._base.messages import Message
+from ...module_utils._base.remedies import Remedy
 from ...module_utils._protocol.common import ArgumentSpec
 from ...module_utils._protocol.signed_certificates import Options
 from .._ansible import controller_paths, validation
 
 
-def read_options(spec: ArgumentSpec, options: dict[str, Any]) -> tuple[dict[str, Any], list[str]]:
-    """Return an issuer's options with their defaults, and warnings about them. Raise OptionError if one is invalid."""
+def read_options(spec: ArgumentSpec, options: dict[str, Any]) -> dict[str, Any]:
+    """Return an issuer's options with their defaults. Raise OptionError if one is invalid."""
     try:
-        return validation.read(spec, options)
+        return validation.read(spec, options)[0]
     except OptionError as error:
-        raise OptionError(f"issuer: {error}") from error
+        raise OptionError(f"issuer: {error.cause}", error.remedy) from error
 
 
-def read_ca_options(
-    settings: Mapping[str, Any], playbook_dir: str, csrs: Sequence[str] = ()
-) -> tuple[Options, list[str]]:
-    """Return the options of signed_certificates for a CA on the controller, and warnings about them."""
-    validated, warnings = read_options(
-        option_specs.SIGNING_CA, {**settings, "requests": list(csrs), "on_refusal": "skip"}
-    )
+def read_ca_options(settings: Mapping[str, Any], playbook_dir: str, csrs: Sequence[str] = ()) -> Options:
+    """Return the options of signed_certificates for a CA on the controller."""
+    validated = read_options(option_specs.SIGNING_CA, {**settings, "requests": list(csrs), "on_refusal": "skip"})
     params = cast(Options, validated)
     if params["certificate"]:
         params["certificate"] = controller_paths.resolve_near_playbook(params["certificate"], playbook_dir)
@@ -38,11 +36,16 @@ def read_ca_options(
         records = controller_paths.resolve_near_playbook(params["records"], playbook_dir)
         # The path stays relative, because the CA signs no first CRL in a directory that depends on the run.
         params["records"] = os.path.relpath(records, controller_paths.resolve(os.curdir))
-        warnings.append(
-            "issuer.authority.records: a run from another directory would not find the CA's records; set it to "
-            f"{records}"
-        )
-    return params, warnings
+    return params
+
+
+def check_records_path(params: Options) -> list[Message]:
+    """Return advice if the option ``records`` of a CA on the controller is a relative path."""
+    if not params["records"] or os.path.isabs(params["records"]):
+        return []
+    cause = "issuer.authority.records: a run from another directory would not find the CA's records"
+    remedy = Remedy(f"set it to {os.path.normpath(controller_paths.resolve(params['records']))}")
+    return [Message("relative-records-path", cause, remedy, place=params["certificate"])]
 
 
 def describe_ca(params: Options) -> str:

@@ -11,9 +11,11 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from ...module_utils._base import sync_points
+from ...module_utils._base import remedies, sync_points
 from ...module_utils._base.errors import IssuerRefused, KeyopsError
+from ...module_utils._base.remedies import Remedy
 from ...module_utils._protocol.issuer_types import IssuedRow
+from .._ansible.failures import Failure
 from .._ansible.host_reply import HostFailed
 from .issuer_kinds import registry
 from .issuer_kinds.issuer import IssuerContext, Order
@@ -25,6 +27,7 @@ class IssuerReply:
 
     Attributes:
         is_denied: The error is the reason for which the CA has denied the request.
+        remedy: The steps of the remedy in ``error``.
     """
 
     issued: str = ""
@@ -33,6 +36,17 @@ class IssuerReply:
     error_class: str = ""
     pending: str = ""
     is_denied: bool = False
+    remedy: Remedy = remedies.NONE
+
+    @classmethod
+    def of_error(cls, error: KeyopsError) -> IssuerReply:
+        """Return the reply for an error."""
+        return cls(error=str(error), error_class=type(error).__name__, remedy=error.remedy)
+
+    @property
+    def failure(self) -> Failure:
+        """Its error as a failure."""
+        return Failure(self.error, self.error_class, remedies=self.remedy.steps)
 
 
 @sync_points.afterwards()
@@ -44,8 +58,7 @@ def submit(issuer: Mapping[str, Any], orders: Sequence[Order], context: IssuerCo
     except HostFailed as error:
         result = error.result
     except KeyopsError as error:
-        result = {"msg": str(error), "error_class": type(error).__name__}
-    context.warnings.extend(result.get("warnings") or ())
+        return [IssuerReply.of_error(error)] * len(orders)
 
     error_class = result.get("error_class") or IssuerRefused.__name__
     rows: list[IssuedRow] | None = result.get("results")
@@ -61,5 +74,6 @@ def submit(issuer: Mapping[str, Any], orders: Sequence[Order], context: IssuerCo
             replies.append(IssuerReply(pending=row["pending"]))
         else:
             is_denied = row.get("is_denied", False)
-            replies.append(IssuerReply(error=row["error"], error_class=error_class, is_denied=is_denied))
+            remedy = remedies.read(row) or remedies.read(result)
+            replies.append(IssuerReply(error=row["error"], error_class=error_class, is_denied=is_denied, remedy=remedy))
     return replies

@@ -116,6 +116,7 @@ class Successor:
         file_time: The modification time of its file; None on a token.
         issuer_id: The identity of its certificate's issuer, if this collection installed that certificate.
         problem: Why it cannot be activated yet.
+        remedy: The steps that ``problem`` offers.
         needs_revocation: Its certificate was refused, and no other may be ordered until the operator removes it.
         has_clock_conflict: Its certificate is far from valid on the host's clock, on which the one in use is valid.
     """
@@ -127,6 +128,7 @@ class Successor:
     problem: str | None = None
     needs_revocation: bool = False
     has_clock_conflict: bool = False
+    remedy: Remedy = remedies.NONE
 
 
 @dataclass(frozen=True)

@@ -9,10 +9,12 @@ a certificate is noted only if the key that has issued it has also signed a CRL 
 
 from __future__ import annotations
 
+from ...module_utils._base import messages
 from ...module_utils._base.errors import FormatError, VaultError, record_missing_library
 from ...module_utils._base.formats import canonical, x509_loading
 from ...module_utils._base.formats.canonical import check_digest
 from ...module_utils._base.formats.names import escape_controls, join_first
+from ...module_utils._base.messages import Message
 from ...module_utils._pki.keys import certificate_signature
 from ...module_utils._protocol.revocation_notes import LateRevocations
 from .._ansible.host_reply import explain_malformed_reply
@@ -32,17 +34,16 @@ _FIELDS = {"key_ids": list, "serials": list, "certificate": str, "crl": str}
 _MAX_NAMED = 5
 
 
-def record(vault: Vault | None, reported: object) -> list[str]:
-    """Note the known certificates of a CA's result ``late_revocations``, and return warnings."""
+def record(vault: Vault | None, reported: object) -> None:
+    """Note the known certificates of a CA's result ``late_revocations``."""
     if vault is None or not isinstance(reported, list):
-        return []
-    warnings = []
+        return
     for report in reported:
         try:
-            warnings += _add_notes(vault, _find_listed(vault, report))
+            _add_notes(vault, _find_listed(vault, report))
         except VaultError as error:
-            warnings.append(f"The vault may lack revocations that a CA's new CRL lists: {error}")
-    return warnings
+            cause = f"The vault may lack revocations that a CA's new CRL lists: {error.cause}"
+            messages.report(Message("late-revocations-not-noted", cause, error.remedy))
 
 
 def _find_listed(vault: Vault, report: LateRevocations) -> list[Certificate]:
@@ -67,11 +68,12 @@ def _find_listed(vault: Vault, report: LateRevocations) -> list[Certificate]:
     return listed
 
 
-def _add_notes(vault: Vault, certificates: list[Certificate]) -> list[str]:
-    """Note the revocations. Return a warning, because the killed run has not logged them."""
+def _add_notes(vault: Vault, certificates: list[Certificate]) -> None:
+    """Note the revocations, and report them, because the killed run has not logged them."""
     if not certificates:
-        return []
+        return
     key_notes.add_certificates(vault, [KnownCertificate(known.key_id, "", known.der) for known in certificates])
     key_notes.add_revocations(vault, {known.digest: "issuer" for known in certificates})
     names = escape_controls(join_first([known.summary for known in certificates], _MAX_NAMED))
-    return [f"A CA's new CRL lists what an earlier run has revoked, but not published: {names}"]
+    cause = f"A CA's new CRL lists what an earlier run has revoked, but not published: {names}"
+    messages.report(Message("late-revocations", cause))

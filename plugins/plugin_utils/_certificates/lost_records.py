@@ -10,9 +10,11 @@ from __future__ import annotations
 
 from typing import cast
 
+from ...module_utils._base import messages
 from ...module_utils._base.errors import VaultError
 from ...module_utils._base.formats import canonical
 from ...module_utils._base.formats.names import escape_controls
+from ...module_utils._base.messages import Message
 from ...module_utils._base.remedies import offer
 from ...module_utils._protocol.revoked_certificates import StartedRecords
 from .._ansible import run_notes
@@ -25,11 +27,10 @@ from .._state.vault.contract import Vault
 _TOPIC = "lost CA records"
 
 
-def check(vault: Vault | None, reported: object, check_mode: bool) -> list[str]:
-    """Compare a CA's result ``started_records`` with the vault, before its dates are recorded. Return warnings."""
+def check(vault: Vault | None, reported: object, check_mode: bool) -> None:
+    """Compare a CA's result ``started_records`` with the vault, before its dates are recorded."""
     if vault is None or not isinstance(reported, list):
-        return []
-    warnings = []
+        return
     for item in reported:
         with explain_malformed_reply("its CA's records"):
             canonical.check_fields(item, {"path": str, "dates": dict}, "started_records")
@@ -37,13 +38,13 @@ def check(vault: Vault | None, reported: object, check_mode: bool) -> list[str]:
         try:
             has_had_crl = known_cas.has_had_crl(vault, str(started["dates"].get("id")))
         except VaultError as error:
-            warnings.append(f"It is unknown whether a CA has lost its records: {error}")
+            cause = f"It is unknown whether a CA has lost its records: {error.cause}"
+            messages.report(Message("uncompared-ca-records", cause, error.remedy, escape_controls(started["path"])))
             continue
         if has_had_crl:
             run_notes.add(_TOPIC, escape_controls(started["path"]))
         if not check_mode:
             observed_cas.record(vault, started["dates"])
-    return warnings
 
 
 def list_obligations() -> list[Obligation]:

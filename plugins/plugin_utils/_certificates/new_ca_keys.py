@@ -9,7 +9,9 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import cast
 
+from ...module_utils._base import messages
 from ...module_utils._base.formats import canonical
+from ...module_utils._base.formats.names import escape_controls
 from ...module_utils._protocol import private_key
 from ...module_utils._protocol.signed_certificates import NewRecords
 from .._ansible import run_notes
@@ -30,13 +32,20 @@ def add(key_id: str) -> None:
     run_notes.add(_TOPIC, key_id)
 
 
-def warn_of_new_records(reported: object) -> list[str]:
-    """Return the warnings in a CA's result ``new_records``, if any, unless this run has generated its key."""
+def is_new(key_id: str) -> bool:
+    """Return whether this run has generated a CA's key."""
+    return key_id in run_notes.read(_TOPIC)
+
+
+def report_new_records(reported: object, check_mode: bool) -> None:
+    """Warn of a CA's result ``new_records``, if there is one, unless this run has generated its key."""
     if reported is None:
-        return []
+        return
     with explain_malformed_reply("its CA's records"):
-        canonical.check_fields(reported, {"key_id": str, "warnings": list}, "new_records")
+        canonical.check_fields(reported, {"key_id": str, "path": str}, "new_records")
     new_records = cast(NewRecords, reported)
-    if new_records["key_id"] in run_notes.read(_TOPIC):
-        return []
-    return [str(warning) for warning in new_records["warnings"]]
+    if not is_new(new_records["key_id"]):
+        # Not at the top: a run that only generates keys does not need the code of a CA.
+        from ...module_utils._pki.ca.ca_records import describe_new_records
+
+        messages.report(describe_new_records(escape_controls(new_records["path"]), check_mode))

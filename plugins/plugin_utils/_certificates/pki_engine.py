@@ -15,6 +15,7 @@ from collections.abc import Mapping
 from typing import TypedDict, cast
 from urllib.parse import quote
 
+from ...module_utils._base import messages, remedies
 from ...module_utils._base.errors import (
     FormatError,
     IssuerRefused,
@@ -25,9 +26,12 @@ from ...module_utils._base.errors import (
     VaultUnavailable,
 )
 from ...module_utils._base.formats import x509_loading
+from ...module_utils._base.formats.names import escape_controls
+from ...module_utils._base.messages import Message
 from ...module_utils._protocol.common import TaskResult
 from ...module_utils._protocol.issuer_types import IssuedRow
 from ...module_utils._protocol.vault_certificates import Options
+from .._ansible.failures import Failure
 from .._state.vault.servers.server import Server
 from .._state.vault.servers.server_connection import ServerResponse
 
@@ -117,7 +121,6 @@ def _build_result(outcomes: list[_SignResponse | KeyopsError]) -> TaskResult:
     """Combine the response or error of each CSR into a module result. If no CSR was signed, raise the first error."""
     errors = []
     rows = []
-    warnings = []
     for outcome in outcomes:
         if isinstance(outcome, KeyopsError):
             errors.append(outcome)
@@ -125,18 +128,17 @@ def _build_result(outcomes: list[_SignResponse | KeyopsError]) -> TaskResult:
             continue
         rows.append(_build_row(outcome["data"]))
         for text in outcome.get("warnings") or []:
-            warning = " ".join(str(text).split())[:300]
-            if warning not in warnings:
-                warnings.append(warning)
+            messages.report(Message("pki-engine-warning", escape_controls(" ".join(str(text).split())[:300])))
 
     any_signed = len(errors) < len(outcomes)
-    result = {"changed": any_signed, "results": rows, "warnings": warnings}
+    result = {"changed": any_signed, "results": rows}
     if not errors:
         return result
     if not any_signed:
         raise errors[0]
     message = f"{len(errors)} of {len(outcomes)} CSRs were not signed: {errors[0]}"
-    return {**result, "failed": True, "msg": message, "error_class": type(errors[0]).__name__}
+    steps = remedies.list_steps(error.remedy for error in errors)
+    return {**result, **Failure(message, type(errors[0]).__name__, remedies=steps).build_result()}
 
 
 def _read_sign_response(response: ServerResponse, path: str, index: int) -> _SignResponse:

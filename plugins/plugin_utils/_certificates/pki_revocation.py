@@ -16,11 +16,13 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any, TypedDict
 from urllib.parse import quote
 
+from ...module_utils._base import messages
 from ...module_utils._base.errors import FormatError, OptionError, VaultError, VaultForbidden, record_missing_library
 from ...module_utils._base.formats import x509_loading
+from ...module_utils._base.messages import Message
+from ...module_utils._base.remedies import Remedy
 from ...module_utils._pki.keys.certificate_signature import is_signed_by
 from ...module_utils._protocol.common import TaskResult
-from .._ansible.host_reply import add_warnings
 from .._state.vault.servers.server import Server
 from . import json_objects, revocation_outcomes
 from .revocation_outcomes import Outcome
@@ -79,11 +81,11 @@ def revoke(server: Server, mount: str, certificates: Sequence[str], check_mode: 
     try:
         _publish(server, mount, revoked)
     except VaultError as error:
-        warning = (
-            f"the revocations may not be on the CRL of {mount} until the engine rebuilds it: {error}. Have an "
-            f"administrator run bao read {mount}/crl/rotate; the playbook vault allows that to the duty issuer"
+        cause = f"the revocations may not be on the CRL of {mount} until the engine rebuilds it: {error}"
+        remedy = Remedy(
+            f"Have an administrator run bao read {mount}/crl/rotate; the playbook vault allows that to the duty issuer"
         )
-        return add_warnings(result, [warning])
+        messages.report(Message("engine-crl-not-rebuilt", cause, remedy, place=mount))
     return result
 
 

@@ -11,9 +11,14 @@ certificate, because ``openssl req -x509`` marks every certificate as a CA's.
 
 from __future__ import annotations
 
+from ...module_utils._base.messages import Message
 from ...module_utils._base.option_specs import SELF_SIGNED
 from ...module_utils._base.playbook_names import PROVISION, ROTATE
+from ...module_utils._base.remedies import Remedy
 from .._state.ledger.commands import format_rotation_option
+
+#: Why a root stays. Typically ``keyops_issuer`` now names this root, and its item has no issuer.
+KEPT_ROOT = "It is a root, so it is kept"
 
 
 def must_come_from_ca(usage: str | None, wanted_issuer_id: str | None, installed_issuer_id: str | None) -> bool:
@@ -28,13 +33,14 @@ def must_come_from_ca(usage: str | None, wanted_issuer_id: str | None, installed
     return not installed_issuer_id or installed_issuer_id == SELF_SIGNED
 
 
-def explain_kept(path: str, key_id: str) -> str:
-    """Return the warning about a placeholder that stays in service."""
-    return (
-        f"{path}: this certificate is self-signed, and stays in service although a CA is configured. To replace only "
-        f"the certificate, give the key a purpose in keyops_keys, and run {PROVISION.playbook}. To replace the key "
-        f"too, even with reuse_key, run {ROTATE.playbook} with {format_rotation_option(key_id)}"
+def explain_kept(path: str, key_id: str) -> Message:
+    """Return the message about a placeholder that stays in service."""
+    cause = f"{path}: this certificate is self-signed, and stays in service although a CA is configured"
+    remedy = Remedy(
+        f"To replace only the certificate, give the key a purpose in keyops_keys, and run {PROVISION.playbook}. To "
+        f"replace the key too, even with reuse_key, run {ROTATE.playbook} with {format_rotation_option(key_id)}"
     )
+    return Message("kept-placeholder", cause, remedy, path, key_id)
 
 
 def is_own_root(usage: str | None, installed_issuer_id: str | None) -> bool:
@@ -42,9 +48,9 @@ def is_own_root(usage: str | None, installed_issuer_id: str | None) -> bool:
     return usage == "certificate_signing" and installed_issuer_id == SELF_SIGNED
 
 
-def explain_kept_root() -> str:
-    """Return why such a root is kept. Typically ``keyops_issuer`` now names this root, and its item has no issuer."""
-    return (
-        "It is a root, so it is kept. Set issuer: self_signed for its key or, to have the other issuer certify the "
-        f"key, remove the certificate and run {PROVISION.playbook}"
+def offer_root_change() -> Remedy:
+    """Return the remedy for such a root, if its item has another issuer."""
+    return Remedy(
+        "Set issuer: self_signed for its key or, to have the other issuer certify the key, remove the certificate and "
+        f"run {PROVISION.playbook}"
     )

@@ -12,6 +12,8 @@ import re
 from collections.abc import Callable
 from typing import Any, TypeVar
 
+from ...module_utils._base import messages
+from ...module_utils._base.messages import Message
 from ...module_utils._pki.keys import pem
 from ...module_utils._protocol.revocation_notes import BANS_NEEDED, NOTES_NEEDED, Notes
 from .._state.ledger import certificate_standing, standing
@@ -29,11 +31,7 @@ def compute_digest(vault: Vault | None) -> str:
 
 
 def call_ca(
-    call: Callable[[Notes | None], OutcomeT],
-    vault: Vault | None,
-    check_mode: bool,
-    warnings: list[str],
-    digest: str | None = None,
+    call: Callable[[Notes | None], OutcomeT], vault: Vault | None, check_mode: bool, digest: str | None = None
 ) -> OutcomeT:
     """Call a CA, and again with the notes if the ``relay`` of its outcome asks for them. Return the last outcome.
 
@@ -49,10 +47,10 @@ def call_ca(
         return outcome
 
     if isinstance(vault, EmptyVault) and not check_mode:
-        warnings.append(
-            "vault.path: there is no vault, so the CA's records were not compared with the revocations that it notes. "
-            "Correct the path before you publish the CRL"
+        cause = (
+            "vault.path: there is no vault, so the CA's records were not compared with the revocations that it notes"
         )
+        messages.report(Message("crl-without-vault", cause))
     revoked = certificate_standing.list_noted_as_revoked(vault)
     certificates = [pem.write("CERTIFICATE", der).decode() for der in revoked]
     notes = Notes(certificates=certificates, digest=digest or "")
@@ -72,16 +70,15 @@ def _read_former_key_ids(outcome: object) -> list[str]:
     return re.findall("[0-9a-f]{64}", relay)
 
 
-def record_reply(vault: Vault | None, result: dict[str, Any], check_mode: bool) -> list[str]:
-    """Move what a CA's result has about its records and dates to the vault, and return warnings."""
-    warnings = lost_records.check(vault, result.pop("started_records", None), check_mode)
+def record_reply(vault: Vault | None, result: dict[str, Any], check_mode: bool) -> None:
+    """Move what a CA's result has about its records and dates to the vault."""
+    lost_records.check(vault, result.pop("started_records", None), check_mode)
     late = result.pop("late_revocations", None)
     all_dates = [result.pop("ca_dates", None)]
     former_dates = result.pop("former_dates", None)
     if isinstance(former_dates, list):
         all_dates += former_dates
     if not check_mode:
-        warnings += late_revocations.record(vault, late)
+        late_revocations.record(vault, late)
         for dates in all_dates:
             observed_cas.record(vault, dates)
-    return warnings

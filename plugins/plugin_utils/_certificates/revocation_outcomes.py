@@ -15,11 +15,14 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from typing import TypedDict, cast
 
+from ...module_utils._base import remedies
 from ...module_utils._base.errors import FormatError, KeyopsError, NotRevoked, VaultUnavailable, record_missing_library
 from ...module_utils._base.formats import x509_loading
+from ...module_utils._base.remedies import Remedy
 from ...module_utils._pki.keys import pem
 from ...module_utils._protocol.common import TaskResult
 from ...module_utils._protocol.issuer_types import RevocationRow
+from .._ansible.failures import Failure
 
 try:
     from cryptography import x509
@@ -36,6 +39,8 @@ class Outcome:
     state: str
     changed: bool = False
     problem: str | None = None
+    #: The steps of the remedy in ``problem``.
+    remedy: Remedy = remedies.NONE
 
 
 class RevokedValues(TypedDict, total=False):
@@ -79,7 +84,7 @@ def revoke_each(certificates: Iterable[str], revoke: Callable[[x509.Certificate]
         try:
             outcome = _revoke_one(der, revoke)
         except KeyopsError as error:
-            outcome = Outcome("failed", problem=str(error))
+            outcome = Outcome("failed", problem=str(error), remedy=error.remedy)
             if isinstance(error, VaultUnavailable):
                 outage = outcome
         rows.append(_build_row(der, outcome))
@@ -89,7 +94,8 @@ def revoke_each(certificates: Iterable[str], revoke: Callable[[x509.Certificate]
     if not problems:
         return result
     message = f"{len(problems)} of {len(rows)} certificates were not revoked: {problems[0]}"
-    return {**result, "failed": True, "msg": message, "error_class": NotRevoked.__name__}
+    steps = remedies.list_steps(map(remedies.read, rows))
+    return {**result, **Failure(message, NotRevoked.__name__, remedies=steps).build_result()}
 
 
 def _revoke_one(der: bytes, revoke: Callable[[x509.Certificate], Outcome]) -> Outcome:
@@ -114,7 +120,9 @@ def merge(attempts: Iterable[Attempt]) -> list[RevocationRow]:
     for attempt in attempts:
         result = attempt["result"]
         reported = {row["digest"]: row for row in result.get("results") or []}
-        unreported = Outcome("failed", problem=str(result.get("msg") or "the issuer reported nothing"))
+        unreported = Outcome(
+            "failed", problem=str(result.get("msg") or "the issuer reported nothing"), remedy=remedies.read(result)
+        )
 
         for text in attempt["certificates"]:
             row = _build_row(read_leaf(text), unreported)
@@ -139,9 +147,8 @@ def _rank(row: RevocationRow) -> tuple[int, bool, bool]:
 
 def _build_row(der: bytes, outcome: Outcome) -> RevocationRow:
     """Return one entry of the module's ``results``: a certificate's SHA-256 digest and its revocation outcome."""
-    return {
-        "digest": hashlib.sha256(der).hexdigest(),
-        "state": outcome.state,
-        "changed": outcome.changed,
-        "problem": outcome.problem,
-    }
+    digest = hashlib.sha256(der).hexdigest()
+    row = RevocationRow(digest=digest, state=outcome.state, changed=outcome.changed, problem=outcome.problem)
+    if outcome.remedy.steps:
+        row["remedies"] = remedies.list_steps([outcome.remedy])
+    return row

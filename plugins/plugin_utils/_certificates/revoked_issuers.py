@@ -15,7 +15,7 @@ from dataclasses import replace
 
 from ...module_utils._base.errors import CertificateRefused
 from ...module_utils._base.playbook_names import choose
-from ...module_utils._base.remedy_rows import offer
+from ...module_utils._base.remedies import offer
 from .._state.ledger import certificate_standing
 from .._state.ledger.certificate_chains import Leaf
 from .._state.ledger.entries import key_notes
@@ -59,9 +59,9 @@ def _drop_certificate(plan: CertificatePlan) -> CertificatePlan:
         "repeat this run",
         "investigate",
     )
-    message = (
-        f"{plan.item['certificate']}: the new certificate is not installed, because it is from a banned or revoked "
-        f"CA. {rotate}. Otherwise replace or remove the revoked certificate in the CA's chain, give the CA a new "
-        "key if its key is compromised, or configure another issuer"
+    error = CertificateRefused(
+        f"{plan.item['certificate']}: the new certificate is not installed, because it is from a banned or revoked CA",
+        rotate + ". Otherwise replace or remove the revoked certificate in the CA's chain, give the CA a new key if "
+        "its key is compromised, or configure another issuer",
     )
-    return replace(plan, new_certificate=None, error={"class": CertificateRefused.__name__, "message": message})
+    return replace(plan, new_certificate=None, error=error.build_row())

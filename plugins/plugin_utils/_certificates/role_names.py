@@ -16,7 +16,8 @@ from collections.abc import Iterable
 from ...module_utils._base.errors import CertificateRefused, FormatError, KeyNotFound
 from ...module_utils._base.formats import key_id_placeholder
 from ...module_utils._base.formats.names import escape_controls
-from ...module_utils._base.remedy_rows import offer
+from ...module_utils._base.messages import Message
+from ...module_utils._base.remedies import Remedy, offer
 from ...module_utils._pki.ca import trusted_cas
 from ...module_utils._pki.usage import csr_profiles
 from ...module_utils._protocol import csr
@@ -72,50 +73,50 @@ def is_self_signed(installed: IssuedCertificate) -> bool:
     return trusted_cas.has_issued(leaf, leaf)
 
 
-def explain_listed_names(host: str, item: Declaration) -> str:
-    """Return the warning for a successor that does not get the names of a self-signed certificate."""
-    return escape_controls(
-        f"{host}: {item.key}: its new key gets the names in the list of the role {item.role}. The old key's "
-        "certificate has other names, but it is self-signed, so those names cannot be verified"
+def explain_listed_names(item: Declaration) -> Message:
+    """Return the advice for a successor that does not get the names of a self-signed certificate."""
+    cause = (
+        f"{item.key}: its new key gets the names in the list of the role {item.role}. The old key's certificate has "
+        "other names, but it is self-signed, so those names cannot be verified"
     )
+    return Message("role-names-replaced", escape_controls(cause), place=item.key)
 
 
-def explain_kept_names(host: str, item: Declaration) -> str:
-    """Return the warning for a certificate that keeps other names than the role's list has."""
-    return escape_controls(
-        f"{host}: {item.key}: its certificate keeps other names than those in the list of the role {item.role}. "
-        f"Only that role's own call changes them. {_offer_own_call(item)}. If another tool has installed that "
-        "certificate, remove it first"
+def explain_kept_names(item: Declaration) -> Message:
+    """Return the advice for a certificate that keeps other names than the role's list has."""
+    cause = (
+        f"{item.key}: its certificate keeps other names than those in the list of the role {item.role}. Only that "
+        "role's own call changes them"
     )
+    remedy = _offer_own_call(item) + ". If another tool has installed that certificate, remove it first"
+    return Message("role-names-kept", escape_controls(cause), remedy, place=item.key)
 
 
-def explain_missing(host: str, item: Declaration, missing: str) -> str:
-    """Return the warning for a key or a certificate that the role has yet to create."""
-    return escape_controls(
-        f"{host}: {item.key}: the role {item.role} has not created its {missing} yet. {_offer_own_call(item)}, "
-        "which must pass its list to the role provision as keyops_keys"
-    )
+def explain_missing(item: Declaration, missing: str) -> Message:
+    """Return the advice for a key or a certificate that the role has yet to create."""
+    cause = f"{item.key}: the role {item.role} has not created its {missing} yet"
+    remedy = _offer_own_call(item) + ", which must pass its list to the role provision as keyops_keys"
+    return Message("role-has-not-run", escape_controls(cause), remedy, place=item.key)
 
 
 def explain_unreplaced(item: Declaration) -> KeyNotFound:
     """Return the error for a lost key whose certificate is gone too, or has other names than the role's list."""
-    return KeyNotFound(
-        escape_controls(
-            f"{item.key}: the key is gone, and no certificate confirms the names in the role's list. So only the "
-            f"role's own call can replace it. {_offer_own_call(item)}"
-        )
+    cause = (
+        f"{item.key}: the key is gone, and no certificate confirms the names in the role's list. So only the role's "
+        "own call can replace it"
     )
+    return KeyNotFound(escape_controls(cause), _offer_own_call(item))
 
 
 def explain_unverified(item: Declaration) -> CertificateRefused:
     """Return the refusal to certify either the inventory's names or those of a certificate of unknown origin."""
-    remedy = _offer_own_call(item)
     return CertificateRefused(
         f"{item.key}: its certificate has other names than the inventory yields for the role {item.role}, and neither "
-        f"its issuer nor keyops_trusted_roots vouches for that certificate. {remedy}. If that does not replace the "
-        "certificate, remove the certificate and repeat both runs"
+        "its issuer nor keyops_trusted_roots vouches for that certificate",
+        _offer_own_call(item) + ". If that does not replace the certificate, remove the certificate and repeat both "
+        "runs",
     )
 
 
-def _offer_own_call(item: Declaration) -> str:
-    return offer(f"Run the play with the role {item.role}", "run_role", role=str(item.role))
+def _offer_own_call(item: Declaration) -> Remedy:
+    return offer(escape_controls(f"Run the play with the role {item.role}"), "run_role", role=str(item.role))

@@ -11,6 +11,8 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from ...module_utils._base.errors import record_missing_library
+from ...module_utils._base.messages import Message
+from ...module_utils._base.remedies import Remedy
 from ...module_utils._pki.usage import alternative_names, csr_profiles, usages
 from ...module_utils._pki.usage.csr_profiles import Content
 from ...module_utils._protocol.csr import KeyItem
@@ -21,26 +23,27 @@ except ImportError as error:
     record_missing_library(error)
 
 
-def warn_of_omitted_common_names(item: KeyItem) -> list[str]:
-    """Return a warning for each host name in a server's subject that its option ``subject_alt_name`` does not cover."""
+def check_omitted_common_names(item: KeyItem) -> list[Message]:
+    """Return advice for each host name in a server's subject that its option ``subject_alt_name`` does not cover."""
     is_server = not {"serverAuth", usages.SERVER_AUTH}.isdisjoint(item["extended_key_usage"])
     if not is_server or not item["subject_alt_name"] or item["certificate_authority"]:
         return []
 
     subject, alt_names = csr_profiles.parse_names(item)
-    warnings = []
+    advice = []
     for common_name in _list_common_names(subject):
         name = csr_profiles.derive_host_name(common_name)
         if name and not _is_covered(name, alt_names):
-            warnings.append(
-                f"{item['path']}: subject_alt_name omits the common name {common_name}. Clients ignore the common "
-                f"name, so add {name} if they connect to it; otherwise use one of the listed names in subject"
+            cause = (
+                f"{item['path']}: subject_alt_name omits the common name {common_name}. Clients ignore the common name"
             )
-    return warnings
+            remedy = Remedy(f"add {name} if they connect to it; otherwise use one of the listed names in subject")
+            advice.append(Message("omitted-common-name", cause, remedy, place=item["key"]))
+    return advice
 
 
-def warn_of_bare_host_name(content: Content, usage: str, issued_alt_names: Sequence[str], path: str) -> list[str]:
-    """Return a warning if a new certificate names a host only in its common name, and has no stated purpose.
+def check_bare_host_name(content: Content, usage: str, issued_alt_names: Sequence[str], path: str) -> list[Message]:
+    """Return advice if a new certificate names a host only in its common name, and has no stated purpose.
 
     ``content`` is that of its CSR. Only a key with the usage ``authentication`` can be a server's.
     """
@@ -49,11 +52,10 @@ def warn_of_bare_host_name(content: Content, usage: str, issued_alt_names: Seque
     host_names = [name for name in _list_common_names(content.subject) if csr_profiles.derive_host_name(name)]
     if not host_names:
         return []
-    return [
-        f"{path}: TLS clients reject this certificate for {host_names[0]}, because it has no subject alternative name. "
-        "For a server, set purpose: tls_server, or extended_key_usage: [serverAuth] in request; for a client, "
-        "use clientAuth"
-    ]
+    cause = (
+        f"{path}: TLS clients reject this certificate for {host_names[0]}, because it has no subject alternative name"
+    )
+    return [Message("no-alternative-name", cause, place=path, key_id=content.key_id)]
 
 
 def _is_covered(name: str, alt_names: Sequence[str]) -> bool:

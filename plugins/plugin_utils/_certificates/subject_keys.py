@@ -17,10 +17,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
+from ...module_utils._base import remedies
 from ...module_utils._base.algorithms import cannot_sign
 from ...module_utils._base.errors import FormatError, KeyopsError, OptionError, PossessionNotProven
 from ...module_utils._base.formats import canonical
 from ...module_utils._base.locations.location import KeyLocation
+from ...module_utils._base.messages import Message
 from ...module_utils._pki.discovery import describe
 from ...module_utils._pki.keys import possession
 from ...module_utils._pki.usage import csr_profiles
@@ -67,7 +69,7 @@ def verify_possession(plans: Sequence[CertificatePlan], call: CallStep) -> list[
             challenge, expected_answers[path] = possession.generate_challenge(public_key, key_id)
             requests.append(ProofRequest(path=path, key_id=key_id, challenge=challenge))
         except KeyopsError as error:
-            problems[path] = str(error)
+            problems[path] = PossessionNotProven(error.cause, error.remedy)
 
     skipped = {}
     for request, row in zip(requests, _fetch_answers(requests, call)):
@@ -77,8 +79,9 @@ def verify_possession(plans: Sequence[CertificatePlan], call: CallStep) -> list[
         try:
             possession.check_answer(expected_answers[request["path"]], row["answer"])
         except PossessionNotProven:
-            problems[request["path"]] = describe.escape_for_display(row["problem"]) or "its answer is wrong"
-    plans = [_add_warning(plan, skipped.get(plan.item["certificate"])) for plan in plans]
+            cause = describe.escape_for_display(row["problem"]) or "its answer is wrong"
+            problems[request["path"]] = PossessionNotProven(cause, remedies.read(row))
+    plans = [_add_advice(plan, skipped.get(plan.item["certificate"])) for plan in plans]
     return [_add_problem(plan, problems.get(plan.item["certificate"])) for plan in plans]
 
 
@@ -97,24 +100,24 @@ def _fetch_answers(requests: list[ProofRequest], call: CallStep) -> Sequence[Pro
     rows = call(PROVE, requests).results
     with explain_malformed_reply("its proofs of possession"):
         for row in rows:
-            canonical.check_fields(row, {"answer": str, "problem": str, "is_skipped": bool}, "a row")
+            canonical.check_fields(row, {"answer": str, "problem": str, "remedies": list, "is_skipped": bool}, "a row")
         if len(rows) != len(requests):
             raise FormatError("the rows do not match the challenges")
     return rows
 
 
-def _add_warning(plan: CertificatePlan, reason: str | None) -> CertificatePlan:
+def _add_advice(plan: CertificatePlan, reason: str | None) -> CertificatePlan:
     if not reason:
         return plan
-    warning = f"{plan.item['path']} is unsigned, and is certified without proof of possession: {reason}"
-    return replace(plan, warnings=(*plan.warnings, warning))
+    cause = f"{plan.item['path']} is unsigned, and is certified without proof of possession: {reason}"
+    return plan.add_advice(Message("possession-not-challenged", cause, place=plan.item["key"] or plan.item["path"]))
 
 
-def _add_problem(plan: CertificatePlan, problem: str | None) -> CertificatePlan:
+def _add_problem(plan: CertificatePlan, problem: PossessionNotProven | None) -> CertificatePlan:
     if problem is None:
         return plan
     message = (
         f"the host has not proven possession of the key in {plan.item['path']} ({problem}). Correct key or passphrase, "
         "or create the CSR again with csr"
     )
-    return replace(plan, reply=IssuerReply(error=message, error_class=PossessionNotProven.__name__))
+    return replace(plan, reply=IssuerReply(error=message, error_class=type(problem).__name__, remedy=problem.remedy))

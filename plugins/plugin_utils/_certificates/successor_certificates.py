@@ -13,9 +13,12 @@ from __future__ import annotations
 import datetime
 from dataclasses import dataclass, replace
 
+from ...module_utils._base import remedies
 from ...module_utils._base.errors import FormatError, Refusal, record_missing_library
 from ...module_utils._base.formats import canonical, clocks, times
 from ...module_utils._base.locations.location import build_successor_name
+from ...module_utils._base.messages import Message
+from ...module_utils._base.remedies import Remedy
 from ...module_utils._lifecycle.rotation.rotation_files import build_base_path
 from ...module_utils._pki.ca import ca_replies
 from ...module_utils._pki.discovery import describe
@@ -49,6 +52,7 @@ class Verdict:
     Attributes:
         digest: The digest of the file that was validated.
         problem: Why the certificate is refused, or None if it may be used.
+        remedy: The steps that ``problem`` offers.
         needs_revocation: The certificate is refused, but it is for the successor and has not expired. No other is
             ordered until the operator removes the file.
         has_clock_conflict: The certificate is refused only because of the host's clock (clocks.py).
@@ -58,13 +62,14 @@ class Verdict:
 
     digest: str
     problem: str | None
-    warnings: tuple[str, ...] = ()
+    advice: tuple[Message, ...] = ()
     der: bytes = b""
     needs_revocation: bool = False
     has_clock_conflict: bool = False
     not_before: str | None = None
     not_after: str | None = None
     delivered_chain: tuple[bytes, ...] = ()
+    remedy: Remedy = remedies.NONE
 
 
 def validate(
@@ -97,13 +102,16 @@ def validate(
     key_id = row["next_key_id"] or row["key_id"] or ""  # without a successor, it was supplied for the key in use
     try:
         terms = _build_requirements(certificate, file, key_id, usage)
-        warnings = issued.validate(certificate, replace(terms, policy=policy), path)
+        advice = issued.validate(certificate, replace(terms, policy=policy), path)
     except Refusal as error:
-        problem = f"{path}: {error}"
         needs_revocation = _needs_revocation(certificate, key_id) and not _is_misdated_order(certificate, item, row)
+        problem = f"{path}: {error}"
+        remedy = error.remedy
         if needs_revocation:
-            problem += _describe_remedy(certificate, times.parse(row["now"]))
-        return Verdict(file["digest"], problem, needs_revocation=needs_revocation)
+            further = _offer_remedy(certificate, times.parse(row["now"]))
+            problem = f"{problem}. {further.text}"
+            remedy += further
+        return Verdict(file["digest"], problem, needs_revocation=needs_revocation, remedy=Remedy(steps=remedy.steps))
 
     # With an issuer, the run goes on to replace such a successor. Without one, the services would be left with it.
     chain_end = ca_replies.find_chain_expiry(certificate.parts)
@@ -111,16 +119,18 @@ def validate(
         return Verdict(file["digest"], f"{path}: a CA certificate in its chain has expired at {chain_end}")
     installed = clocks.parse_validity(row["not_before"], row["not_after"])
     conflict = clocks.find_conflict(certificate.validity, installed, times.parse(row["now"]))
+    correction = clocks.offer_correction() if conflict else remedies.NONE
     description = certificate.description
     return Verdict(
         file["digest"],
-        f"{path}: {conflict}" if conflict else None,
-        tuple(warnings),
+        remedies.format_line(f"{path}: {conflict}", correction) if conflict else None,
+        tuple(advice),
         certificate.facts.der,
         has_clock_conflict=conflict is not None,
         not_before=description["not_before"],
         not_after=description["not_after"],
         delivered_chain=tuple(part.der for part in certificate.parts[1:]) if usage in usages.NONSIGNING else (),
+        remedy=Remedy(steps=correction.steps),
     )
 
 
@@ -159,14 +169,15 @@ def _is_misdated_order(certificate: issued.IssuedCertificate, item: KeyItem, row
     return clocks.is_future(times.parse(not_before), times.now(), times.parse(row["now"]))
 
 
-def _describe_remedy(certificate: issued.IssuedCertificate, host_time: datetime.datetime) -> str:
+def _offer_remedy(certificate: issued.IssuedCertificate, host_time: datetime.datetime) -> Remedy:
     """Ask the operator to revoke a certificate that failed validation, unless a wrong clock may be the cause."""
     not_before = certificate.description["not_before"]
     if not_before:
         start = times.parse(not_before)
         if clocks.is_future(start, times.now()) and not clocks.is_future(start, host_time):
-            return f". Its validity has begun on the host's clock. {clocks.offer_correction()}"
-    return f". Have the serial number {certificate.description['serial']} revoked, and remove the file to order another"
+            return "Its validity has begun on the host's clock. " + clocks.offer_correction()
+    serial = certificate.description["serial"]
+    return Remedy(f"Have the serial number {serial} revoked, and remove the file to order another")
 
 
 def _build_requirements(

@@ -14,7 +14,6 @@ from ...module_utils._protocol.common import TaskResult
 from ...module_utils._protocol.issuer_types import RevocationRow
 from ...module_utils._tasks.revoked_certificates import build_row, read_certificates
 from .._ansible.controller_task import ControllerTask
-from .._ansible.host_reply import add_warnings
 from .._certificates import revocation_outcomes
 from .._certificates.issuer_kinds import registry
 from .._certificates.issuer_kinds.issuer import IssuerContext
@@ -44,21 +43,22 @@ def run(task: _Task) -> TaskResult:
     rows = [] if task.check_mode else result.get("results", [])
     if certificate_standing.confirms_withheld(task.vault, result.get("results", [])):
         result["changed"] = True
-    return add_warnings(result, [*context.warnings, *_record(task, rows, result.get("serials", ()))])
+    _record(task, rows, result.get("serials", ()))
+    return result
 
 
 def record_revoked(task: _Task) -> TaskResult:
     """Note in the vault that the user's tasks have revoked the certificates."""
     rows = [build_row(revocation_outcomes.read_leaf(text), "revoked") for text in task.params["certificates"]]
-    return add_warnings({"changed": True}, _record(task, rows))
+    _record(task, rows)
+    return {"changed": True}
 
 
-def _record(task: _Task, rows: Collection[RevocationRow], serials: Collection[str] = ()) -> list[str]:
-    """Note the revocations in the issuer's answer, and return warnings."""
+def _record(task: _Task, rows: Collection[RevocationRow], serials: Collection[str] = ()) -> None:
+    """Note the revocations in the issuer's answer."""
     digests = reported_revocations.list_digests(rows)
     if not digests:
-        return []
+        return
     certificates = read_certificates(task.params["certificates"])
     reported_revocations.record_answer(task.vault, rows, certificates, serials)
     ca_notes.record_reported(task.vault, certificates, digests, task.params["reason"])
-    return []

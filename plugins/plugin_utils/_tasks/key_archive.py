@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 
+from ...module_utils._base.messages import Message
 from ...module_utils._protocol import key_archive as protocol
 from ...module_utils._protocol.common import TaskResult
 from .._ansible.controller_task import ControllerTask
@@ -24,7 +25,7 @@ from .._state.ledger.undeclared_keys import Coverage
 def run(
     task: ControllerTask[protocol.Options],
     signing_files: Sequence[str] = (),
-    optional: Mapping[str, str] | None = None,
+    optional: Mapping[str, Message] | None = None,
     declared: Sequence[Coverage] | None = None,
 ) -> TaskResult:
     """Archive the task's keys. If a token fails, archive those in the other stores before the task fails.

@@ -49,7 +49,7 @@ def run(task: ControllerTask[protocol.Options, Vault | None]) -> TaskResult:
     rows = rotation_rows.check_inspection_rows(items, task.policy, reply)
     require_vault(task, rows)
 
-    advice, acme_warnings = planned_keys.ask_acme_servers(items, rows, criteria.now)
+    advice = planned_keys.ask_acme_servers(items, rows, criteria.now)
     inspected = []
     for item, row in zip(items, rows):
         inspected.append(InspectedKey(item, planned_keys.build_options(item), row, advice.get(row["key"], {})))
@@ -62,7 +62,6 @@ def run(task: ControllerTask[protocol.Options, Vault | None]) -> TaskResult:
     kept_predecessors.keep_unrecoverable(
         task.vault, task.params["recovery_groups"], task.read_inventory_groups, planned, criteria.compromised
     )
-    warnings = acme_warnings
 
     result = {**reply.raw, "changed": False, "results": [key.build_result_row() for key in planned]}
     result["lost"] = describe_lost(task, find_lost(task, reply, planned))
@@ -70,8 +69,6 @@ def run(task: ControllerTask[protocol.Options, Vault | None]) -> TaskResult:
     if steps := remedies.list_steps(offered):
         result["remedies"] = steps
     result["key_ids"] = find_known_key_ids(task, reply, sorted(criteria.key_ids))
-    if warnings:
-        result["warnings"] = warnings
     return result
 
 

@@ -124,7 +124,8 @@ def _run_for_keys(
         ca_order.assign_rounds(outcome.waiting, task.params["certify"], cas)
 
     result = pass_results.build_result(outcome)
-    result = add_warnings(result, [*left_to_roles.values(), *dict.fromkeys(connection.warnings)])
+    messages.report(*left_to_roles.values())
+    result = add_warnings(result, dict.fromkeys(connection.warnings))
     values = ProvisionedValues()
     changes = outcome.archived.has_only_new_certificates if outcome.archived else {}
     if declared and any(changes.values()):
@@ -151,11 +152,11 @@ def _run_for_keys(
     certificates = {**connection.certificates, **outcome.certified.installed}
     _warn_of_due_certificates(task, connection.certificates, outcome, ahead)  # 3
     _record_managed_keys(task)
-    warnings = _record_observations(task, provisioned, certificates, owned)
+    _record_observations(task, provisioned, certificates, owned)
     compare_addresses(task, [*task.params["generate"], *task.params["certify"]])
     _warn_of_clones(task, outcome, certificates)
     _record_owners(task, owned, outcome)
-    return outcome, add_warnings({**result, **values}, warnings)
+    return outcome, {**result, **values}
 
 
 def _provision(
@@ -360,14 +361,14 @@ def _record_observations(
     provisioned: Provisioned,
     certificates: Mapping[str, str],
     owned: Sequence[declared_owners.OwnedItem],
-) -> list[str]:
-    """Record the keys' certificates for the status, and return warnings."""
+) -> None:
+    """Record the keys' certificates for the status."""
     if task.vault is None or task.check_mode:
-        return []
+        return
     services = provisioned.services
     service_rows = {row["key"]: row for row in services.results} if services else {}
     observations = PassObservations(task.params, provisioned.outcome, certificates, service_rows)
-    return observations.record(task.vault, task.host, task.playbook_dir, owned)
+    observations.record(task.vault, task.host, task.playbook_dir, owned)
 
 
 def _warn_of_clones(task: _Task, outcome: PassOutcome, certificates: Mapping[str, str]) -> None:

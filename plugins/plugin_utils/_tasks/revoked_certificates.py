@@ -12,18 +12,21 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
-from ...module_utils._base import option_specs
+from ...module_utils._base import messages, option_specs, remedies
 from ...module_utils._base.errors import FileMissing, FormatError, HostError, KeyopsError, OptionError
 from ...module_utils._base.formats import canonical
+from ...module_utils._base.messages import Message
+from ...module_utils._base.remedies import Remedy
 from ...module_utils._protocol import revoked_certificates as protocol
 from ...module_utils._protocol.common import TaskResult
 from ...module_utils._protocol.issuer_types import RevocationRow
 from ...module_utils._protocol.revocation_notes import Notes
-from ...module_utils._tasks.revoked_certificates import build_row, read_certificates
+from ...module_utils._tasks.revoked_certificates import build_failed_row, read_certificates
 from .._ansible import controller_paths, validation
 from .._ansible.ca_inventory import CaInventory, InventoryCa
 from .._ansible.controller_task import ControllerTask
-from .._ansible.host_reply import HostFailed, HostReply, add_warnings
+from .._ansible.failures import Failure
+from .._ansible.host_reply import HostFailed, HostReply
 from .._ansible.play_access import PlayAccess
 from .._certificates import absent_cas, ca_lineages, present_cas, revocation_notes
 from .._lifecycle.trust import ca_reports, delivered_crls
@@ -47,20 +50,20 @@ def run(task: _Task, lists_revoked: bool = False) -> TaskResult:
         return task.call(protocol.REVOKE, notes)
 
     certificates = read_certificates(task.params["certificates"])
-    warnings: list[str] = []
     digest = revocation_notes.compute_digest(task.vault)
     try:
-        reply = revocation_notes.call_ca(call, task.vault, task.check_mode, warnings, digest)
+        reply = revocation_notes.call_ca(call, task.vault, task.check_mode, digest)
     except HostFailed as error:
         if not certificates and _awaits_renewal(task, error.result):
             name = f"{task.params['certificate']} on {task.host}"
-            warning = f"The CA {name} would be renewed first, so check mode cannot examine its CRL: {error}"
-            return add_warnings({"changed": True, "results": []}, [warning])
+            cause = f"The CA {name} would be renewed first, so check mode cannot examine its CRL: {error}"
+            messages.report(Message("crl-not-predicted", cause, place=task.params["certificate"]))
+            return {"changed": True, "results": []}
         is_routine = not certificates and not task.params.get("create_crl", True)
         if is_routine and error.result.get("error_class") in absent_cas.ERRORS:
             return _handle_absence(task, {**error.result, "results": []})
         failure = absent_cas.explain_failure(error.result, task.params)
-        rows = [build_row(certificate, "failed", failure["msg"]) for certificate in certificates]
+        rows = [build_failed_row(certificate, HostFailed(failure)) for certificate in certificates]
         raise HostFailed({**failure, "results": rows}) from error
 
     result = dict(reply.raw)
@@ -74,16 +77,16 @@ def run(task: _Task, lists_revoked: bool = False) -> TaskResult:
     if certificate_standing.confirms_withheld(task.vault, answered):
         result["changed"] = True
     if not task.check_mode:
-        warnings += absent_cas.keep_copy(task.vault, task.host, task.params, reported_copy)
+        absent_cas.keep_copy(task.vault, task.host, task.params, reported_copy)
         reported_revocations.record_answer(task.vault, answered, certificates, result.get("serials", ()))
         revoked = reported_revocations.list_digests(answered)
         ca_notes.record_reported(task.vault, certificates, revoked, task.params["reason"])
 
     for row in reply.results:
         if row["state"] == "failed":
-            row["problem"] = absent_cas.add_remedy(row["problem"] or "", reply.relay, task.params)
+            _add_remedy(row, reply.relay, task)
 
-    warnings += revocation_notes.record_reply(task.vault, result, task.check_mode)
+    revocation_notes.record_reply(task.vault, result, task.check_mode)
     lineage = result.pop("ca_lineage", None)
     reported_subject = result.pop("ca_subject", None)
     if isinstance(lineage, list) and isinstance(reported_subject, dict):
@@ -94,13 +97,22 @@ def run(task: _Task, lists_revoked: bool = False) -> TaskResult:
     if problems:
         distinct_problems = dict.fromkeys(problems)
         message = f"not all certificates are revoked: {'; '.join(distinct_problems)}"
-        raise HostFailed({**result, "failed": True, "msg": message, "error_class": reply.relay})
+        steps = remedies.list_steps(map(remedies.read, reply.results))
+        raise HostFailed({**result, **Failure(message, reply.relay, remedies=steps).build_result()})
 
     if task.params.get("offline") and not certificates:
         copy = known_cas.drop_banned(task.vault, absent_cas.parse_copy(task.host, task.params, reported_copy))
-        task.show(absent_cas.describe_need(copy, task.inventory))
+        task.show(absent_cas.describe_need(copy, task.inventory).format())
+    return result
 
-    return add_warnings(result, warnings)
+
+def _add_remedy(row: RevocationRow, error_class: str, task: _Task) -> None:
+    """Add the remedy to the row of a failed revocation, if the CA is absent."""
+    failure = Failure(row["problem"] or "", error_class, remedies=row.get("remedies", ()))
+    explained = absent_cas.add_remedy(failure, task.params)
+    row["problem"] = explained.message
+    if explained.remedies:
+        row["remedies"] = list(explained.remedies)
 
 
 def _awaits_renewal(task: _Task, failure: TaskResult) -> bool:
@@ -110,13 +122,13 @@ def _awaits_renewal(task: _Task, failure: TaskResult) -> bool:
     return ca_lineages.has_overdue_renewal(ca_lineages.name_ca(task.host, task.params["certificate"]))
 
 
-def _update_online_copy(task: _Task) -> list[str]:
-    """Store the dates of a new CRL in the vault's copy of an online CA, if there is one. Return warnings."""
+def _update_online_copy(task: _Task) -> None:
+    """Store the dates of a new CRL in the vault's copy of an online CA, if there is one."""
     copy = absent_cas.read_copy(task.vault, task.host, task.params["key"])
     if copy is None or copy.is_offline:
-        return []
-    reported = task.call(protocol.COPY, None).raw.get("ca_copy")
-    return absent_cas.keep_copy(task.vault, task.host, task.params, reported)
+        return
+    reported = _fetch_copy(task)
+    absent_cas.keep_copy(task.vault, task.host, task.params, reported)
 
 
 def _handle_absence(task: _Task, failure: TaskResult) -> TaskResult:
@@ -128,28 +140,30 @@ def _handle_absence(task: _Task, failure: TaskResult) -> TaskResult:
     if not params.get("offline"):
         if failure["error_class"] != HostError.__name__ or copy is None or absent_cas.is_due(copy):
             raise HostFailed(absent_cas.explain_failure(failure, params))
-        warning = f"The CA {name} was not reached, and is needed from {absent_cas.find_due_time(copy)}"
-        return add_warnings(unchanged, [absent_cas.append_sentence(warning, absent_cas.OPTION_HINT)])
+        cause = f"The CA {name} was not reached, and is needed from {absent_cas.find_due_time(copy)}"
+        messages.report(Message("ca-not-reached", cause, Remedy(absent_cas.OPTION_HINT), place=params["certificate"]))
+        return unchanged
 
-    warnings = []
     if failure["error_class"] in absent_cas.KEY_ERRORS:
-        reported = task.call(protocol.COPY, None).raw.get("ca_copy")
+        reported = _fetch_copy(task)
         copy = known_cas.drop_banned(task.vault, absent_cas.parse_copy(task.host, params, reported))
         if not task.check_mode:
-            warnings += absent_cas.keep_copy(task.vault, task.host, params, reported)
+            absent_cas.keep_copy(task.vault, task.host, params, reported)
     if copy and absent_cas.has_expired(copy):
-        raise HostFailed(
-            {**failure, "msg": f"{failure['msg'].rstrip()}. {absent_cas.describe_need(copy, task.inventory)}"}
-        )
+        need = absent_cas.describe_need(copy, task.inventory)
+        message = f"{failure['msg'].rstrip()}. {need.format()}"
+        steps = remedies.list_steps([remedies.read(failure), need.remedy])
+        raise HostFailed({**failure, "msg": message, "remedies": steps})
 
     if copy and absent_cas.is_due(copy):
-        warnings.append(absent_cas.describe_need(copy, task.inventory))
+        messages.report(absent_cas.describe_need(copy, task.inventory))
     elif copy and copy.is_offline:
-        task.show(absent_cas.describe_need(copy, task.inventory))
+        task.show(absent_cas.describe_need(copy, task.inventory).format())
     else:
-        ceremony = absent_cas.describe_ceremony(task.inventory)
-        warnings.append(f"The offline CA {name} is needed now: keyops_vault has no copy of its CRL. {ceremony}")
-    return add_warnings(unchanged, warnings)
+        cause = f"The offline CA {name} is needed now: keyops_vault has no copy of its CRL"
+        ceremony = absent_cas.offer_ceremony(task.inventory)
+        messages.report(Message("offline-ca-needed", cause, ceremony, place=params["certificate"]))
+    return unchanged
 
 
 def report_to_members(play: PlayAccess, ca: InventoryCa, renews: bool, task: _Task) -> TaskResult:
@@ -158,9 +172,9 @@ def report_to_members(play: PlayAccess, ca: InventoryCa, renews: bool, task: _Ta
     def renew() -> TaskResult:
         send = partial(task.send, **_read_secrets(play, ca))
         result = run(replace(task, send=send, show=lambda _line: None))
-        if task.check_mode or not result.get("changed"):
-            return result
-        return add_warnings(result, _update_online_copy(task))
+        if not task.check_mode and result.get("changed"):
+            _update_online_copy(task)
+        return result
 
     read = partial(_read_copy, task)
     return ca_reports.gather(ca_reports.Visit(ca, task.vault, task.check_mode, read, renew if renews else None))
@@ -181,8 +195,13 @@ def renew_if_needed(play: PlayAccess, ca: InventoryCa, needed: Collection[str], 
 
 
 def _read_copy(task: _Task) -> CaCopy:
-    reply = task.call(protocol.COPY, None, offline=True)  # the copy of an online CA would have only its dates
-    return absent_cas.parse_copy(task.host, task.params, reply.raw.get("ca_copy"))
+    reported = _fetch_copy(task, offline=True)  # the copy of an online CA would have only its dates
+    return absent_cas.parse_copy(task.host, task.params, reported)
+
+
+def _fetch_copy(task: _Task, **option_overrides: Any) -> object:
+    with messages.hold():  # the step that signs reports on the CA's files
+        return task.call(protocol.COPY, None, **option_overrides).raw.get("ca_copy")
 
 
 def revoke_at_declared_ca(play: PlayAccess, ca: InventoryCa, task: _Task) -> TaskResult:

@@ -117,7 +117,7 @@ def run(
         return {**before_survey, "changed": state.changed, "_plan": plan}
     _attempt(state, lambda: _advance(task, state, peers))
 
-    state.warnings += rotation_observations.record(state)
+    rotation_observations.record(state)
     state.warnings += _check_undeclared_keys(state)  # 8
     provisioned_keys.compare_addresses(task, state.items.rotated.values())
     values, failure = rotation_results.conclude(state)

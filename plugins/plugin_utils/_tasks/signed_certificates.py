@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ...module_utils._base import messages
+from ...module_utils._base import messages, remedies
 from ...module_utils._base.errors import FileMissing, FormatError, OptionError, PolicyRefused
 from ...module_utils._base.formats import canonical
 from ...module_utils._protocol import signed_certificates as protocol
@@ -19,7 +19,7 @@ from ...module_utils._protocol.common import TaskResult
 from ...module_utils._protocol.issuer_types import IssuedRow
 from .._ansible import declared_cas
 from .._ansible.controller_task import ControllerTask
-from .._ansible.host_reply import HostFailed, add_warnings, explain_malformed_reply
+from .._ansible.host_reply import HostFailed, explain_malformed_reply
 from .._ansible.play_access import PlayAccess
 from .._certificates import (
     absent_cas,
@@ -41,10 +41,12 @@ _Task = ControllerTask[protocol.Options, Vault | None]
 def run(task: _Task) -> TaskResult:
     """Issue certificates on the CA's host."""
     try:
-        return _issue(task)
+        result = _issue(task)
     except HostFailed as error:
         error.result = absent_cas.explain_failure(error.result, task.params)
         raise
+    steps = remedies.list_steps(map(remedies.read, result["results"]))
+    return {**result, "remedies": steps} if steps else result
 
 
 def run_at_declared_ca(play: PlayAccess, task: _Task) -> TaskResult:
@@ -80,6 +82,8 @@ def _issue(task: _Task) -> TaskResult:
         if task.params["on_refusal"] == "fail":
             raise
         refused_row = IssuedRow(issued=None, issued_by=ca["certificate"], error=str(refusal))
+        if refusal.remedy.steps:
+            refused_row["remedies"] = remedies.list_steps([refusal.remedy])
         messages.report(*ca_key_policy.check_ca_key(task.policy, name, task.params["key"], ca, is_first=False))
         return _sign_renewals(task, refused_row)
     return _sign(task, csrs)
@@ -122,7 +126,6 @@ def _read_purpose_and_names(params: protocol.Options) -> tuple[list[str], list[s
 
 
 def _sign(task: _Task, csrs: Sequence[str]) -> TaskResult:
-    warnings: list[str] = []
     purposes, names = _read_purpose_and_names(task.params)
     has_notes = task.vault is not None and certificate_standing.has_revocations(task.vault)
     digest = None if has_notes else ""
@@ -130,18 +133,17 @@ def _sign(task: _Task, csrs: Sequence[str]) -> TaskResult:
         lambda notes: task.call(protocol.SIGN, notes, requests=list(csrs), purpose=purposes, names=names),
         task.vault,
         task.check_mode,
-        warnings,
         digest,
     )
     result = dict(reply.raw)
-    warnings += client_limits.warn_of_signed(reply.results)
+    messages.report(*client_limits.check_signed(reply.results))
     if purposes:  # the CSRs are from other devices, so no key_certificate follows that would warn
-        warnings += constrained_common_names.warn_of_signed(reply.results)
+        messages.report(*constrained_common_names.check_signed(reply.results))
     reported_chains.add(ca_lineages.name_ca(task.host, task.params["certificate"]), str(result.pop("ca_chain", "")))
     reported_copy = result.pop("ca_copy", None)
     if not task.check_mode:
-        warnings += absent_cas.keep_copy(task.vault, task.host, task.params, reported_copy)
+        absent_cas.keep_copy(task.vault, task.host, task.params, reported_copy)
 
-    warnings += revocation_notes.record_reply(task.vault, result, task.check_mode)
-    warnings += new_ca_keys.warn_of_new_records(result.pop("new_records", None))
-    return add_warnings(result, warnings)
+    revocation_notes.record_reply(task.vault, result, task.check_mode)
+    new_ca_keys.report_new_records(result.pop("new_records", None), task.check_mode)
+    return result

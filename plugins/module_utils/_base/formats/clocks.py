@@ -35,7 +35,7 @@ def is_future(time: datetime.datetime, *readings: datetime.datetime | None) -> b
 
 
 def find_conflict(new: Validity | None, installed: Validity | None, host_time: datetime.datetime) -> str | None:
-    """Return why a certificate must not replace the installed one, with the remedy; None if it may.
+    """Return why a certificate must not replace the installed one; None if it may.
 
     If the installed one is not valid on the host either, the host's clock is no reason to keep it.
     """
@@ -46,7 +46,7 @@ def find_conflict(new: Validity | None, installed: Validity | None, host_time: d
     not_before, not_after = map(times.format_time, new)
     return (
         f"the new certificate is valid from {not_before} to {not_after}, but the host's clock shows "
-        f"{times.format_time(host_time)}, so it does not replace the one that is valid there. {offer_correction()}"
+        f"{times.format_time(host_time)}, so it does not replace the one that is valid there"
     )
 
 

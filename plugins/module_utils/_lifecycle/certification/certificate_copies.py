@@ -11,8 +11,10 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
+from ..._base import messages
 from ..._base.errors import FileError, OptionError
 from ..._base.fs import safe_files
+from ..._base.messages import Message
 from ..._pki.keys import pem
 from ..._protocol import key_services as protocol
 from ..._protocol.common import Diff
@@ -73,7 +75,7 @@ def _list_copy_paths(item: protocol.KeyItem) -> dict[str, str]:
     return paths
 
 
-def plan_copies(item: protocol.KeyItem, ders: list[bytes], warnings: list[str]) -> tuple[CopyUpdate, ...]:
+def plan_copies(item: protocol.KeyItem, ders: list[bytes]) -> tuple[CopyUpdate, ...]:
     """Return the leaf, chain and fullchain files to write for a key's DER certificates (``ders``, leaf first)."""
     paths = _list_copy_paths(item)
     old_files = {}
@@ -87,7 +89,8 @@ def plan_copies(item: protocol.KeyItem, ders: list[bytes], warnings: list[str]) 
     chain = _choose_chain(ders, existing)
     desired = {"leaf": ders[:1], "chain": chain, "fullchain": ders[:1] + chain}
     if "chain" in paths and not chain:
-        warnings.append(f"{item['chain']}: not written, because {item['certificate']} has no chain")
+        cause = f"{item['chain']}: not written, because {item['certificate']} has no chain"
+        messages.report(Message("no-chain-to-copy", cause, place=item["key"]))
 
     copies = []
     for option, file in old_files.items():

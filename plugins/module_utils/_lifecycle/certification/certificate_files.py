@@ -16,7 +16,7 @@ from typing import TypedDict
 
 from ..._base.errors import FileError, FormatError
 from ..._base.fs import safe_files
-from ..._base.remedy_rows import offer
+from ..._base.remedies import offer
 from ..._pki.keys import certificate_parts, pem
 from ..._pki.keys.identity import key_id_of_certificate
 from ..._pki.usage import certificate_reading
@@ -114,7 +114,7 @@ def build_new_file(item: Target, existing: safe_files.ExistingFile | None, ders:
         with path_in_errors(path):
             facts = key_bundles.read_facts(existing.content, item["passphrase"]) if existing else None
             if existing is None or facts is None or facts.key_id != key_id_of_certificate(ders[0]):
-                raise FileError(f"{path}: it no longer holds the key of the CSR; {offer('run again', 'repeat')}")
+                raise FileError(f"{path}: it no longer holds the key of the CSR", offer("run again", "repeat"))
             content = key_bundles.replace_contents(existing.content, existing.content, ders, item["passphrase"])
         protection = safe_files.choose_replacement_protection(existing, None, None, None)
     else:

@@ -13,6 +13,7 @@ from ..._base import algorithms, receipt_files
 from ..._base.errors import AlgorithmError, NotArchivedRefused, OptionError
 from ..._base.fs import safe_files
 from ..._base.locations.location import KeyLocation, StoreKind
+from ..._base.messages import Message
 from ..._pki.keys import post_quantum
 from ..._pki.keys.usage_attribute import CONFLICT
 from ..._pki.usage import csr_profiles, usages
@@ -89,7 +90,7 @@ def load_statement(options: PossessionOption, store: ProvingStore) -> Statement:
         certificate = safe_files.read_file(options["certificate"], _MAX_CERTIFICATE_SIZE)
         return possession_statement.read_statement(signer, certificate)
     except OptionError as error:
-        raise OptionError(f"possession.{error}") from error
+        raise OptionError(f"possession.{error.cause}", error.remedy) from error
 
 
 def determine_usage(item: KeyItem, key: ProvingKey) -> str:
@@ -131,11 +132,11 @@ def _check_key_suits_csr(item: KeyItem, key: ProvingKey, usage: str) -> None:
         raise AlgorithmError(f"the key is too weak ({algorithm}) to be certified; generate one of at least rsa-2048")
 
 
-def check_archived(item: KeyItem, key: ProvingKey, usage: str, state_dir: str, check_mode: bool) -> str | None:
+def check_archived(item: KeyItem, key: ProvingKey, usage: str, state_dir: str, check_mode: bool) -> Message | None:
     """Raise NotArchivedRefused if an encryption key is to be certified before it has been backed up for recovery.
 
     The backup leaves a receipt file in ``state_dir``, which must state the same key purpose (``usage``). The option
-    ``require_receipt`` can turn the check off. In check mode, return a warning instead of raising, since the same run
+    ``require_receipt`` can turn the check off. In check mode, return a message instead of raising, since the same run
     may back up the key. Otherwise return None.
     """
     if usage in usages.SIGNING or not item["require_receipt"]:
@@ -152,5 +153,5 @@ def check_archived(item: KeyItem, key: ProvingKey, usage: str, state_dir: str, c
         "with it. Archive it, or set archive: false in its item (require_receipt: false in the module csr)"
     )
     if check_mode:
-        return f"{item['key']}: {message}"
+        return Message("csr-awaits-archive", f"{item['key']}: {message}", place=item["key"], key_id=key.facts.key_id)
     raise NotArchivedRefused(message)

@@ -18,12 +18,14 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import Any
 
-from ..._base import masking
+from ..._base import masking, messages, remedies
 from ..._base.errors import FormatError, KeyNotFound, KeyopsError, WrongPin, record_missing_library
 from ..._base.formats import times, x509_loading
 from ..._base.host_task import FlowResult, HostTask
 from ..._base.locations.location import KeyLocation
+from ..._base.messages import Message
 from ..._base.playbook_names import PROVISION, ROTATE
+from ..._base.remedies import Remedy
 from ..._pki.ca import crl_dates, former_keys, former_names, shared_revocations
 from ..._pki.ca.authority import CertificateAuthority
 from ..._pki.ca.ca_records import CRL_PEM, KEY_COMPROMISE, Records, Revocation
@@ -48,15 +50,13 @@ _Run = Callable[[_Task, CertificateAuthority, Sequence[CertificateAuthority]], _
 
 def run_with_each_key(task: _Task, ca: CertificateAuthority, certificates: Sequence[bytes], run: _Run) -> _Outcome:
     """Call ``run`` for the CA's current key and its former ones, and merge the outcomes. ``certificates`` has DER."""
-    warnings: list[str] = []
-    formers = former_keys.find(task.params, ca, warnings)
+    formers = former_keys.find(task.params, ca)
     if not formers:
-        outcome = run(task, ca, [])
-        return replace(outcome, warnings=[*outcome.warnings, *warnings])
+        return run(task, ca, [])
 
     usable = [former for former in formers if not former.has_expired]
     cas = [ca, *(former.ca for former in usable)]
-    offered = [*certificates, *_list_related(task.params, cas, certificates, warnings)]  # 2
+    offered = [*certificates, *_list_related(task.params, cas, certificates)]  # 2
     busy = [former for former in usable if _has_work(task, former, cas, offered)]
     revokes = any(_has_signed(signer, der) for signer in cas for der in offered)
     notes = task.read_relay(protocol.REVOKE)
@@ -79,7 +79,7 @@ def run_with_each_key(task: _Task, ca: CertificateAuthority, certificates: Seque
         for former in usable:
             if former.ca.key_id not in banned and not former.is_file_missing:
                 merger.share(former.key, former.ca)
-    return merger.finish(len(certificates), [former for former in usable if former.ca.key_id not in banned], warnings)
+    return merger.finish(len(certificates), [former for former in usable if former.ca.key_id not in banned])
 
 
 def _has_signed(ca: CertificateAuthority, der: bytes) -> bool:
@@ -90,7 +90,7 @@ def _has_signed(ca: CertificateAuthority, der: bytes) -> bool:
 
 
 def _list_related(
-    params: protocol.Options, cas: Sequence[CertificateAuthority], certificates: Sequence[bytes], warnings: list[str]
+    params: protocol.Options, cas: Sequence[CertificateAuthority], certificates: Sequence[bytes]
 ) -> list[bytes]:
     """Return the other recorded certificates of the keys that are revoked as compromised."""
     own = [der for der in certificates if any(_has_signed(ca, der) for ca in cas)]
@@ -104,7 +104,8 @@ def _list_related(
             for certificate in former_keys.iterate_unexpired(records, key_ids):
                 related.append(certificate.public_bytes(Encoding.DER))
         except KeyopsError as error:
-            warnings.append(f"Another certificate of a stolen key may not be revoked: {error}")
+            cause = f"Another certificate of a stolen key may not be revoked: {error.cause}"
+            messages.report(Message("stolen-key-not-fully-revoked", cause, error.remedy, place=params["certificate"]))
     return [der for der in related if der not in certificates]
 
 
@@ -141,7 +142,6 @@ class _Merger:
         self._changed = current.changed
         self._rows = list(current.results)
         self._error_class = current.relay
-        self._warnings = list(current.warnings)
         self._extra: dict[str, Any] = {"former_crls": [], **current.extra, "former_dates": []}
         self._note_renewal(current)
 
@@ -155,7 +155,10 @@ class _Merger:
         except KeyopsError as error:  # 3
             if isinstance(error, WrongPin):
                 self._error_class = WrongPin.__name__
-            self._warnings.append(f"{_describe(former)} cannot renew its CRL: {error}")
+            cause = f"{_describe(former)} cannot renew its CRL: {error.cause}"
+            messages.report(
+                Message("former-crl-not-renewed", cause, error.remedy, former.certificate, former.ca.key_id)
+            )
 
     def record_without_key(self, former: FormerKey, cause: str) -> None:
         """Record the revocations of a former key that cannot sign, so that the CA's other keys list them."""
@@ -168,7 +171,8 @@ class _Merger:
             if own and _record(self._task, former.records, own):
                 self._changed = True
         except KeyopsError as error:
-            self._warnings.append(f"A revocation of {_describe(former)} was not recorded: {error}")
+            failure = f"A revocation of {_describe(former)} was not recorded: {error.cause}"
+            messages.report(Message("former-key-revocation-lost", failure, error.remedy, place=former.certificate))
 
     def share(self, key: str, ca: CertificateAuthority) -> None:
         """Have a key sign a new CRL if it lacks a revocation of the CA's other keys."""
@@ -184,13 +188,13 @@ class _Merger:
             if isinstance(error, WrongPin):
                 self._error_class = WrongPin.__name__
             if key == self._task.params["key"] or not isinstance(error, KeyNotFound):  # a former key may be removed
-                self._warnings.append(
+                cause = (
                     f"The CRL of the CA's key {masking.quote_location(key)} lacks a revocation of its other keys, so "
-                    f"GnuTLS may accept that certificate: {error}"
+                    f"GnuTLS may accept that certificate: {error.cause}"
                 )
+                messages.report(Message("unshared-revocation", cause, error.remedy, params["certificate"], ca.key_id))
             return
         self._changed = self._changed or outcome.changed
-        self._warnings += outcome.warnings
         if key == self._task.params["key"] and "next_update" in self._extra:
             self._extra["next_update"] = outcome.extra["next_update"]
 
@@ -204,7 +208,7 @@ class _Merger:
             if _has_signed(former.ca, der):
                 row["problem"] = f"{_describe(former)} {cause}"
 
-    def finish(self, count: int, usable: Sequence[FormerKey], warnings: list[str]) -> _Outcome:
+    def finish(self, count: int, usable: Sequence[FormerKey]) -> _Outcome:
         """Return the outcome, with the ``count`` rows that the caller has asked for, and these former keys' CRLs."""
         for former in usable:
             dates = crl_dates.describe(former.ca, former.records)
@@ -214,10 +218,11 @@ class _Merger:
                 self._extra["former_dates"].append(dates)
         for row in self._rows[count:]:
             if row["state"] != "revoked":
-                self._warnings.append(f"Another certificate of a stolen key is not revoked: {row['problem']}")
-        all_warnings = self._warnings + warnings
+                cause = f"Another certificate of a stolen key is not revoked: {row['problem']}"
+                place = self._task.params["certificate"]
+                messages.report(Message("stolen-key-not-fully-revoked", cause, remedies.read(row), place=place))
         rows = self._rows[:count]
-        return FlowResult(self._changed, rows, relay=self._error_class, warnings=all_warnings, extra=self._extra)
+        return FlowResult(self._changed, rows, relay=self._error_class, extra=self._extra)
 
     def _use(self, former: FormerKey, has_work: bool) -> None:
         params = self._task.params.copy()
@@ -229,20 +234,20 @@ class _Merger:
                 self._announce_removal(former, params)
         except KeyNotFound:
             if former.is_needed():
-                self._warnings.append(
-                    f"{_describe(former)} is missing, so its CRL is not renewed. Restore it and run {ROTATE.name}; or "
-                    f"replace its certificates, and remove {former.certificate}"
+                cause = f"{_describe(former)} is missing, so its CRL is not renewed"
+                remedy = Remedy(
+                    f"Restore it and run {ROTATE.name}; or replace its certificates, and remove {former.certificate}"
                 )
+                messages.report(Message("former-crl-not-renewed", cause, remedy, former.certificate, former.ca.key_id))
 
     def _announce_removal(self, former: FormerKey, params: protocol.Options) -> None:
         """Report that a key can be removed, or raise KeyNotFound if it is no longer on its token."""
         if KeyLocation.parse(former.key).file is None:
             with personal_keys.open_keys(params, ["key"]):
                 pass
-        self._warnings.append(
-            f"{_describe(former)} can be removed, because its last recorded certificate has expired: give it an item "
-            f"of its own with state: absent, and run {PROVISION.name}"
-        )
+        cause = f"{_describe(former)} can be removed, because its last recorded certificate has expired"
+        remedy = Remedy(f"give it an item of its own with state: absent, and run {PROVISION.name}")
+        messages.report(Message("removable-former-ca-key", cause, remedy, former.certificate, former.ca.key_id))
 
     def _note_renewal(self, outcome: _Outcome) -> None:
         if outcome.changed and not self._certificates:
@@ -254,7 +259,6 @@ class _Merger:
             return
         self._changed = self._changed or outcome.changed
         self._note_renewal(outcome)
-        self._warnings += outcome.warnings
         for index, row in enumerate(outcome.results):
             if row["state"] == "revoked":
                 self._rows[index] = {**row, "crl": row.get("crl") or str(outcome.extra["crl"])}

@@ -19,7 +19,8 @@ from ..._base import algorithms
 from ..._base.errors import IssuerRefused, OptionError, record_missing_library
 from ..._base.formats import x509_loading
 from ..._base.formats.names import escape_controls
-from ..._base.remedy_rows import offer
+from ..._base.messages import Message
+from ..._base.remedies import offer
 from ..._pki.keys import der, pem
 from ..._pki.keys.usage_attribute import CONFLICT, classify_bits
 from ..._pki.usage import ca_limits, csr_profiles, external_csr, usages
@@ -56,7 +57,7 @@ def issue(
         raise explain_nonsigning_key()
     if not list(content.subject):
         remedy = offer("set request.subject", "correct")
-        raise IssuerRefused(f"a self-signed certificate needs a subject, which also names its issuer; {remedy}")
+        raise IssuerRefused("a self-signed certificate needs a subject, which also names its issuer", remedy)
 
     csr = csr_profiles.load(csr_pem.encode())
     subject = csr.subject
@@ -88,35 +89,35 @@ def issue(
     for value, critical in extensions.values():
         builder = builder.add_extension(value, critical)
     issued = pem.write("CERTIFICATE", _sign(builder, key)).decode()
-    return SelfSigningRow(issued=issued, problem="", drops_serial=drops_serial)
+    return SelfSigningRow(issued=issued, problem="", remedies=[], drops_serial=drops_serial)
 
 
 def explain_nonsigning_key() -> IssuerRefused:
     """Return the refusal of a self-signed certificate for an encryption key."""
     remedy = offer("give this key another issuer, such as authority, or issuer: false", "correct")
-    return IssuerRefused(f"the issuer self_signed needs a signing key, and an encryption key never signs; {remedy}")
+    return IssuerRefused("the issuer self_signed needs a signing key, and an encryption key never signs", remedy)
 
 
-def warn_of_kept_serial(path: str, issued: str) -> list[str]:
-    """Return a warning if a new PEM certificate has its predecessor's serial number. Raise FormatError if malformed."""
+def check_kept_serial(path: str, issued: str) -> list[Message]:
+    """Return advice if a new PEM certificate has its predecessor's serial number. Raise FormatError if malformed."""
     certificate = x509_loading.load_certificate(pem.read_contents(issued, pem.CERTIFICATE)[0])
     with x509_loading.translate_errors():
         if _find_identifier_with_serial(certificate) is None:
             return []
-    return [
+    cause = (
         f"{path}: the renewed root keeps its serial number, because its certificates may name it. NSS (Firefox, "
-        "Thunderbird, certutil) rejects two roots with one serial number: remove the old root there before you "
-        "import this one"
-    ]
-
-
-def explain_dropped_serial(path: str) -> str:
-    """Return the warning for a renewed root whose certificates may name a serial number that it could not keep."""
-    return (
-        f"{path}: the renewed root has a new serial number, because RFC 5280 forbids its old one. Certificates that "
-        "name the old number do not verify under it. Reissue them, and until then have clients trust the old root "
-        "too, which is kept in certificates/ in the state directory"
+        "Thunderbird, certutil) rejects two roots with one serial number"
     )
+    return [Message("root-keeps-serial-number", cause, place=path)]
+
+
+def explain_dropped_serial(path: str) -> Message:
+    """Return the message for a renewed root whose certificates may name a serial number that it could not keep."""
+    cause = (
+        f"{path}: the renewed root has a new serial number, because RFC 5280 forbids its old one. Certificates that "
+        "name the old number do not verify under it"
+    )
+    return Message("root-changes-serial-number", cause, place=path)
 
 
 def _find_identifier_with_serial(root: x509.Certificate) -> x509.AuthorityKeyIdentifier | None:
@@ -143,7 +144,8 @@ def keep_subject(current: x509.Name, requested: x509.Name) -> x509.Name:
         remedy = offer(f"Set request.subject to {escape_controls(current.rfc4514_string())}", "correct")
         raise IssuerRefused(
             f"with the subject {escape_controls(requested.rfc4514_string())}, the root would no longer verify the "
-            f"certificates that it has issued. {remedy}, or declare a new root with another key"
+            "certificates that it has issued",
+            remedy + ", or declare a new root with another key",
         )
     return current
 

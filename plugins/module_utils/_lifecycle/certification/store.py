@@ -13,7 +13,7 @@ from ..._base.errors import KeyNotFound, KeyopsError, PossessionNotProven
 from ..._base.messages import Message
 from ..._base.model import KeyFacts
 from ..._base.playbook_names import PROVISION
-from ..._base.remedy_rows import offer
+from ..._base.remedies import offer
 from ..._pki.usage import csr_profiles
 from ..._protocol.challenge import Challenge
 from ..._protocol.csr import KeyAccess
@@ -101,10 +101,10 @@ class ProvingStore(Protocol):
                 raise explain_missing_key()
             return key.build_signer()
         except KeyopsError as error:
-            raise type(error)(f"{access['key']}: {error}") from error
+            raise type(error)(f"{access['key']}: {error.cause}", error.remedy) from error
 
 
 def explain_missing_key() -> KeyNotFound:
     """Return the error for a key that is to sign, but does not exist."""
     remedy = offer(f"generate it with private_key or {PROVISION.playbook}", "run", playbook="provision")
-    return KeyNotFound(f"there is no key; {remedy}")
+    return KeyNotFound("there is no key", remedy)

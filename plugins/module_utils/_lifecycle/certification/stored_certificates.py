@@ -12,9 +12,11 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Callable, Sequence
 
+from ..._base import messages
 from ..._base.errors import KeyopsError
 from ..._base.locations.batches import StoreContext
 from ..._base.locations.location import KeyLocation, StoreKind
+from ..._base.messages import Message
 from ..._protocol.csr import KeyAccess
 from ..._protocol.key_certificate import KeyItem
 from .store import ProvingStore, WantedCertificate
@@ -24,9 +26,7 @@ _New = tuple[KeyItem, bytes]
 _Opener = Callable[[StoreKind, StoreContext], ProvingStore]
 
 
-def update(
-    certificates: Sequence[_New], open_store: _Opener, state_dir: str, warnings: list[str]
-) -> dict[str, KeyopsError]:
+def update(certificates: Sequence[_New], open_store: _Opener, state_dir: str) -> dict[str, KeyopsError]:
     """Open each store once and update it. Return, by certificate path, why a required certificate is not stored."""
     by_store: dict[tuple[str, str | None], list[_New]] = {}
     for item, der in certificates:
@@ -41,7 +41,8 @@ def update(
             if error and item["certificate_on_token"]:
                 errors[item["certificate"]] = error
             elif error:
-                warnings.append(f"{item['certificate']}: any certificate on the key's token is now outdated: {error}")
+                cause = f"{item['certificate']}: any certificate on the key's token is now outdated: {error.cause}"
+                messages.report(Message("certificate-not-put-on-token", cause, error.remedy, place=item["certificate"]))
     return errors
 
 

@@ -37,7 +37,6 @@ def run(task: _Task) -> FlowResult[protocol.UpdateReply, protocol.Row]:
     state_dir = receipt_files.choose_state_dir(task.params["state_dir"])
     rows = []
     diff: list[Diff] = []
-    warnings: list[str] = []
     found: list[Message] = []
     is_current = True
     path_counts = certificate_copies.count_paths(task.params["keys"])
@@ -46,7 +45,7 @@ def run(task: _Task) -> FlowResult[protocol.UpdateReply, protocol.Row]:
             certificate_copies.check_paths(item, path_counts)
             _check_verify_option(item)
             with messages.hold() as held:
-                row, note_was_current = _update_key(served_keys.read(item, state_dir), task, state_dir, diff, warnings)
+                row, note_was_current = _update_key(served_keys.read(item, state_dir), task, state_dir, diff)
             found += held
         except KeyopsError as error:
             row = build_failed_row(item, error)
@@ -57,8 +56,8 @@ def run(task: _Task) -> FlowResult[protocol.UpdateReply, protocol.Row]:
 
     messages.report(*found)
     # The controller discards the messages of an inspection, so they must make it run this step.
-    reply = protocol.UpdateReply(current=is_current and not (diff or found or warnings))
-    return FlowResult(bool(diff), rows, diff, reply, warnings=warnings)
+    reply = protocol.UpdateReply(current=is_current and not (diff or found))
+    return FlowResult(bool(diff), rows, diff, reply)
 
 
 def _check_verify_option(item: protocol.KeyItem) -> None:
@@ -72,14 +71,12 @@ def _check_verify_option(item: protocol.KeyItem) -> None:
         raise OptionError(f"{item['key']}: {error.cause}", error.remedy) from error
 
 
-def _update_key(
-    key: ServedKey, task: _Task, state_dir: str, diff: list[Diff], warnings: list[str]
-) -> tuple[protocol.Row, bool]:
+def _update_key(key: ServedKey, task: _Task, state_dir: str, diff: list[Diff]) -> tuple[protocol.Row, bool]:
     """Update one key's note and then its copies. Return its row, and whether the note was already up to date."""
     location = key.item["key"]
     if key.mismatch:
         messages.report(key.mismatch)
-    copies = certificate_copies.plan_copies(key.item, key.ders, warnings) if key.version else ()
+    copies = certificate_copies.plan_copies(key.item, key.ders) if key.version else ()
 
     old_note = served_notes.read(state_dir, location)
     note = _plan_note(key, old_note, bool(copies), task, state_dir)

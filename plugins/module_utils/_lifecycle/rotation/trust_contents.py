@@ -14,6 +14,7 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
+from ..._base.errors import StateError
 from ..._pki.ca import crl_sets, trust_entries, trusted_cas
 from ..._pki.ca.trust_entries import Entry
 from ..._protocol.key_services import Gap, TrustRequest
@@ -39,7 +40,7 @@ class Content:
     current: Sequence[Entry]
     awaited: Sequence[Entry] = ()
     former: Sequence[Entry] = ()
-    problems: Sequence[str] = field(default_factory=list)
+    problems: Sequence[StateError] = field(default_factory=list)
     is_ordered: bool = False
 
     def list_kept(self, needed: Collection[str]) -> list[Entry]:

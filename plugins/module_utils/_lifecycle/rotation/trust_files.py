@@ -83,7 +83,6 @@ class _Update:
         self._request = task.read_relay(protocol.TRUST)
         self._rows: dict[str, protocol.TrustRow] = {}
         self._diff: list[Diff] = []
-        self._warnings: list[str] = []
 
     def run(self) -> _Result:
         """Update each file. If the controller has yet to decide on former entries, only return those."""
@@ -100,7 +99,7 @@ class _Update:
                 self._update_file(plan)
         for key in keys:
             self._report_blocked_notification(key)
-        return FlowResult(bool(self._diff), list(self._rows.values()), self._diff, relay=[], warnings=self._warnings)
+        return FlowResult(bool(self._diff), list(self._rows.values()), self._diff, relay=[])
 
     @contextlib.contextmanager
     def _report_errors(self, file: _File) -> Iterator[None]:
@@ -264,7 +263,7 @@ class _Update:
 
     def _report_problems(self, plan: _Plan) -> None:
         for problem in plan.content.problems:
-            self._fail(plan.file, {"class": StateError.__name__, "message": problem})
+            self._fail(plan.file, problem.build_row())
 
     def _can_wait(self, plan: _Plan, gap: protocol.Gap) -> bool:
         """Return whether the file's entries for the CAs that provided no roots or CRLs suffice until a later run."""
@@ -280,8 +279,8 @@ class _Update:
         dates: dict[str, protocol.CrlDates] = {}
         present = {entry.text for entry in plan.content.present}
         crls = _load_crls(entries)
-        self._warnings += shared_issuer_names.list_warnings(_load_crls(plan.content.present), crls)
-        self._warnings += shared_issuer_names.list_hidden_revocations(crls)
+        messages.report(*shared_issuer_names.check_shared_names(_load_crls(plan.content.present), crls, plan.file.path))
+        messages.report(*shared_issuer_names.list_hidden_revocations(crls, plan.file.path))
         for entry, crl in zip(entries, crls):
             if entry.ca_id and entry not in plan.content.former:
                 dates.setdefault(entry.ca_id, crl_sets.read_dates(crl))

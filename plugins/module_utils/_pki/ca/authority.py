@@ -24,7 +24,8 @@ from ..._base import algorithms
 from ..._base.errors import FormatError, IssuerRefused, MissingLibrary, OptionError, record_missing_library
 from ..._base.formats import key_id_placeholder, times, x509_loading
 from ..._base.formats.names import escape_controls, join_first
-from ..._base.remedy_rows import offer
+from ..._base.messages import Message
+from ..._base.remedies import offer
 from ..._protocol.signed_certificates import UrlOptions
 from ..keys import certificate_parts, certificate_signature, certificate_signing, identity, pem, post_quantum
 from ..usage import additional_extensions, certificate_reading, csr_profiles, usages
@@ -87,7 +88,7 @@ class CertificateAuthority:
         """Raise OptionError unless this is the CA's private key, and the CA is valid now."""
         if identity.key_id_of_public_key(key.public_key()) != self.key_id:
             remedy = offer("give the certificate of that key", "correct")
-            raise OptionError(f"certificate: the first certificate does not match key; {remedy}")
+            raise OptionError("certificate: the first certificate does not match key", remedy)
         self.check_validity()
 
     def check_validity(self) -> None:
@@ -95,43 +96,44 @@ class CertificateAuthority:
         if not self.not_before <= times.now() < self.not_after:
             raise OptionError(
                 f"certificate: the CA certificate is expired or not yet valid (valid from {self.not_before} to "
-                f"{self.not_after}); {offer('renew it, or check the clock', 'renew_ca')}"
+                f"{self.not_after})",
+                offer("renew it, or check the clock", "renew_ca"),
             )
 
-    def list_expiry_warnings(self, days: int, now: datetime.datetime) -> list[str]:
-        """Return a warning for each path that expires so soon that the operator must prepare its replacement.
+    def check_expiry(self, days: int, now: datetime.datetime, place: str) -> list[Message]:
+        """Return a message for each path that expires so soon that the operator must prepare its replacement.
 
         The notice period ends when certificates for ``days`` days no longer get their full lifetime. The text is the
-        same for all hosts, so that Ansible shows it once.
+        same for all hosts, so that Ansible shows it once. ``place`` is the CA's certificate file.
         """
-        warnings = []
+        found = []
         for path in self._paths:
             if (_find_notice_time(path) - now).days < days:
-                warnings.append(self._describe_expiry(_find_first_to_expire(path), days, now))
-        return list(dict.fromkeys(warnings))
+                found.append(self._describe_expiry(_find_first_to_expire(path), days, now, place))
+        return list(dict.fromkeys(found))
 
     def find_notice_time(self) -> datetime.datetime:
         """Return the time beyond which a new certificate causes an expiry warning for each of the CA's paths."""
         return max(_find_notice_time(path) for path in self._paths)
 
-    def _describe_expiry(self, certificate: x509.Certificate, days: int, now: datetime.datetime) -> str:
-        """Return the consequence of a CA certificate's expiry, and the remedy."""
+    def _describe_expiry(self, certificate: x509.Certificate, days: int, now: datetime.datetime, place: str) -> Message:
+        """Return the consequence of a CA certificate's expiry."""
         subject = escape_controls(certificate.subject.rfc4514_string())
         end = get_utc_time(certificate, "not_valid_after")
         expiry = times.format_time(end)
         if end < self.not_after:
             issuer = escape_controls(certificate.issuer.rfc4514_string())
-            return (
+            cause = (
                 f"The CA certificate {subject} from {issuer} expires at {expiry}, and clients then need another of the "
-                "CA's paths. Once none needs this one, remove it from the file that issuer.authority.certificate names"
+                "CA's paths"
             )
+            return Message("expiring-ca-path", cause, place=place, key_id=self.key_id)
         if now < end:
             problem = f"expires at {expiry}, and no certificate from it lasts longer (days is {days})"
         else:
             problem = f"expired at {expiry}, so its certificates are invalid"
-        return (
-            f"The CA certificate {subject} {problem}. Renew it in the file that issuer.authority.certificate names, or "
-            "configure a new CA, and have clients trust it"
+        return Message(
+            "expiring-issuing-ca", f"The CA certificate {subject} {problem}", place=place, key_id=self.key_id
         )
 
     @property
@@ -221,7 +223,7 @@ class CertificateAuthority:
             raise IssuerRefused("the CA's path length constraint forbids issuing CA certificates")
         if path_length is not None and content.path_length is not None and content.path_length > path_length:
             remedy = offer(f"set path_length to at most {path_length}", "correct")
-            raise IssuerRefused(f"the CA's own path length does not permit {content.path_length}; {remedy}")
+            raise IssuerRefused(f"the CA's own path length does not permit {content.path_length}", remedy)
 
         names = name_constraints.list_constrained_names(content.subject, _list_alt_names(extensions))
         for certificate in self.chain:
@@ -231,7 +233,7 @@ class CertificateAuthority:
                 if forbidden_names:
                     names_text = join_first(forbidden_names, 3)
                     remedy = offer("correct the names in the request, or use another issuer", "correct")
-                    raise IssuerRefused(f"the CA's name constraints do not permit {names_text}; {remedy}")
+                    raise IssuerRefused(f"the CA's name constraints do not permit {names_text}", remedy)
 
             ca_purposes = _get_extension(certificate, x509.ExtendedKeyUsage)
             forbidden_purposes = _list_forbidden_purposes(ca_purposes, content.purposes)
@@ -385,7 +387,7 @@ def _parse_csr(
             if type(extension.value).__name__ not in _KNOWN_EXTENSIONS and oid not in allowed_extensions:
                 unknown.append(oid)
     except MissingLibrary as error:  # the other CSRs are not affected
-        raise IssuerRefused(f"on the CA's host, {error}") from error
+        raise IssuerRefused(f"on the CA's host, {error.cause}", error.remedy) from error
     except UnsupportedAlgorithm as error:
         raise IssuerRefused(
             "the library cryptography on the CA's host cannot verify the CSR's algorithm, so there is no proof of "

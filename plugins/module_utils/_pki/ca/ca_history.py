@@ -13,9 +13,11 @@ import os
 from collections.abc import Sequence
 from dataclasses import asdict, dataclass
 
+from ..._base import messages
 from ..._base.errors import KeyopsError
 from ..._base.formats import canonical
 from ..._base.fs import safe_directories, safe_files
+from ..._base.messages import Message
 from ..keys import pem
 from ..usage.key_evidence import CertificateFacts
 from . import ca_replies
@@ -71,8 +73,8 @@ def has_kept_key(certificate_path: str, key_id: str) -> bool:
     return os.path.lexists(_locate_note(certificate_path, key_id))
 
 
-def list_kept_keys(certificate_path: str, warnings: list[str]) -> list[KeptKey]:
-    """Return the recorded former keys of all CAs in a certificate's directory. Add to ``warnings``; raise FileError."""
+def list_kept_keys(certificate_path: str) -> list[KeptKey]:
+    """Return the recorded former keys of all CAs in a certificate's directory. Raise FileError."""
     directory = _locate(certificate_path)
     fields = dict.fromkeys(KeptKey.__annotations__, str)
     kept_keys = []
@@ -84,10 +86,16 @@ def list_kept_keys(certificate_path: str, warnings: list[str]) -> list[KeptKey]:
             stored = canonical.load_object(safe_files.read_file(path), _FORMAT, fields)
             canonical.check_digest(stored["key_id"])
         except KeyopsError as error:
-            warnings.append(f"A former key of a CA cannot revoke until you restore {path}: {error}")
+            report_unusable_key(path, error)
             continue
         kept_keys.append(KeptKey(**{field: stored[field] for field in fields}))
     return kept_keys
+
+
+def report_unusable_key(path: str, error: KeyopsError) -> None:
+    """Report that a former key cannot be used, because its note or its certificate is unreadable."""
+    cause = f"A former key of a CA cannot revoke until you restore {path}: {error.cause}"
+    messages.report(Message("unusable-former-ca-key", cause, error.remedy, place=path))
 
 
 def store(file: safe_files.NewFile) -> None:

@@ -17,6 +17,7 @@ from dataclasses import asdict, dataclass
 from ..._base.errors import FileError, FormatError, StateError, record_missing_library
 from ..._base.formats import canonical, times, x509_loading
 from ..._base.fs import draft_files, file_locks, file_owners, safe_directories, safe_files
+from ..._base.messages import Message
 from ..keys import identity, pem
 
 try:
@@ -125,17 +126,6 @@ class Records:
         if os.path.lexists(os.path.join(self.path, CRL_PEM)):
             return True
         return self._has_file("issued", ".pem") or self._has_file("revoked", ".json")
-
-    def warn_if_new(self, check_mode: bool) -> list[str]:
-        """Return a warning if nothing is recorded yet. Call this before the first record is written."""
-        if self.is_in_use():
-            return []
-        action = "would be created" if check_mode else "were created"
-        return [
-            f"New records of a CA {action} in {self.path}. If this CA has been used before, restore its records before "
-            "you publish a CRL, which would lack the earlier revocations. Keep the directory between runs and back it "
-            "up; in AWX or CI, set the CA's option records to a persistent directory"
-        ]
 
     @contextlib.contextmanager
     def open_file(self, name: str) -> Iterator[int | None]:
@@ -258,6 +248,12 @@ class Records:
             return []
         except OSError as error:
             raise safe_directories.explain_error(error, path) from error
+
+
+def describe_new_records(path: str, check_mode: bool) -> Message:
+    """Return the advice for a CA that has recorded nothing in this directory before."""
+    action = "would be created" if check_mode else "were created"
+    return Message("new-ca-records", f"New records of a CA {action} in {path}", place=path)
 
 
 def _create_files(directory: int, files: Iterable[safe_files.NewFile]) -> None:

@@ -8,7 +8,7 @@ from __future__ import annotations
 from ..._base.errors import FileError, OptionError
 from ..._base.fs import safe_files
 from ..._base.messages import Message
-from ..._base.remedy_rows import offer
+from ..._base.remedies import offer
 from ..._protocol.signed_certificates import Options
 from .authority import CertificateAuthority, build_url_extensions
 from .ca_records import Records
@@ -47,7 +47,7 @@ def check_records(records: Records, params: Options) -> Message | None:
         records.check_writable()
     except FileError as error:
         if params["records"] or params["crl_url"]:
-            raise FileError(f"records: {error}") from error
+            raise FileError(f"records: {error.cause}", error.remedy) from error
         return Message(
             "unwritable-ca-records",
             f"The CA {params['certificate']} can neither record nor revoke what it issues ({error})",

@@ -43,12 +43,13 @@ class EarlierCrls:
         revocations: The entries by the path of their file. They have no key IDs.
         number: The greatest CRL number.
         doubts: One for each file or directory that may have further revocations.
+        notices: One for each CRL with entries that cannot be imported.
     """
 
     revocations: dict[str, list[Revocation]] = field(default_factory=dict)
     number: int = 0
     doubts: list[Message] = field(default_factory=list)
-    warnings: list[str] = field(default_factory=list)
+    notices: list[Message] = field(default_factory=list)
 
 
 def read(ca: CertificateAuthority, directory: str, others: Sequence[CertificateAuthority]) -> EarlierCrls:
@@ -98,11 +99,11 @@ def _add_crl(earlier: EarlierCrls, ca: CertificateAuthority, path: str, encoded:
         else:
             invalid_serials.append(revocation.serial)
     if invalid_serials:
-        warning = (
+        cause = (
             f"No new CRL can list the serial number(s) {', '.join(invalid_serials)}, which RFC 5280 forbids, of the "
-            f"CRL {path}. If those certificates have not expired, replace the CA"
+            f"CRL {path}"
         )
-        earlier.warnings.append(escape_controls(warning))
+        earlier.notices.append(Message("unlistable-serial-number", escape_controls(cause), place=path))
     return None
 
 

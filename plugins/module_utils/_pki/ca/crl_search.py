@@ -19,7 +19,7 @@ from ..._base.errors import FileError
 from ..._base.formats.names import escape_controls
 from ..._base.fs import bounded_reads, safe_files
 from ..._base.messages import Message
-from ..._base.remedy_rows import offer
+from ..._base.remedies import offer
 from . import crl_dates
 
 #: The search stops with a doubt after this many files, or after _MAX_TOTAL_SIZE bytes. It omits subdirectories.
@@ -71,7 +71,7 @@ def describe_file(path: str, defect: str) -> Message:
     return Message(
         "unread-earlier-crl",
         escape_controls(f"The CA's first CRL could lack revocations, because the earlier CRL {path} {defect}"),
-        f"Replace that file with a readable, intact copy. If it is not a CRL of this CA's key, {move}.",
+        "Replace that file with a readable, intact copy. If it is not a CRL of this CA's key, " + move + ".",
         place=path,
     )
 

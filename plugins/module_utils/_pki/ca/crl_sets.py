@@ -21,8 +21,7 @@ from ..._base import remedies
 from ..._base.errors import FormatError, StateError, record_missing_library
 from ..._base.formats import times, x509_loading
 from ..._base.playbook_names import ROTATE, choose
-from ..._base.remedies import Remedy
-from ..._base.remedy_rows import offer
+from ..._base.remedies import Remedy, offer
 from ..._protocol.key_services import CrlDates, SourcedCrl, TrustRequest
 from ..keys import der, pem
 from . import trusted_cas
@@ -58,8 +57,8 @@ class Selection:
     """
 
     crls: list[x509.CertificateRevocationList] = field(default_factory=list)
-    problems: list[str] = field(default_factory=list)
-    lasting_problems: list[str] = field(default_factory=list)
+    problems: list[StateError] = field(default_factory=list)
+    lasting_problems: list[StateError] = field(default_factory=list)
 
 
 def parse(content: bytes) -> list[x509.CertificateRevocationList]:
@@ -136,10 +135,9 @@ def select(
 
     for origin in unverified:
         if not origin["is_declared"]:
-            selection.problems.append(
-                f"no CA under keyops_trusted_roots has signed a CRL in {origin['source']}. Remove it from keyops_crls, "
-                "or list the certificate of its intermediate CA there too"
-            )
+            cause = f"no CA under keyops_trusted_roots has signed a CRL in {origin['source']}"
+            remedy = Remedy("Remove it from keyops_crls, or list the certificate of its intermediate CA there too")
+            selection.problems.append(StateError(cause, remedy))
     usable_roots = [root for root in roots if _is_usable(root, request["banned"], selected)]
     usable_cas = [ca for ca in cas if _is_usable(ca, request["banned"], selected)]
     for ca in trusted_cas.list_under(usable_roots, usable_cas):  # 2
@@ -153,9 +151,8 @@ def select(
         renew = offer(
             f"Renew or replace the root with {choose('rotate', 'the play that declares it')}", "run", playbook="rotate"
         )
-        selection.problems.append(
-            f"no CA under the trusted roots is usable. {renew}, or add a valid one to keyops_trusted_roots"
-        )
+        remedy = renew + ", or add a valid one to keyops_trusted_roots"
+        selection.problems.append(StateError("no CA under the trusted roots is usable", remedy))
     return selection
 
 
@@ -168,10 +165,12 @@ def select_for_ca(
     selected.sort(key=lambda found: certificates.index(found.ca))
     if selected and selected[0].ca == ca:
         return _replace(selected, present)
-    remedy = "Add its file to keyops_crls, or name another CA in crl_ca"
+    cause = f"there is no CRL of {trusted_cas.describe(ca)}"
+    remedy = Remedy("Add its file to keyops_crls, or name another CA in crl_ca")
     if trusted_cas.read_key_id(ca) in request["banned"]:
-        remedy = f"Its key is banned. {offer('Run {ROTATE.name} to replace it', 'run', playbook='rotate')}"
-    return Selection(problems=[f"there is no CRL of {trusted_cas.describe(ca)}. {remedy}"])
+        cause += ". Its key is banned"
+        remedy = offer(f"Run {ROTATE.name} to replace it", "run", playbook="rotate")
+    return Selection(problems=[StateError(cause, remedy)])
 
 
 def _may_lack_root(request: TrustRequest, ca: x509.Certificate) -> bool:
@@ -189,25 +188,26 @@ def _replace(selected: Sequence[_Verified], present: Sequence[x509.CertificateRe
                 _check_not_older(found, predecessors)
                 _check_validity(found, predecessors)
         except StateError as error:
-            selection.problems.append(str(error))
+            selection.problems.append(error)
             selection.crls += predecessors
         else:
             selection.crls.append(found.crl)
     return selection
 
 
-def _explain_missing_crl(ca: x509.Certificate, own_chains: Mapping[str, Sequence[x509.Certificate]]) -> str:
+def _explain_missing_crl(ca: x509.Certificate, own_chains: Mapping[str, Sequence[x509.Certificate]]) -> StateError:
     """Name the member's keys below the CA: they are not due if it has only a new name, or is under a new root."""
-    message = f"there is no CRL of {trusted_cas.describe(ca)}. Add its file to keyops_crls, or declare that CA"
     rotations = [
         offer(f"run {ROTATE.name} with -e keyops_rotate_key_ids={key_id}", "replace_key", key_id=key_id)
         for key_id, chain in own_chains.items()
         if key_id and ca in chain
     ]
-    remedy = ", and ".join(rotations) or offer(
-        f"run {ROTATE.name} to renew the certificates from it", "run", playbook="rotate"
-    )
-    return f"{message}. If it was replaced or renamed, {remedy}"
+    renew = offer(f"run {ROTATE.name} to renew the certificates from it", "run", playbook="rotate")
+    first, *others = rotations or [renew]
+    remedy = "Add its file to keyops_crls, or declare that CA. If it was replaced or renamed, " + first
+    for rotation in others:
+        remedy += ", and " + rotation
+    return StateError(f"there is no CRL of {trusted_cas.describe(ca)}", remedy)
 
 
 def _verify(offered: Sequence[SourcedCrl], cas: Sequence[x509.Certificate]) -> tuple[list[_Verified], list[SourcedCrl]]:
@@ -256,13 +256,13 @@ def _check_not_older(found: _Verified, predecessors: Sequence[x509.CertificateRe
 def _check_validity(found: _Verified, predecessors: Sequence[x509.CertificateRevocationList]) -> None:
     source = found.origin["source"]
     if expires_by(found.crl, times.now()):
-        raise StateError(f"the CRL from {source} has expired. {offer_renewal()}")
+        raise StateError(f"the CRL from {source} has expired", offer_renewal())
     # Verifiers reject every certificate of a CA until its CRL is valid, so only a file without a working one gets it.
     has_working_crl = any(not expires_by(old, times.now()) for old in predecessors)
     tolerance = datetime.timedelta() if has_working_crl else BACKDATING
     if get_utc_time(found.crl, "last_update") > times.now() + tolerance:
         remedy = offer("Correct the clock of this host or of the CA, and run again", "correct_clock")
-        raise StateError(f"the CRL from {source} is not valid yet. {remedy}")
+        raise StateError(f"the CRL from {source} is not valid yet", remedy)
 
 
 def _rank(crl: x509.CertificateRevocationList) -> tuple[int, datetime.datetime]:

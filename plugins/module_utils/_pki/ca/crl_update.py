@@ -19,10 +19,10 @@ from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from typing import Any
 
-from ..._base import messages
-from ..._base.errors import record_missing_library
+from ..._base import messages, remedies
+from ..._base.errors import StateError, record_missing_library
 from ..._base.formats.names import escape_controls
-from ..._base.remedy_rows import offer
+from ..._base.remedies import Remedy, offer
 from ..._protocol.issuer_types import CaOptions
 from ..._protocol.revocation_notes import LateRevocations, Notes
 from ..keys import identity
@@ -91,6 +91,7 @@ class CrlUpdate:
         is_due: Whether a new CRL is needed.
         refusal: Which noted revocations the due CRL would lack, or None.
         doubts: Why the first CRL may lack other revocations, unless the operator has accepted that.
+        notices: What the import of earlier CRLs has found. The caller reports them after ``apply``.
         late_revocations: After ``apply``, the extra result of that name.
     """
 
@@ -106,17 +107,17 @@ class CrlUpdate:
         self.crl = Crl(ca, records, params["crl_days"], params.get("offline", False))
         self.revocations = records.read_revocations()
         self.is_due = False
-        self.refusal: str | None = None
+        self.refusal: messages.Message | None = None
         self.doubts: list[messages.Message] = []
-        self.warnings: list[str] = []
+        self.notices: list[messages.Message] = []
         self.late_revocations: list[LateRevocations] = []
         self._added_serials: set[str] = set()
         self._changed_serials: set[str] = set()
         self._imported_number = 0
         self._new_notes_digest = ""
         self._unrecorded: list[x509.Certificate] = []
-        sources = shared_revocations.list_sources(ca, records, others, self.warnings)
-        self.add(shared_revocations.find_missing(records, sources, self.warnings, self.revocations))
+        sources = shared_revocations.list_sources(ca, records, others)
+        self.add(shared_revocations.find_missing(records, sources, self.revocations))
 
     def add(self, revocations: Iterable[Revocation]) -> int:
         """Merge revocations with the known ones, and return how many of them change something."""
@@ -135,6 +136,14 @@ class CrlUpdate:
     def is_withheld(self) -> bool:
         """Whether ``plan`` has found that the due CRL must not be signed."""
         return bool(self.refusal or self.doubts)
+
+    def explain_withheld(self) -> StateError:
+        """Return why the due CRL is not signed. It repeats the notices, which may show why a CRL was not imported."""
+        first = self.refusal.build_error(StateError) if self.refusal else StateError("No CRL is signed")
+        cause = ". ".join([first.cause, *(notice.format().removesuffix(".") for notice in self.notices)])
+        errors = [StateError(cause, first.remedy), *(doubt.build_acceptable_error(StateError) for doubt in self.doubts)]
+        steps = remedies.list_steps(error.remedy for error in errors)
+        return StateError(". ".join(map(str, errors)), Remedy(steps=tuple(steps)))
 
     def check_complete(self) -> None:
         """Raise StateError if the records lack an entry of the current CRL."""
@@ -158,7 +167,7 @@ class CrlUpdate:
             self._import_earlier_crls(unrecorded, check_mode)
         self._unrecorded = [item for item in unrecorded if f"{item.serial_number:x}" not in self.revocations]
         if self._unrecorded:  # 4
-            self.refusal = noted_revocations.explain(self._records, self._unrecorded, self._ca_directory)
+            self.refusal = noted_revocations.explain(self._records, self._unrecorded, self._params["certificate"])
 
     def apply(self, key: Any) -> None:
         """Record what has changed, and sign the CRL unless it is withheld. ``key`` is used only if a CRL is due."""
@@ -190,11 +199,12 @@ class CrlUpdate:
         """Add the entries of the CA's earlier CRLs, with the key IDs of the recorded and the noted certificates."""
         earlier = crl_import.read(self._ca, self._ca_directory, self._others)
         self._imported_number = earlier.number
-        self.warnings += earlier.warnings
+        self.notices += earlier.notices
         if self.crl.next_update is None:  # 4
             self.doubts = _list_doubts(self._params, earlier)
         else:  # only the notes decide, but this may explain why a restored CRL has not helped
-            self.warnings += [doubt.format() for doubt in earlier.doubts]
+            for doubt in earlier.doubts:
+                self.notices.append(messages.Message("skipped-earlier-crl", doubt.cause, doubt.remedy, doubt.place))
         if not earlier.revocations:
             return
 
@@ -206,4 +216,5 @@ class CrlUpdate:
             count = self.add(replace(entry, key_id=key_ids.get(entry.serial, "")) for entry in entries)
             if count:
                 action = "would be imported" if check_mode else "imported"
-                self.warnings.append(escape_controls(f"{count} revocation(s) {action} from the CA's CRL {path}"))
+                cause = escape_controls(f"{count} revocation(s) {action} from the CA's CRL {path}")
+                self.notices.append(messages.Message("imported-revocations", cause, place=path))

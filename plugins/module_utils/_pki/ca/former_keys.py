@@ -15,11 +15,14 @@ import re
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass, field
 
+from ..._base import messages
 from ..._base.errors import KeyopsError, StateError, record_missing_library
 from ..._base.formats import times
 from ..._base.formats.key_id_placeholder import PLACEHOLDER
 from ..._base.fs import safe_files
 from ..._base.locations.location import KeyLocation
+from ..._base.messages import Message
+from ..._base.remedies import Remedy
 from ..._protocol.issuer_types import CaOptions
 from . import ca_history, crl_dates, former_names
 from .authority import CertificateAuthority, get_utc_time
@@ -77,25 +80,27 @@ class KeyCrl:
     crl: str
 
 
-def find(params: CaOptions, current: CertificateAuthority, warnings: list[str]) -> list[FormerKey]:
-    """Return the CA's former keys with their former names, and add to ``warnings``."""
-    found = _search_directory(params, current, warnings)
+def find(params: CaOptions, current: CertificateAuthority) -> list[FormerKey]:
+    """Return the CA's former keys with their former names."""
+    found = _search_directory(params, current)
     try:
-        _add_noted(found, params, current, warnings)
+        _add_noted(found, params, current)
     except KeyopsError as error:
-        warnings.append(f"The former keys of a CA were not all searched for: {error}")
+        cause = f"The former keys of a CA were not all searched for: {error.cause}"
+        messages.report(Message("unread-ca-history", cause, error.remedy, place=params["certificate"]))
     for former in found.values():
-        former_names.attach(former.ca, params, warnings)
+        former_names.attach(former.ca, params)
     return list(found.values())
 
 
-def _search_directory(params: CaOptions, current: CertificateAuthority, warnings: list[str]) -> dict[str, FormerKey]:
+def _search_directory(params: CaOptions, current: CertificateAuthority) -> dict[str, FormerKey]:
     """Return by short key ID the former keys whose certificates are in the directory of the CA's own."""
     directory, own_name = os.path.split(os.path.abspath(params["certificate"]))
     try:
         names = sorted(os.listdir(directory))
     except OSError as error:
-        warnings.append(f"{directory} was not searched for former keys of the CA: {error.strerror}")
+        cause = f"{directory} was not searched for former keys of the CA: {error.strerror}"
+        messages.report(Message("unread-ca-history", cause, place=params["certificate"]))
         return {}
 
     found: dict[str, FormerKey] = {}
@@ -108,17 +113,15 @@ def _search_directory(params: CaOptions, current: CertificateAuthority, warnings
         # The issuer may name a copy of the item's certificate, such as its fullchain, which a rotation does not keep.
         if base_name != own_name and (not os.path.exists(key) or os.path.realpath(key) == os.path.realpath(path)):
             continue
-        former = _load(params, key, path, warnings if base_name == own_name else [])  # any other may be the key's CSR
+        former = _load(params, key, path, must_be_ca=base_name == own_name)  # any other may be the key's CSR
         if former and former.ca.key_id.startswith(short_id):
             found[short_id] = former
     return found
 
 
-def _add_noted(
-    found: dict[str, FormerKey], params: CaOptions, current: CertificateAuthority, warnings: list[str]
-) -> None:
+def _add_noted(found: dict[str, FormerKey], params: CaOptions, current: CertificateAuthority) -> None:
     """Add the former keys that rotations have noted. A note is this CA's if it has its file name or one of its keys."""
-    notes = ca_history.list_kept_keys(params["certificate"], warnings)
+    notes = ca_history.list_kept_keys(params["certificate"])
     own_name = os.path.basename(params["certificate"])
     key_ids = [current.key_id, *(former.ca.key_id for former in found.values())]
     for successor in key_ids:  # also visits those that it appends
@@ -129,22 +132,23 @@ def _add_noted(
             if not os.path.lexists(note.certificate):  # the operator has removed it
                 continue
             key = KeyLocation.parse(params["key"]).locate_predecessor(note.key_id, note.rotation_dir)
-            former = _load(params, key, note.certificate, warnings)
+            former = _load(params, key, note.certificate)
             if former and former.ca.key_id == note.key_id:
                 found[note.key_id[:16]] = former
 
 
-def _load(params: CaOptions, key: str, path: str, warnings: list[str]) -> FormerKey | None:
-    """Return the former key with the certificate at a path, or add to ``warnings``."""
+def _load(params: CaOptions, key: str, path: str, must_be_ca: bool = True) -> FormerKey | None:
+    """Return the former key with the certificate at a path, or None if that is unusable."""
     try:
         ca = CertificateAuthority(safe_files.read_file(path, follow_links=True))
     except KeyopsError as error:
-        warnings.append(f"A former key of a CA cannot revoke until you restore {path}: {error}")
+        if must_be_ca:
+            ca_history.report_unusable_key(path, error)
         return None
     return FormerKey(key, path, ca, Records(params["records"], params["certificate"], ca.key_id))
 
 
-def read_crls(params: CaOptions, current: CertificateAuthority, warnings: list[str]) -> list[KeyCrl]:
+def read_crls(params: CaOptions, current: CertificateAuthority) -> list[KeyCrl]:
     """Return the CRLs of the CA's keys and names. An expired one of a former key is left out unless that is needed.
 
     Raises:
@@ -152,20 +156,22 @@ def read_crls(params: CaOptions, current: CertificateAuthority, warnings: list[s
     """
     records = Records(params["records"], params["certificate"], current.key_id)
     crls = [found for found, _next_update in _read_key_crls(current, records)]
-    for former in find(params, current, warnings):
+    for former in find(params, current):
         if former.has_expired:
             continue
         for found, next_update in _read_key_crls(former.ca, former.records):
-            if times.now() < next_update or _may_be_needed(former, warnings):
+            if times.now() < next_update or may_be_needed(former):
                 crls.append(found)
     return crls
 
 
-def _may_be_needed(former: FormerKey, warnings: list[str]) -> bool:
+def may_be_needed(former: FormerKey) -> bool:
+    """Return whether a former key is needed, or its damaged records leave that open."""
     try:
         return former.is_needed()
     except KeyopsError as error:
-        warnings.append(f"A former key of a CA counts as needed: {error}")
+        cause = f"A former key of a CA counts as needed: {error.cause}"
+        messages.report(Message("unread-former-ca-records", cause, error.remedy, place=former.certificate))
         return True
 
 
@@ -201,17 +207,20 @@ def iterate_unexpired(records: Records, key_ids: Collection[str] | None = None) 
             yield certificate
 
 
-def warn_of_shared_url(former: FormerKey, crl_url: str | None) -> list[str]:
-    """Return a warning if new certificates would name the URL at which clients expect a former key's CRL."""
+def check_shared_url(former: FormerKey, crl_url: str | None) -> list[Message]:
+    """Return a message if new certificates would name the URL at which clients expect a former key's CRL."""
     if not crl_url or PLACEHOLDER in crl_url or former.is_file_missing:
         return []
     point = x509.DistributionPoint([x509.UniformResourceIdentifier(crl_url)], None, None, None)
     for certificate in iterate_unexpired(former.records):
         if any(extension.value == x509.CRLDistributionPoints([point]) for extension in certificate.extensions):
-            return [
+            cause = (
                 f"crl_url: certificates of the CA's former key {former.ca.key_id[:16]}... name {crl_url} too, but a "
-                f"URL serves the CRL of only one key. Put {PLACEHOLDER} into crl_url, renew the new key's "
-                f"certificates, and keep publishing {former.records.path}/crl.der at the old URL (see "
-                "docs/reference/ca.md, Former keys of a CA)"
-            ]
+                "URL serves the CRL of only one key"
+            )
+            remedy = Remedy(
+                f"Put {PLACEHOLDER} into crl_url, renew the new key's certificates, and keep publishing "
+                f"{former.records.path}/crl.der at the old URL (see docs/reference/ca.md, Former keys of a CA)"
+            )
+            return [Message("shared-crl-url", cause, remedy, former.certificate, former.ca.key_id)]
     return []

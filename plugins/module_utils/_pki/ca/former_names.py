@@ -12,17 +12,19 @@ from __future__ import annotations
 
 import os
 
+from ..._base import messages
 from ..._base.errors import KeyopsError
 from ..._base.formats import times
 from ..._base.fs import safe_files
+from ..._base.messages import Message
 from ..._protocol.issuer_types import CaOptions
 from . import ca_history
 from .authority import CertificateAuthority, get_utc_time
 from .ca_records import CA_CHAIN, CRL_PEM, NAMES, Records
 
 
-def attach(ca: CertificateAuthority, params: CaOptions, warnings: list[str]) -> None:
-    """Set ``former_names`` of a key of the CA, and add to ``warnings``. A name whose chain has expired is left out."""
+def attach(ca: CertificateAuthority, params: CaOptions) -> None:
+    """Set ``former_names`` of a key of the CA. A name whose chain has expired is left out."""
     records = Records(params["records"], params["certificate"], ca.key_id)
     try:
         paths = ca_history.list_former_names(params["certificate"], ca.key_id)
@@ -30,7 +32,8 @@ def attach(ca: CertificateAuthority, params: CaOptions, warnings: list[str]) -> 
             if name != ca.name_id:
                 paths.append(records.locate_under_name(name, CA_CHAIN))
     except KeyopsError as error:
-        warnings.append(f"The former names of a CA were not searched for: {error}")
+        cause = f"The former names of a CA were not searched for: {error.cause}"
+        messages.report(Message("unread-ca-history", cause, error.remedy, place=params["certificate"]))
         return
 
     found = []
@@ -40,7 +43,8 @@ def attach(ca: CertificateAuthority, params: CaOptions, warnings: list[str]) -> 
             if file is not None:
                 found.append(CertificateAuthority(file.content))
         except KeyopsError as error:
-            warnings.append(f"A CA signs no CRL under a former name until you restore {path}: {error}")
+            cause = f"A CA signs no CRL under a former name until you restore {path}: {error.cause}"
+            messages.report(Message("unusable-former-ca-name", cause, error.remedy, place=path))
 
     latest = {}
     for former in sorted(found, key=lambda former: former.not_after):

@@ -17,7 +17,8 @@ from ..._base.errors import FormatError, record_missing_library
 from ..._base.formats import times, x509_loading
 from ..._base.formats.names import escape_controls
 from ..._base.fs import safe_directories, safe_files
-from ..._base.remedy_rows import offer
+from ..._base.messages import Message
+from ..._base.remedies import offer
 from ..keys import identity, pem
 from .authority import CertificateAuthority, get_utc_time
 from .ca_records import Records
@@ -65,21 +66,26 @@ def keep(records: Records, certificates: Iterable[x509.Certificate]) -> None:
     safe_files.write_new(files)
 
 
-def explain(records: Records, certificates: Sequence[x509.Certificate], ca_directory: str) -> str:
+def explain(records: Records, certificates: Sequence[x509.Certificate], ca_certificate: str) -> Message:
     """Return why no CRL is signed, with the remedies."""
     names = []
     for certificate in certificates[:_MAX_NAMED]:
         names.append(f"serial {certificate.serial_number:x} ({escape_controls(certificate.subject.rfc4514_string())})")
     if len(certificates) > _MAX_NAMED:
         names.append(f"{len(certificates) - _MAX_NAMED} more")
-    remedy = offer("copy the last published CRL to", "restore_crl", path=ca_directory)
-    return (
-        f"No CRL is signed, because it would make revoked certificates valid again: the vault notes the revocation of "
-        f"{', '.join(names)}, which the CA's records lack. Restore {records.path} from a backup, or {remedy} "
-        f"{ca_directory}, and run again. If both are lost, revoke each certificate again: repeat the "
-        f"playbook compromise for its key, or give {records.path}/noted/SERIAL.pem to the module "
-        "revoked_certificates. If a note is forged or mistaken, rename that file to SERIAL.dismissed"
+    cause = (
+        "No CRL is signed, because it would make revoked certificates valid again: the vault notes the revocation of "
+        f"{', '.join(names)}, which the CA's records lack"
     )
+    ca_directory = os.path.realpath(os.path.dirname(ca_certificate))
+    copy = offer("copy the last published CRL to", "restore_crl", path=ca_directory)
+    remedy = f"Restore {records.path} from a backup, or " + copy
+    remedy += (
+        f" {ca_directory}, and run again. If both are lost, revoke each certificate again: repeat the playbook "
+        f"compromise for its key, or give {records.path}/noted/SERIAL.pem to the module revoked_certificates. If a "
+        "note is forged or mistaken, rename that file to SERIAL.dismissed"
+    )
+    return Message("forgotten-revocation", cause, remedy, place=ca_certificate)
 
 
 def _parse(text: bytes) -> x509.Certificate | None:

@@ -14,7 +14,9 @@ from collections.abc import Sequence
 from ..._base.errors import record_missing_library
 from ..._base.formats.key_id_placeholder import PLACEHOLDER
 from ..._base.formats.names import escape_controls
+from ..._base.messages import Message
 from ..._base.playbook_names import choose
+from ..._base.remedies import Remedy
 from .authority import get_utc_time
 
 try:
@@ -23,33 +25,36 @@ except ImportError as error:
     record_missing_library(error)
 
 
-def list_warnings(
-    present: Sequence[x509.CertificateRevocationList], new: Sequence[x509.CertificateRevocationList]
-) -> list[str]:
-    """Return a warning for each name with several keys in the ``new`` CRLs, unless the file has all of them already.
+def check_shared_names(
+    present: Sequence[x509.CertificateRevocationList], new: Sequence[x509.CertificateRevocationList], path: str
+) -> list[Message]:
+    """Return a message for each name with several keys in the ``new`` CRLs, unless the file has all of them already.
 
     The text is the same for all members, so that Ansible shows it once.
     """
     known_keys = _group_keys(present)
-    warnings = []
+    found = []
     for issuer, keys in _group_keys(new).items():
         if len(keys) > 1 and not keys <= known_keys.get(issuer, set()):
-            warnings.append(
+            cause = (
                 f"crl_file has the CRLs of {len(keys)} keys of the CA {escape_controls(issuer.rfc4514_string())}. "
-                "Java and rustls cannot tell them apart, and reject valid certificates. If such a program reads the "
-                f"file, add {PLACEHOLDER} to that CA's names, and run "
+                "Java and rustls cannot tell them apart, and reject valid certificates"
+            )
+            remedy = Remedy(
+                f"If such a program reads the file, add {PLACEHOLDER} to that CA's names, and run "
                 f"{choose('provision and then rotate', 'the play that declares it')}; for a root, declare a new one "
                 "instead (see docs/reference/ca.md, Former keys of a CA)"
             )
-    return warnings
+            found.append(Message("shared-issuer-name", cause, remedy, place=path))
+    return found
 
 
-def list_hidden_revocations(crls: Sequence[x509.CertificateRevocationList]) -> list[str]:
-    """Return a warning for each name whose latest CRL lacks a revocation of another key, as after a loss of records."""
+def list_hidden_revocations(crls: Sequence[x509.CertificateRevocationList], path: str) -> list[Message]:
+    """Return a message for each name whose latest CRL lacks a revocation of another key, as after a loss of records."""
     by_name: dict[x509.Name, list[x509.CertificateRevocationList]] = {}
     for crl in sorted(crls, key=lambda crl: get_utc_time(crl, "last_update")):
         by_name.setdefault(crl.issuer, []).append(crl)
-    warnings = []
+    found = []
     for issuer, keys in _group_keys(crls).items():
         if len(keys) == 1:  # several CRLs of one key have different scopes
             continue
@@ -59,12 +64,12 @@ def list_hidden_revocations(crls: Sequence[x509.CertificateRevocationList]) -> l
             hidden.update(entry.serial_number for entry in crl)
         hidden.difference_update(entry.serial_number for entry in latest)
         if hidden:
-            warnings.append(
+            cause = (
                 f"The latest CRL of the CA {escape_controls(issuer.rfc4514_string())} lacks {len(hidden)} "
-                "revocation(s) of its former key, so GnuTLS accepts those certificates again. Restore that CA's "
-                "records, or revoke the former key's certificate with the playbook compromise"
+                "revocation(s) of its former key, so GnuTLS accepts those certificates again"
             )
-    return warnings
+            found.append(Message("hidden-revocations", cause, place=path))
+    return found
 
 
 def _group_keys(crls: Sequence[x509.CertificateRevocationList]) -> dict[x509.Name, set[bytes | None]]:

@@ -13,17 +13,17 @@ from __future__ import annotations
 import os
 from collections.abc import Iterable, Mapping
 
+from ..._base import messages
 from ..._base.errors import KeyopsError
+from ..._base.messages import Message
 from ..._protocol.issuer_types import CaOptions
 from . import ca_history
 from .authority import CertificateAuthority
 from .ca_records import CA_CHAIN, Records, Revocation
 
 
-def list_sources(
-    ca: CertificateAuthority, records: Records, keys: Iterable[CertificateAuthority], warnings: list[str]
-) -> list[Records]:
-    """Return the records of the CA's other keys, and add to ``warnings``.
+def list_sources(ca: CertificateAuthority, records: Records, keys: Iterable[CertificateAuthority]) -> list[Records]:
+    """Return the records of the CA's other keys.
 
     ``keys`` has the CA's known keys. One that was lost, or replaced by another tool, is recognized by its name.
     """
@@ -35,18 +35,16 @@ def list_sources(
             if any(os.path.lexists(other.locate_under_name(name, CA_CHAIN)) for name in ca.name_ids):
                 short_ids.add(short_id)
     except KeyopsError as error:
-        warnings.append(f"The records of a CA's other keys were not searched for: {error}")
+        cause = f"The records of a CA's other keys were not searched for: {error.cause}"
+        messages.report(Message("unread-former-ca-records", cause, error.remedy, place=directory))
     short_ids.discard(ca.key_id[:16])
     return [Records(directory, "", short_id) for short_id in sorted(short_ids)]
 
 
 def find_missing(
-    records: Records,
-    sources: Iterable[Records],
-    warnings: list[str],
-    known: Mapping[str, Revocation] | None = None,
+    records: Records, sources: Iterable[Records], known: Mapping[str, Revocation] | None = None
 ) -> list[Revocation]:
-    """Return the revocations in ``sources`` that would change a key's records, and add to ``warnings``.
+    """Return the revocations in ``sources`` that would change a key's records.
 
     ``known`` has the key's own revocations, if the caller has read them.
 
@@ -58,7 +56,8 @@ def find_missing(
         try:
             offered += source.read_revocations().values()
         except KeyopsError as error:
-            warnings.append(f"A CRL may lack the revocations of another key of the CA: {error}")
+            cause = f"A CRL may lack the revocations of another key of the CA: {error.cause}"
+            messages.report(Message("unread-former-ca-records", cause, error.remedy, place=source.path))
     if not offered:
         return []
 
@@ -78,8 +77,8 @@ def find_missing(
 def is_behind(params: CaOptions, ca: CertificateAuthority, keys: Iterable[CertificateAuthority]) -> bool:
     """Return whether one of a CA's keys has a CRL that lacks a revocation of the others. Raise KeyopsError."""
     records = Records(params["records"], params["certificate"], ca.key_id)
-    warnings: list[str] = []  # the next CRL reports them
-    sources = list_sources(ca, records, keys, warnings)
-    if not sources or not ca.may_sign_crls or not records.is_in_use():
-        return False
-    return bool(find_missing(records, sources, warnings))
+    with messages.hold():  # the next CRL reports them
+        sources = list_sources(ca, records, keys)
+        if not sources or not ca.may_sign_crls or not records.is_in_use():
+            return False
+        return bool(find_missing(records, sources))

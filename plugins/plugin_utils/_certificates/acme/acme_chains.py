@@ -9,9 +9,11 @@ point, so a problem with another chain is only a warning.
 
 from __future__ import annotations
 
+from ....module_utils._base import messages
 from ....module_utils._base.errors import FormatError, KeyopsError, record_missing_library
 from ....module_utils._base.formats import x509_loading
 from ....module_utils._base.formats.names import escape_controls
+from ....module_utils._base.messages import Message
 from ....module_utils._pki.keys import pem
 from .acme_account import Account
 from .acme_connection import AcmeResponse
@@ -25,7 +27,7 @@ except ImportError as error:
 _MAX_ALTERNATES = 10
 
 
-def choose(account: Account, download: AcmeResponse, preferred: str | None, warnings: list[str]) -> bytes:
+def choose(account: Account, download: AcmeResponse, preferred: str | None) -> bytes:
     """Return the first chain whose name is ``preferred``; otherwise the default in ``download``, with a warning."""
     if not preferred:
         return download.content
@@ -42,10 +44,11 @@ def choose(account: Account, download: AcmeResponse, preferred: str | None, warn
             return chain
         offered.append(f"'{escape_controls(name[:64])}'")
 
-    warnings.append(
+    cause = (
         f"acme.preferred_chain: {account.server.url} offers no chain to '{preferred}', so its default chain is used; "
         f"it offers {', '.join(offered)}"
     )
+    messages.report(Message("preferred-chain-not-offered", cause))
     return download.content
 
 

@@ -16,11 +16,12 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from ....module_utils._base import messages
 from ....module_utils._base.errors import FormatError, KeyopsError, record_missing_library
 from ....module_utils._base.formats import x509_loading
+from ....module_utils._base.messages import Message
 from ....module_utils._protocol.common import TaskResult
 from ....module_utils._protocol.issuer_types import AcmeSettings
-from ..._ansible.host_reply import add_warnings
 from .. import revocation_outcomes
 from ..revocation_outcomes import Outcome
 from . import renewal_information
@@ -38,7 +39,6 @@ _REASON_CODES = {"keyCompromise": 1, "cessationOfOperation": 5}
 
 def revoke(settings: AcmeSettings, certificates: Sequence[str], reason: str, check_mode: bool) -> TaskResult:
     """Revoke the certificates that the ACME server has issued, and return the outcome for each certificate."""
-    warnings: list[str] = []
     with open_account(settings) as account:
 
         def revoke_one(certificate: x509.Certificate) -> Outcome:
@@ -51,10 +51,9 @@ def revoke(settings: AcmeSettings, certificates: Sequence[str], reason: str, che
                 return Outcome("unknown", problem=f"{account.server.url} has no account for acme.account_key")
             if check_mode:
                 return Outcome("revoked", changed=True)
-            return _revoke(account, certificate, reason, warnings)
+            return _revoke(account, certificate, reason)
 
-        result = revocation_outcomes.revoke_each(certificates, revoke_one)
-    return add_warnings(result, warnings)
+        return revocation_outcomes.revoke_each(certificates, revoke_one)
 
 
 def _may_be_issued_by_server(account: Account, certificate: x509.Certificate) -> bool:
@@ -74,7 +73,7 @@ def _may_be_issued_by_server(account: Account, certificate: x509.Certificate) ->
         return True
 
 
-def _revoke(account: Account, certificate: x509.Certificate, reason: str, warnings: list[str]) -> Outcome:
+def _revoke(account: Account, certificate: x509.Certificate, reason: str) -> Outcome:
     """Ask the server to revoke one certificate; without the reason, and with a warning, if it refuses the reason."""
     server = account.server.url
     serial = f"serial number {certificate.serial_number:x}"
@@ -84,7 +83,8 @@ def _revoke(account: Account, certificate: x509.Certificate, reason: str, warnin
     if response.error_type == "badRevocationReason":
         response = account.post(url, payload)
         if response.ok:
-            warnings.append(f"{server} refuses the reason {reason}, so {serial} was revoked without a reason")
+            cause = f"{server} refuses the reason {reason}, so {serial} was revoked without a reason"
+            messages.report(Message("revoked-without-reason", cause))
     if response.ok or response.error_type == "alreadyRevoked":
         return Outcome("revoked", changed=response.ok)
 

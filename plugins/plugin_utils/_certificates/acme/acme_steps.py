@@ -12,12 +12,13 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from typing import TypeVar
 
+from ....module_utils._base import remedies
 from ....module_utils._base.errors import IssuerRefused, KeyopsError, OptionError
 from ....module_utils._base.formats.names import join_first
 from ....module_utils._protocol.acme_order import OrderItem, Row
 from ....module_utils._protocol.common import TaskResult
 from ....module_utils._protocol.issuer_types import AcmeSettings, IssuedRow
-from ..._ansible.host_reply import add_warnings
+from ..._ansible.failures import Failure
 from . import acme_chains, acme_challenges, acme_ordering
 from .acme_account import Account, open_account
 from .acme_connection import RetryLater
@@ -34,13 +35,12 @@ def create_orders(settings: AcmeSettings, orders: Iterable[OrderItem], check_mod
     """
     challenge_type = acme_challenges.choose_type(settings)
     empty_row: Row = {"request": None, "url": None, "challenges": []}
-    warnings: list[str] = []
     with open_account(settings) as account:
 
         def order(item: OrderItem) -> Row:
             """Create the ACME order for one CSR, and return the CSR, the order's URL and the challenges to publish."""
             csr = acme_ordering.read_csr(item["request"], challenge_type)
-            delays = OrderDelays(settings["directory"], csr.names, warnings)
+            delays = OrderDelays(settings["directory"], csr.names)
             spec = acme_ordering.OrderSpec(csr, settings["profile"], item["replaces"], delays)
             delays.require_passed(is_renewal=bool(spec.replaces))
             if check_mode:
@@ -59,8 +59,7 @@ def create_orders(settings: AcmeSettings, orders: Iterable[OrderItem], check_mod
                 row["_replaces"] = spec.replaces
             return row
 
-        result = _process_orders(account, orders, order, empty_row)
-    return add_warnings(result, dict.fromkeys(warnings))
+        return _process_orders(account, orders, order, empty_row)
 
 
 def complete_orders(settings: AcmeSettings, orders: Iterable[Row], check_mode: bool = False) -> TaskResult:
@@ -69,7 +68,6 @@ def complete_orders(settings: AcmeSettings, orders: Iterable[Row], check_mode: b
     If some orders fail, the failed result still contains the certificates of the others.
     """
     challenge_type = acme_challenges.choose_type(settings)
-    warnings: list[str] = []
     with open_account(settings) as account:
 
         def complete(order: Row) -> IssuedRow:
@@ -82,7 +80,7 @@ def complete_orders(settings: AcmeSettings, orders: Iterable[Row], check_mode: b
             if not order.get("request") or not url:
                 raise OptionError("orders: give the results of acme_order unchanged")
             csr = acme_ordering.read_csr(str(order["request"]), challenge_type)
-            delays = OrderDelays(settings["directory"], csr.names, warnings)
+            delays = OrderDelays(settings["directory"], csr.names)
             spec = acme_ordering.OrderSpec(csr, settings["profile"], order.get("_replaces"), delays)
 
             try:
@@ -93,11 +91,10 @@ def complete_orders(settings: AcmeSettings, orders: Iterable[Row], check_mode: b
                 download = acme_ordering.finalize_order(account, spec, url)
             except RetryLater as refusal:
                 raise delays.store(refusal, renewals=bool(spec.replaces)) from refusal
-            chain = acme_chains.choose(account, download, settings["preferred_chain"], warnings)
+            chain = acme_chains.choose(account, download, settings["preferred_chain"])
             return {"issued": chain.decode("ascii", "replace")}
 
-        result = _process_orders(account, orders, complete, IssuedRow(issued=None))
-    return add_warnings(result, dict.fromkeys(warnings))
+        return _process_orders(account, orders, complete, IssuedRow(issued=None))
 
 
 def _process_orders(
@@ -125,4 +122,5 @@ def _process_orders(
         return result
     reasons = list(dict.fromkeys(str(error) for error in errors))
     message = f"{len(errors)} of {len(rows)} CSRs failed: {join_first(reasons, 5, '; ')}"
-    return {**result, "failed": True, "msg": message, "error_class": type(errors[0]).__name__}
+    steps = remedies.list_steps(error.remedy for error in errors)
+    return {**result, **Failure(message, type(errors[0]).__name__, remedies=steps).build_result()}

@@ -15,10 +15,12 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TypedDict, cast
 
+from ....module_utils._base import messages
 from ....module_utils._base.errors import FileError, FormatError, IssuerUnavailable
 from ....module_utils._base.formats import canonical, times
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.fs import safe_files
+from ....module_utils._base.messages import Message
 from . import delay_files
 from .acme_connection import MAX_RETRY_DELAY, RetryLater
 
@@ -52,10 +54,9 @@ class _Delay:
 class OrderDelays:
     """The delay of the orders for one set of names at one ACME server."""
 
-    def __init__(self, directory_url: str, names: Iterable[str], warnings: list[str]) -> None:
+    def __init__(self, directory_url: str, names: Iterable[str]) -> None:
         self._directory_url = directory_url
         self._names = sorted(names)
-        self._warnings = warnings
         self._path = delay_files.locate("acme-delays", directory_url, self._names)
 
     def require_passed(self, is_renewal: bool) -> None:
@@ -63,7 +64,8 @@ class OrderDelays:
         try:
             delay = _read(self._path)
         except (FileError, FormatError) as error:
-            self._warnings.append(f"a delay that a CA asked for is ignored, because {self._path} is unusable: {error}")
+            cause = f"a delay that a CA asked for is ignored, because {self._path} is unusable: {error}"
+            messages.report(Message("unusable-acme-state", cause, place=str(self._path)))
             return
         if delay and delay.is_current and (delay.renewals or not is_renewal):
             raise self._build_error(delay, f", or delete {self._path} to order sooner")
@@ -86,10 +88,8 @@ class OrderDelays:
         try:
             delay_files.write(self._path, members)
         except (OSError, FileError, FormatError) as error:
-            self._warnings.append(
-                f"the controller cannot store the delay that a CA asks for ({error}), so the next run does not wait; "
-                "set XDG_STATE_HOME to a writable directory that persists"
-            )
+            cause = f"the controller cannot store the delay that a CA asks for ({error}), so the next run does not wait"
+            messages.report(Message("unwritable-acme-state", cause, place=str(self._path)))
             return self._build_error(delay, "")
         return self._build_error(delay, f", or delete {self._path} to order sooner")
 

@@ -12,10 +12,12 @@ from __future__ import annotations
 import datetime
 from typing import TypedDict, cast
 
+from ....module_utils._base import messages
 from ....module_utils._base.errors import FileError, FormatError, IssuerUnavailable
 from ....module_utils._base.formats import canonical, times
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.fs import safe_files
+from ....module_utils._base.messages import Message
 from . import delay_files
 from .acme_connection import RetryLater
 
@@ -37,10 +39,9 @@ class _AnswerFile(TypedDict):
 class StoredAnswer:
     """The last answer of one server about the certificate with an RFC 9773 identifier."""
 
-    def __init__(self, directory_url: str, identifier: str, warnings: list[str]) -> None:
+    def __init__(self, directory_url: str, identifier: str) -> None:
         self._directory_url = directory_url
         self._identifier = identifier
-        self._warnings = warnings
         self._path = delay_files.locate("acme-renewals", directory_url, identifier)
 
     def read_window_start(self) -> datetime.datetime | None:
@@ -57,7 +58,8 @@ class StoredAnswer:
             until = times.parse(members["until"])
             window_start = times.parse(members["window_start"]) if members["window_start"] else None
         except (FileError, FormatError) as error:
-            self._warnings.append(f"stored renewal information is ignored, because {self._path} is unusable: {error}")
+            cause = f"stored renewal information is ignored, because {self._path} is unusable: {error}"
+            messages.report(Message("unusable-acme-state", cause, place=str(self._path)))
             return None
 
         # A time beyond the maximum was stored while the clock was wrong.
@@ -90,10 +92,8 @@ class StoredAnswer:
         try:
             delay_files.write(self._path, members)
         except (OSError, FileError, FormatError) as error:
-            self._warnings.append(
-                f"the controller cannot store a CA's renewal information ({error}), so the next run asks again; "
-                "set XDG_STATE_HOME to a writable directory that persists"
-            )
+            cause = f"the controller cannot store a CA's renewal information ({error}), so the next run asks again"
+            messages.report(Message("unwritable-acme-state", cause, place=str(self._path)))
 
     def _build_error(self, problem: str, until: datetime.datetime) -> IssuerUnavailable:
         return IssuerUnavailable(

@@ -18,8 +18,10 @@ import re
 from collections.abc import Sequence
 from typing import TypedDict
 
+from ....module_utils._base import messages
 from ....module_utils._base.errors import FormatError, IssuerUnavailable, KeyopsError, record_missing_library
 from ....module_utils._base.formats import times, x509_loading
+from ....module_utils._base.messages import Message
 from ....module_utils._protocol.key_rotation import InspectionRow, KeyItem
 from .. import json_objects
 from .acme_account import encode_base64url
@@ -80,7 +82,7 @@ def fetch(server: AcmeConnection, certificate: x509.Certificate) -> AcmeResponse
 
 def add_renewal_times(
     rows: Sequence[InspectionRow], items: Sequence[KeyItem], now: datetime.datetime
-) -> tuple[list[AdvisedRow], list[str]]:
+) -> list[AdvisedRow]:
     """Ask the ACME servers when the certificate of each key should be renewed (RFC 9773), for a key rotation.
 
     Args:
@@ -89,7 +91,7 @@ def add_renewal_times(
 
     Returns:
         Copies of ``rows``, with ``renew_after`` and ``renewal_id`` where the server suggests a time, and with
-        only the latter where it is unavailable; and warnings.
+        only the latter where it is unavailable.
     """
     advised_rows: list[AdvisedRow] = [{**row} for row in rows]
     rows_by_server: dict[tuple[str, str | None], list[AdvisedRow]] = {}
@@ -98,30 +100,27 @@ def add_renewal_times(
         if acme and row["leaf"] and row["issuer_id"] in (None, "", item["issuer_id"]):
             rows_by_server.setdefault((acme["directory"], acme["ca_cert"]), []).append(row)
 
-    warnings = []
     for (url, ca_cert), server_rows in rows_by_server.items():
         with contextlib.closing(AcmeConnection(url, ca_cert, _TIMEOUT)) as server:
-            warnings.extend(_add_advice_from_server(server, server_rows, now))
-    return advised_rows, warnings
+            _add_advice_from_server(server, server_rows, now)
+    return advised_rows
 
 
-def _add_advice_from_server(server: AcmeConnection, rows: list[AdvisedRow], now: datetime.datetime) -> list[str]:
-    """Add the renewal time that an ACME server suggests to each key's entry in ``rows``, and return warnings.
+def _add_advice_from_server(server: AcmeConnection, rows: list[AdvisedRow], now: datetime.datetime) -> None:
+    """Add the renewal time that an ACME server suggests to each key's entry in ``rows``.
 
     If the server is unavailable, the remaining keys are skipped.
     """
-    warnings: list[str] = []
     for index, row in enumerate(rows):
         try:
-            row.update(_fetch_advice(server, row, now, warnings))
+            row.update(_fetch_advice(server, row, now))
         except IssuerUnavailable as error:
             for skipped_row in rows[index:]:
                 skipped_row.update(_identify_own_certificate(skipped_row))
-            warnings.append(_describe_missing_advice(rows[index:], error))
+            _report_missing_advice(rows[index:], error)
             break
         except KeyopsError as error:
-            warnings.append(_describe_missing_advice([row], error))
-    return warnings
+            _report_missing_advice([row], error)
 
 
 def _identify_own_certificate(row: InspectionRow) -> RenewalAdvice:
@@ -142,18 +141,17 @@ def _load_leaf(row: InspectionRow) -> x509.Certificate:
         raise FormatError("the host's certificate is malformed") from error
 
 
-def _describe_missing_advice(rows: Sequence[AdvisedRow], error: KeyopsError) -> str:
-    """Return a warning that the ACME server's suggested renewal times for these keys' certificates are unknown.
+def _report_missing_advice(rows: Sequence[AdvisedRow], error: KeyopsError) -> None:
+    """Warn that the ACME server's suggested renewal times for these keys' certificates are unknown.
 
     ``rows`` has one entry for each key, and ``error`` says why the query failed.
     """
     keys = ", ".join(row["key"] for row in rows)
-    return f"{keys}: no renewal information, so only the expiry date counts: {error}"
+    cause = f"{keys}: no renewal information, so only the expiry date counts: {error.cause}"
+    messages.report(Message("no-renewal-information", cause, error.remedy, place=rows[0]["key"]))
 
 
-def _fetch_advice(
-    server: AcmeConnection, row: InspectionRow, now: datetime.datetime, warnings: list[str]
-) -> RenewalAdvice:
+def _fetch_advice(server: AcmeConnection, row: InspectionRow, now: datetime.datetime) -> RenewalAdvice:
     """Return the RFC 9773 identifier and suggested renewal time of a key's certificate, or {} if there is none.
 
     ``row`` is what the host has reported about the key, including its current certificate.
@@ -164,7 +162,7 @@ def _fetch_advice(
     if not row["not_after"] or times.parse(row["not_after"]) <= now:
         return {}
     identifier = identify_certificate(certificate)
-    stored = StoredAnswer(server.url, identifier or "", warnings)
+    stored = StoredAnswer(server.url, identifier or "")
     if window_start := stored.read_window_start():
         return {"renewal_id": identifier, "renew_after": window_start}
 

@@ -14,7 +14,9 @@ import contextlib
 from collections.abc import Sequence
 from dataclasses import replace
 
+from ....module_utils._base import messages, remedies
 from ....module_utils._base.errors import IssuerRefused, IssuerUnavailable, KeyopsError
+from ....module_utils._base.messages import Message
 from ....module_utils._pki.ca import ca_replies
 from ....module_utils._pki.keys import pem
 from ....module_utils._pki.usage.key_evidence import CertificateFacts
@@ -55,40 +57,45 @@ class _Enrolment:
         self._url = settings.url
         self._template = settings.template
         self._source = f"AD CS at {settings.url}, template {settings.template}"
-        self._warnings: list[str] = []
         self._outage: IssuerUnavailable | None = None
 
     def process(self, orders: Sequence[Order]) -> TaskResult:
         try:
             self._client.log_in()
         except (IssuerRefused, IssuerUnavailable) as error:
-            raise type(error)(f"{self._source}: {error}") from error
+            raise type(error)(f"{self._source}: {error.cause}", error.remedy) from error
 
         rows = [self._process_order(order) for order in orders]
         is_changed = any(row["issued"] or row.get("pending") for row in rows)
-        result: TaskResult = {"changed": is_changed, "results": rows, "warnings": self._warnings}
+        result: TaskResult = {"changed": is_changed, "results": rows}
         if self._outage:
             result["error_class"] = IssuerUnavailable.__name__
         return result
 
     def _process_order(self, order: Order) -> IssuedRow:
         if self._outage:  # each remaining CSR would wait for the whole timeout
-            return IssuedRow(issued=None, error=f"{self._source}: {self._outage}")
+            return self._build_failed_row(self._outage)
         try:
             if order["reference"]:
                 return self._collect(order["reference"])
             return self._submit(order["request"])
         except KeyopsError as error:
             self._note_outage(error)
-            return IssuedRow(issued=None, error=f"{self._source}: {error}")
+            return self._build_failed_row(error)
+
+    def _build_failed_row(self, error: KeyopsError) -> IssuedRow:
+        row = IssuedRow(issued=None, error=f"{self._source}: {error}")
+        if error.remedy.steps:
+            row["remedies"] = remedies.list_steps([error.remedy])
+        return row
 
     def _submit(self, csr: str) -> IssuedRow:
         try:
             disposition = self._client.submit(csr, self._template)
         except IssuerUnavailable as error:
             self._outage = error
-            message = f"{self._source}: {error}. The CA may have received the CSR; if it holds it for approval, deny it"
-            return IssuedRow(issued=None, error=message)
+            cause = f"{error.cause}. The CA may have received the CSR; if it holds it for approval, deny it"
+            return self._build_failed_row(IssuerUnavailable(cause, error.remedy))
         if disposition.state is State.DENIED and disposition.number:
             disposition = self._fetch_status(disposition)
         if disposition.state is not State.ISSUED:
@@ -104,7 +111,7 @@ class _Enrolment:
             details = self._client.fetch_certificate(denial.number)
         except KeyopsError as error:
             self._note_outage(error)
-            return replace(denial, reason=f"{denial.reason}; its status code could not be fetched: {error}")
+            return replace(denial, reason=f"{denial.reason}; its status code could not be fetched: {error.cause}")
         if isinstance(details, Disposition) and details.state is State.DENIED and details.status:
             return replace(denial, reason=f"{denial.reason}; {details.status}", status=details.status)
         return denial
@@ -140,7 +147,8 @@ class _Enrolment:
 
     def _postpone_download(self, number: str, error: KeyopsError) -> IssuedRow:
         self._note_outage(error)
-        self._warnings.append(f"{self._source}: request {number} is issued, and the next run downloads it: {error}")
+        cause = f"{self._source}: request {number} is issued, and the next run downloads it: {error.cause}"
+        messages.report(Message("certificate-not-downloaded", cause, error.remedy))
         return IssuedRow(issued=None, pending=number)
 
     def _note_outage(self, error: KeyopsError) -> None:

@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 from typing import TypedDict
 
 from ....module_utils._base.errors import MissingLibrary, OptionError
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import offer
 from ....module_utils._protocol.common import ArgumentSpec
 
 OPTIONS: ArgumentSpec = {
@@ -54,7 +54,7 @@ def read_url(value: object) -> str:
     """Return the URL of the certsrv pages without a final slash, or raise OptionError."""
     if not isinstance(value, str) or not _URL.fullmatch(value):
         remedy = offer("write it like https://ca.example.com/certsrv", "correct")
-        raise OptionError(f"issuer.adcs.url: it must have https, a host and a path, and nothing else; {remedy}")
+        raise OptionError("issuer.adcs.url: it must have https, a host and a path, and nothing else", remedy)
     return value.rstrip("/")
 
 
@@ -62,7 +62,7 @@ def check_template(value: object) -> None:
     """Raise OptionError unless the value can be the name of a template."""
     if not isinstance(value, str) or not _TEMPLATE.fullmatch(value):
         remedy = offer("give the template's name, such as WebServer, or its OID", "correct")
-        raise OptionError(f"issuer.adcs.template: it may have only letters, digits, spaces and _.()-; {remedy}")
+        raise OptionError("issuer.adcs.template: it may have only letters, digits, spaces and _.()-", remedy)
 
 
 def read(params: Options) -> AdcsSettings:
@@ -73,12 +73,12 @@ def read(params: Options) -> AdcsSettings:
     uses_kerberos = username is None and password is None
     if not uses_kerberos and not (username and password):
         remedy = offer("set both, or omit both to use a Kerberos ticket", "correct")
-        raise OptionError(f"issuer.adcs.username, issuer.adcs.password: one is missing or empty; {remedy}")
+        raise OptionError("issuer.adcs.username, issuer.adcs.password: one is missing or empty", remedy)
 
     ca_cert = params["ca_cert"]
     if ca_cert and not os.path.isfile(ca_cert):
         remedy = offer("give the path of the CA certificates that verify the web server", "correct")
-        raise OptionError(f"issuer.adcs.ca_cert: the controller has no such file; {remedy}")
+        raise OptionError("issuer.adcs.ca_cert: the controller has no such file", remedy)
 
     _require_library(uses_kerberos)
     return AdcsSettings(url, params["template"], username or "", password or "", ca_cert)

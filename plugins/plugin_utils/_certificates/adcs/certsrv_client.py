@@ -18,7 +18,7 @@ from urllib.request import getproxies_environment
 
 from ....module_utils._base.errors import IssuerRefused, IssuerUnavailable, MissingLibrary, record_missing_library
 from ....module_utils._base.formats.names import escape_controls
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import offer
 from ....module_utils._pki.ca import ca_replies
 from ....module_utils._pki.usage.key_evidence import CertificateFacts
 from ..._state.vault.servers.server_options import is_loopback
@@ -105,10 +105,10 @@ class CertsrvClient:
             )
         except requests.exceptions.SSLError as error:
             remedy = offer("set issuer.adcs.ca_cert to the web server's root CA, and check the host name", "correct")
-            raise IssuerUnavailable(f"TLS has failed ({_describe(error)}); {remedy}") from error
+            raise IssuerUnavailable(f"TLS has failed ({_describe(error)})", remedy) from error
         except (OSError, ValueError) as error:
             remedy = offer("check issuer.adcs.url and the server, and run again", "repeat")
-            raise IssuerUnavailable(f"there is no reply ({_describe(error)}); {remedy}") from error
+            raise IssuerUnavailable(f"there is no reply ({_describe(error)})", remedy) from error
         _check_status(response.status_code)
         return response
 
@@ -118,13 +118,13 @@ def _check_status(status: int) -> None:
         return
     if status == 401:  # PasswordLogin has reported its own refusals
         remedy = offer("get a ticket with kinit, and use the host name of the server's HTTP principal", "repeat")
-        raise IssuerRefused(f"the Kerberos login has failed; {remedy}, or set issuer.adcs.username and password")
+        raise IssuerRefused("the Kerberos login has failed", remedy + ", or set issuer.adcs.username and password")
     if status >= 500:
-        raise IssuerUnavailable(f"the server has failed (HTTP {status}); {offer('run again later', 'repeat')}")
+        raise IssuerUnavailable(f"the server has failed (HTTP {status})", offer("run again later", "repeat"))
     remedy = offer("set issuer.adcs.url to the final address of the certsrv pages", "correct")
     if 300 <= status < 400:
-        raise IssuerRefused(f"the server redirects (HTTP {status}), and a login must not follow that; {remedy}")
-    raise IssuerRefused(f"the server answers HTTP {status}; {remedy}, and check that the account may use them")
+        raise IssuerRefused(f"the server redirects (HTTP {status}), and a login must not follow that", remedy)
+    raise IssuerRefused(f"the server answers HTTP {status}", remedy + ", and check that the account may use them")
 
 
 def _build_kerberos_login() -> Any:

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any
 
 from ....module_utils._base.errors import IssuerRefused, IssuerUnavailable
 from ....module_utils._base.rejected_pins import compute_digest
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import offer
 from ..._ansible import run_logins
 from .adcs_settings import AdcsSettings
 
@@ -69,9 +69,9 @@ class PasswordLogin:
             if _ACCEPTED in self._memory.read(self._name):
                 self._memory.change(self._name, _BLOCKED, False)
             remedy = offer("check that the server is up and allows NTLM, and run again", "repeat")
-            raise IssuerUnavailable(f"the login was not completed ({type(error).__name__}); {remedy}") from error
+            raise IssuerUnavailable(f"the login was not completed ({type(error).__name__})", remedy) from error
 
 
 def _build_refusal(cause: str) -> IssuerRefused:
     remedy = offer("correct issuer.adcs.username and password, or use Kerberos if the domain forbids NTLM", "correct")
-    return IssuerRefused(f"{cause}. It is not tried again, because accounts lock; {remedy}")
+    return IssuerRefused(f"{cause}. It is not tried again, because accounts lock", remedy)

@@ -14,9 +14,10 @@ import os
 from collections.abc import Sequence
 from typing import Any, ClassVar
 
-from ....module_utils._base import option_specs
+from ....module_utils._base import messages, option_specs
 from ....module_utils._base.algorithms import ML_DSA, NONSIGNING
 from ....module_utils._base.errors import OptionError
+from ....module_utils._base.messages import Message
 from ....module_utils._protocol import acme_order
 from ....module_utils._protocol.common import ArgumentSpec, TaskResult
 from ....module_utils._protocol.issuer_types import AcmeSettings, IssuedRow
@@ -52,7 +53,7 @@ class AcmeIssuer(Issuer):
         return f"acme {self.settings['directory']}"
 
     def check(self, context: CheckContext) -> None:
-        options, _warnings = issuer_settings.read_options(option_specs.ACME, {"acme": dict(self.settings)})
+        options = issuer_settings.read_options(option_specs.ACME, {"acme": dict(self.settings)})
         acme: AcmeSettings = options["acme"]
         if acme["dns_tasks"]:
             task_files.check_task_file(acme["dns_tasks"], "issuer.acme.dns_tasks")
@@ -72,9 +73,8 @@ class AcmeIssuer(Issuer):
     def issue(self, orders: Sequence[acme_order.OrderItem], context: IssuerContext) -> TaskResult:
         from ..acme import acme_steps
 
-        acme = self._read_settings(context)
+        acme = self._read_settings()
         order_result = acme_steps.create_orders(acme, orders)
-        context.warnings.extend(order_result.pop("warnings", ()))
         rows: list[acme_order.Row] = order_result["results"]
         if not order_result["changed"]:
             failures = [IssuedRow(issued=None, error=row["error"]) for row in rows]
@@ -98,7 +98,7 @@ class AcmeIssuer(Issuer):
     def revoke(self, certificates: Sequence[str], reason: str, context: IssuerContext) -> TaskResult:
         from ..acme import acme_revoking
 
-        return acme_revoking.revoke(self._read_settings(context), certificates, reason, context.check_mode)
+        return acme_revoking.revoke(self._read_settings(), certificates, reason, context.check_mode)
 
     def needs_tasks(self) -> bool:
         return "dns_tasks" in self.settings
@@ -111,10 +111,10 @@ class AcmeIssuer(Issuer):
         server = issuer_settings.select(self.settings, ["directory", "ca_cert"])
         return {**super().describe_for_rotation(), "acme": server}
 
-    def _read_settings(self, context: IssuerContext) -> AcmeSettings:
+    def _read_settings(self) -> AcmeSettings:
         """Return the validated settings with their defaults."""
         settings = dict(issuer_settings.require_dictionary(self.settings))
-        acme: AcmeSettings = context.read_options(option_specs.ACME, {"acme": settings})["acme"]
+        acme: AcmeSettings = issuer_settings.read_options(option_specs.ACME, {"acme": settings})["acme"]
         return acme
 
 
@@ -126,7 +126,7 @@ def _withdraw_challenges(relay: ChallengeRequest, context: IssuerContext) -> Non
     try:
         context.call(WITHDRAW, relay)
     except HostFailed as error:
-        context.warnings.append(f"ACME challenges are still published; remove them: {error}")
+        messages.report(Message("leftover-acme-challenges", f"ACME challenges are still published: {error}"))
 
 
 def _has_plausible_settings(acme: AcmeSettings) -> bool:

@@ -44,11 +44,10 @@ class AdcsIssuer(Issuer):
         return f"adcs {adcs_settings.read_url(self.settings['url']).lower()} {self.settings['template']}"
 
     def check(self, context: CheckContext) -> None:
-        params, _warnings = issuer_settings.read_options(self.options, dict(self.settings))
-        adcs_settings.read(cast(adcs_settings.Options, params))
+        self._read_settings(dict(self.settings))
 
     def issue(self, orders: Sequence[Order], context: IssuerContext) -> TaskResult:
-        settings = self._read_settings(dict(self.settings), context)
+        settings = self._read_settings(dict(self.settings))
         adcs_settings.check_template(settings.template)
 
         from ..adcs import adcs_enrolment
@@ -61,12 +60,12 @@ class AdcsIssuer(Issuer):
     def revoke(self, certificates: Sequence[str], reason: str, context: IssuerContext) -> TaskResult:
         """Revoke nothing, and report the command for each certificate of this CA. The template need not be valid."""
         given = issuer_settings.select(self.settings, self.options)
-        settings = self._read_settings({**given, "template": ""}, context)
+        settings = self._read_settings({**given, "template": ""})
 
         from ..adcs import adcs_revocation
 
         return adcs_revocation.report_commands(settings, certificates, reason)
 
-    def _read_settings(self, given: dict[str, object], context: IssuerContext) -> adcs_settings.AdcsSettings:
-        params = cast(adcs_settings.Options, context.read_options(self.options, given))
+    def _read_settings(self, given: dict[str, object]) -> adcs_settings.AdcsSettings:
+        params = cast(adcs_settings.Options, issuer_settings.read_options(self.options, given))
         return adcs_settings.read(params)

@@ -11,7 +11,7 @@ from dataclasses import replace
 from ....module_utils._base import messages
 from ....module_utils._base.errors import FileMissing, IssuerRefused, KeyNotFound, KeyopsError, WrongPassphrase
 from ....module_utils._base.locations.location import KeyLocation
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import Remedy, offer
 from ....module_utils._lifecycle.key_access import key_file_facts
 from ....module_utils._pki.ca import ca_settings
 from ....module_utils._pki.ca.authority import CertificateAuthority, compute_validity
@@ -56,15 +56,15 @@ def _check_ca_key(params: Options, ca: CertificateAuthority, decrypt: bool) -> N
 
 def explain_error(error: KeyopsError, params: Options, failure: str) -> KeyopsError:
     """Return an error of the same class that names the CA, with a remedy if the message has none."""
-    message = f"{issuer_settings.describe_ca(params)} {failure}: {error}"
+    remedy = error.remedy
     if isinstance(error, (KeyNotFound, FileMissing)):
         path = params["key"] if isinstance(error, KeyNotFound) else params["certificate"]
         restore = offer("Restore the file on the controller", "restore_file", path=path)
-        message += f". {restore}, or {offer('correct its path in issuer.authority', 'correct')}"
-        message += f". {absent_cas.OPTION_HINT}"
+        correct = offer("correct its path in issuer.authority", "correct")
+        remedy = restore + ", or " + correct + f". {absent_cas.OPTION_HINT}"
     elif isinstance(error, WrongPassphrase):
-        message += ". Correct issuer.authority.key_passphrase"
-    return type(error)(message)
+        remedy = Remedy("Correct issuer.authority.key_passphrase")
+    return type(error)(f"{issuer_settings.describe_ca(params)} {failure}: {error.cause}", remedy)
 
 
 def require_writable_records(params: Options) -> None:
@@ -75,8 +75,8 @@ def require_writable_records(params: Options) -> None:
         messages.refuse(unwritable, IssuerRefused)
 
 
-def check_key_policy(params: Options, is_on_controller: bool, policy: object, is_first: bool) -> list[str]:
-    """Compare a CA's key with the policy; return warnings or raise PolicyRefused.
+def check_key_policy(params: Options, is_on_controller: bool, policy: object, is_first: bool) -> None:
+    """Compare a CA's key with the policy; report its violations, or raise PolicyRefused.
 
     Of a key on another host, only its location is known here. signed_certificates checks the rest there.
     """
@@ -86,8 +86,8 @@ def check_key_policy(params: Options, is_on_controller: bool, policy: object, is
     facts = CaKeyFacts(algorithm=None, file=UNKNOWN_FILE)
     if is_on_controller:
         facts = CaKeyFacts(algorithm=ca_settings.load_ca(params).algorithm, file=key_file_facts.read(params["key"]))
-    found = ca_key_policy.check_ca_key(policy, issuer_settings.describe_ca(params), params["key"], facts, is_first)
-    return [message.format() for message in found]
+    name = issuer_settings.describe_ca(params)
+    messages.report(*ca_key_policy.check_ca_key(policy, name, params["key"], facts, is_first))
 
 
 def check_validity_limit(days: int, ca: CertificateAuthority | None, usage: str, policy: object, kind: str) -> None:

@@ -11,11 +11,11 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any, cast
 
-from ....module_utils._base import messages
+from ....module_utils._base import messages, remedies
 from ....module_utils._base.errors import KeyopsError
 from ....module_utils._base.fs import safe_directories
 from ....module_utils._base.host_task import FlowResult, HostTask
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import Remedy, offer
 from ....module_utils._pki.ca import ca_settings, crl_dates, former_keys, shared_revocations
 from ....module_utils._pki.ca.authority import CertificateAuthority
 from ....module_utils._pki.ca.ca_records import Records
@@ -24,6 +24,7 @@ from ....module_utils._protocol.common import TaskResult
 from ....module_utils._protocol.issuer_types import RevocationRow
 from ....module_utils._protocol.signed_certificates import Options
 from ..._ansible import run_notes
+from ..._ansible.failures import Failure
 from ..._state.ledger import known_cas
 from .. import issuer_settings, revocation_notes
 from . import authority_checks
@@ -37,12 +38,13 @@ def revoke(params: Options, certificates: Sequence[str], reason: str, context: C
         KeyopsError: The CA's certificate cannot be used.
     """
     outcome = _run_revocation(params, certificates, reason, context)
-    result = {"changed": outcome.changed, "results": outcome.results, "warnings": outcome.warnings, **outcome.extra}
+    result = {"changed": outcome.changed, "results": outcome.results, **outcome.extra}
     problems = [row["problem"] or "" for row in outcome.results if row["state"] == "failed"]
     if not problems:
         return result
     message = f"not all certificates are revoked: {'; '.join(dict.fromkeys(problems))}"
-    return {**result, "failed": True, "msg": message, "error_class": outcome.relay}
+    steps = remedies.list_steps(map(remedies.read, outcome.results))
+    return {**result, **Failure(message, outcome.relay or "", remedies=steps).build_result()}
 
 
 def renew(settings: Mapping[str, Any], context: CrlContext) -> list[str]:
@@ -57,22 +59,22 @@ def renew(settings: Mapping[str, Any], context: CrlContext) -> list[str]:
             be checked.
     """
     try:
-        params, _warnings = issuer_settings.read_ca_options(settings, context.playbook_dir)
+        params = issuer_settings.read_ca_options(settings, context.playbook_dir)
         ca = ca_settings.load_ca(params)
     except KeyopsError as error:
         if not settings.get("crl_url"):
             return []  # nothing is known to depend on a CRL, and the issuer's ``inspect`` reports the error
-        raise type(error)(f"the CRL of a CA cannot be renewed: {error}. Correct issuer.authority") from error
+        remedy = error.remedy or Remedy("Correct issuer.authority")
+        raise type(error)(f"the CRL of a CA cannot be renewed: {error.cause}", remedy) from error
 
     try:
-        if not _needs_attention(params, ca, context) and not _has_former_key_to_attend(params, ca, context):
+        if not _needs_attention(params, ca, context) and not _has_former_key_to_attend(params, ca):
             return []
         has_records = Records(params["records"], params["certificate"], ca.key_id).exists()
         create_crl = has_records and bool(params["crl_url"])
         outcome = _run_revocation(params, [], "cessationOfOperation", context, create_crl)
     except KeyopsError as error:
         raise authority_checks.explain_error(error, params, "cannot renew its CRL") from error
-    context.warnings.extend(outcome.warnings)
     # Another process may have signed it while this one waited for the lock.
     if not outcome.changed:
         return []
@@ -86,14 +88,13 @@ def predict_first_crl(params: Options, ca: CertificateAuthority, records: Record
     # Not at the top: a run with nothing to sign does not need it.
     from ....module_utils._pki.ca import crl_update
 
-    others = [former.ca for former in former_keys.find(params, ca, [])]
-    for doubt in crl_update.predict_doubts(ca, params, others):
-        messages.report(doubt)
+    others = [former.ca for former in former_keys.find(params, ca)]
+    messages.report(*crl_update.predict_doubts(ca, params, others))
 
 
-def _has_former_key_to_attend(params: Options, ca: CertificateAuthority, context: CrlContext) -> bool:
+def _has_former_key_to_attend(params: Options, ca: CertificateAuthority) -> bool:
     """Return whether a former CA key must sign a CRL or can be removed, or a key lacks another's revocation."""
-    formers = former_keys.find(params, ca, context.warnings)
+    formers = former_keys.find(params, ca)
     keys = [ca, *(former.ca for former in formers)]
     signers = [ca, *(former.ca for former in formers if not former.has_expired and not former.is_file_missing)]
     try:
@@ -124,15 +125,13 @@ def _report_missing_records(params: Options, ca: CertificateAuthority, records: 
     """Report a problem if the vault shows that the CA has had a CRL. Otherwise the CA may be new."""
     ca_id = crl_dates.describe_without_crl(ca)["id"]
     if context.vault is None or not known_cas.has_had_crl(context.vault, ca_id):
-        context.warnings.append(
-            f"A CA has no records in {records.path}, so its CRL is not renewed. If it has been used before, restore "
-            "them; in AWX or CI, set the CA's option records to a persistent directory"
-        )
+        cause = f"A CA has no records in {records.path}, so its CRL is not renewed"
+        messages.report(messages.Message("no-ca-records", cause, place=params["certificate"]))
         return
     cause = f"The CA {params['certificate']} has signed CRLs, but its records are missing from {records.path}"
     restore = offer("Restore that directory from a backup", "restore_file", path=records.path)
-    remedy = (
-        f"{restore}; in AWX or CI, set the CA's option records to a persistent directory. Without a backup, copy the "
+    remedy = restore + (
+        "; in AWX or CI, set the CA's option records to a persistent directory. Without a backup, copy the "
         "last published CRL into the directory of the CA certificate, and run the module revoked_certificates."
     )
     messages.report(messages.Message("missing-ca-records", cause, remedy, place=params["certificate"]))
@@ -179,11 +178,10 @@ def _run_revocation(
             lambda notes: revoked_certificates.run(HostTask(options, context.check_mode, relay=notes)),
             context.vault,
             context.check_mode,
-            context.warnings,
             revocation_notes.compute_digest(context.vault),
         )
     except OSError as error:
         raise safe_directories.explain_error(error, "the CA's records") from error
     extra = dict(outcome.extra)
-    context.warnings.extend(revocation_notes.record_reply(context.vault, extra, context.check_mode))
+    revocation_notes.record_reply(context.vault, extra, context.check_mode)
     return replace(outcome, extra=extra)

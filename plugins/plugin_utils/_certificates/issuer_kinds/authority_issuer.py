@@ -22,9 +22,10 @@ from ....module_utils._base.formats import canonical, times
 from ....module_utils._base.fs import safe_files
 from ....module_utils._base.host_task import FlowResult, HostTask
 from ....module_utils._base.locations.location import KeyLocation
+from ....module_utils._base.messages import Message
 from ....module_utils._module import run_flow
 from ....module_utils._pki.ca import ca_settings, crl_dates
-from ....module_utils._pki.ca.ca_records import Records
+from ....module_utils._pki.ca.ca_records import Records, describe_new_records
 from ....module_utils._pki.usage import certificate_reading
 from ....module_utils._protocol.acme_order import OrderItem
 from ....module_utils._protocol.common import ArgumentSpec, TaskResult
@@ -97,7 +98,7 @@ class AuthorityIssuer(Issuer):
 
     def _check(self, context: CheckContext, reads_files: bool) -> None:
         local_settings = issuer_settings.select(self.settings, _SIGNING_OPTIONS)
-        params, _warnings = issuer_settings.read_ca_options(local_settings, context.playbook_dir)
+        params = issuer_settings.read_ca_options(local_settings, context.playbook_dir)
         obstacle = context.ca_obstacles.get(str(self.settings["certificate"]))
         if obstacle and "host" not in self.settings:
             raise FileMissing(f"the CA certificate {params['certificate']} does not exist: {obstacle}")
@@ -105,25 +106,24 @@ class AuthorityIssuer(Issuer):
         if context.usage and context.policy is not None:
             authority_checks.check_validity_limit(params["days"], ca, context.usage, context.policy, self.kind)
 
-    def check_signing_key(self, policy: object, playbook_dir: str, is_first: bool) -> list[str]:
+    def check_signing_key(self, policy: object, playbook_dir: str, is_first: bool) -> None:
         checks_records = is_first and self._is_at_hand
         if policy is None and not checks_records:
-            return []
+            return
         local_settings = issuer_settings.select(self.settings, _SIGNING_OPTIONS)
-        params, _warnings = issuer_settings.read_ca_options(local_settings, playbook_dir)
+        params = issuer_settings.read_ca_options(local_settings, playbook_dir)
         if checks_records:
             authority_checks.require_writable_records(params)
-        if policy is None:
-            return []
-        return authority_checks.check_key_policy(params, self._is_at_hand, policy, is_first)
+        if policy is not None:
+            authority_checks.check_key_policy(params, self._is_at_hand, policy, is_first)
 
     def issue(self, orders: Sequence[OrderItem], context: IssuerContext) -> TaskResult:
         from ....module_utils._tasks import signed_certificates
         from .. import revocation_notes
 
         csrs = [order["request"] for order in orders]
-        params, warnings = issuer_settings.read_ca_options(self.settings, context.playbook_dir, csrs)
-        context.warnings.extend(warnings)
+        params = issuer_settings.read_ca_options(self.settings, context.playbook_dir, csrs)
+        messages.report(*issuer_settings.check_records_path(params))
         params["possession_verified"] = True  # see relies_on_challenge
         params["renewals"] = csrs  # check_signing_key has already refused the first certificates that it must
 
@@ -131,34 +131,34 @@ class AuthorityIssuer(Issuer):
             lambda notes: run_flow(signed_certificates.run, HostTask(params, relay=notes)),
             context.vault,
             context.check_mode,
-            context.warnings,
         )
         if isinstance(outcome, FlowResult):
-            creation_warnings = new_ca_keys.warn_of_new_records(outcome.extra.get("new_records"))
-            creation_warnings += revocation_notes.record_reply(context.vault, dict(outcome.extra), context.check_mode)
-            return {"results": outcome.results, "warnings": creation_warnings + outcome.warnings}
+            new_ca_keys.report_new_records(outcome.extra.get("new_records"), context.check_mode)
+            revocation_notes.record_reply(context.vault, dict(outcome.extra), context.check_mode)
+            return {"results": outcome.results}
         return {**outcome, "msg": f"{issuer_settings.describe_ca(params)} cannot sign: {outcome['msg']}"}
 
     def revoke(self, certificates: Sequence[str], reason: str, context: IssuerContext) -> TaskResult:
         """Revoke, and sign a new CRL. The settings that concern only new certificates need not be valid."""
         settings = issuer_settings.select(self.settings, option_specs.CA)
-        params, warnings = issuer_settings.read_ca_options(settings, context.playbook_dir)
-        context.warnings.extend(warnings)
-        crl_context = CrlContext(context.vault, context.playbook_dir, context.check_mode, context.warnings)
+        params = issuer_settings.read_ca_options(settings, context.playbook_dir)
+        messages.report(*issuer_settings.check_records_path(params))
+        crl_context = CrlContext(context.vault, context.playbook_dir, context.check_mode)
         return authority_crls.revoke(params, certificates, reason, crl_context)
 
-    def predict_warnings(self, playbook_dir: str) -> list[str]:
+    def predict_messages(self, playbook_dir: str) -> None:
         if not self._is_at_hand:
-            return []
-        params, _warnings = issuer_settings.read_ca_options(self.settings, playbook_dir)
+            return
+        params = issuer_settings.read_ca_options(self.settings, playbook_dir)
         ca = ca_settings.load_ca(params)
         records = Records(params["records"], params["certificate"], ca.key_id)
         unwritable = ca_settings.check_records(records, params)
         if unwritable:
             messages.report(unwritable)
-            return []
+            return
         authority_crls.predict_first_crl(params, ca, records)
-        return records.warn_if_new(check_mode=True)
+        if not records.is_in_use():
+            messages.report(describe_new_records(records.path, check_mode=True))
 
     def needs_tasks(self) -> bool:
         settings = issuer_settings.require_dictionary(self.settings)
@@ -178,32 +178,35 @@ class AuthorityIssuer(Issuer):
         public_settings["key"] = public_settings["key"].partition("?")[0]  # a PIN may follow
         return canonical.hash_bytes(json.dumps([scope, public_settings], sort_keys=True).encode())
 
-    def warn_of_unknown_host(self, hosts: Collection[str]) -> list[str]:
+    def check_host(self, hosts: Collection[str]) -> list[Message]:
         """Only warn, because Ansible may still reach the host by that name."""
         host = self.settings.get("host")
         if host is None or not hosts or host in hosts or named_hosts.is_controller(host):
             return []
-        return [f"issuer.authority.host: {named_hosts.describe_absent(str(host))}"]
+        return [Message("unknown-ca-host", f"issuer.authority.host: {named_hosts.describe_absent(str(host))}")]
 
     def inspect(self, playbook_dir: str, now: datetime.datetime) -> IssuerStatus:
         if "host" in self.settings:
             return IssuerStatus()
         try:
-            params, _warnings = issuer_settings.read_ca_options(self.settings, playbook_dir)
+            params = issuer_settings.read_ca_options(self.settings, playbook_dir)
             ca = ca_settings.load_ca(params)
         except KeyopsError as error:
             if not self._is_at_hand:  # the task that renews its CRL reports on it
                 return IssuerStatus()
-            return IssuerStatus(warnings=(f"A CA cannot renew certificates ({error}). Correct issuer.authority",))
+            cause = f"A CA cannot renew certificates ({error.cause})"
+            place = str(self.settings.get("certificate"))
+            return IssuerStatus(advice=(Message("unusable-issuing-ca", cause, error.remedy, place=place),))
         records = Records(params["records"], params["certificate"], ca.key_id)
         subject = ca_lineages.Subject(ca.name_id, is_root=ca.chain[0].subject == ca.chain[0].issuer)
-        return IssuerStatus(ca.not_after, tuple(ca.list_expiry_warnings(params["days"], now)), records, subject)
+        advice = ca.check_expiry(params["days"], now, params["certificate"])
+        return IssuerStatus(ca.not_after, tuple(advice), records, subject)
 
     def read_dates(self, playbook_dir: str) -> CaDates | None:
         if "host" in self.settings:
             return None
         try:
-            params, _warnings = issuer_settings.read_ca_options(self.settings, playbook_dir)
+            params = issuer_settings.read_ca_options(self.settings, playbook_dir)
             ca = ca_settings.load_ca(params)
         except KeyopsError:  # ``inspect`` reports it
             return None
@@ -221,7 +224,7 @@ class AuthorityIssuer(Issuer):
         if not self._is_at_hand:
             host = str(self.settings.get("host") or "localhost")
             return reported_chains.read(ca_lineages.name_ca(host, str(self.settings["certificate"])))
-        params, _warnings = issuer_settings.read_ca_options(self.settings, context.playbook_dir)
+        params = issuer_settings.read_ca_options(self.settings, context.playbook_dir)
         return [ca_settings.load_ca(params).encode_chain()]
 
     def renew_crl(self, context: CrlContext) -> list[str]:

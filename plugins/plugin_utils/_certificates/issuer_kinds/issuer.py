@@ -20,7 +20,8 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 from ....module_utils._base.algorithms import cannot_sign
 from ....module_utils._base.errors import IssuerRefused, OptionError
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.messages import Message
+from ....module_utils._base.remedies import offer
 from ....module_utils._pki.ca.ca_records import Records
 from ....module_utils._pki.keys import post_quantum
 from ....module_utils._pki.usage.csr_profiles import Content
@@ -91,21 +92,13 @@ class IssuerContext:
         vault: The task's vault, or None.
         playbook_dir: The base of a CA's relative paths.
         call: The function that runs a step of key_certificate on the host. A revocation must not use it.
-        warnings: The list to which the issuers add their warnings.
         check_mode: Whether to predict a revocation. Nothing is issued in check mode.
     """
 
     vault: Vault | None
     playbook_dir: str
     call: CallStep = field(repr=False)
-    warnings: list[str] = field(default_factory=list)
     check_mode: bool = False
-
-    def read_options(self, spec: ArgumentSpec, options: dict[str, Any]) -> dict[str, Any]:
-        """Return an issuer's options with their defaults, and keep the warnings. Raise OptionError for a mistake."""
-        params, warnings = issuer_settings.read_options(spec, options)
-        self.warnings.extend(warnings)
-        return params
 
 
 @dataclass(frozen=True)
@@ -119,7 +112,6 @@ class CrlContext:
     vault: Vault | None
     playbook_dir: str
     check_mode: bool
-    warnings: list[str] = field(default_factory=list)
     scope: str = ""
 
 
@@ -129,13 +121,13 @@ class IssuerStatus:
 
     Attributes:
         not_after: The earliest expiry in the CA's chain, or None if it is unknown.
-        warnings: Texts that are the same for all hosts.
+        advice: Messages that are the same for all hosts.
         records: The CA's records, if the controller has them.
         subject: The CA's subject, if the controller has its certificate.
     """
 
     not_after: datetime.datetime | None = None
-    warnings: tuple[str, ...] = ()
+    advice: tuple[Message, ...] = ()
     records: Records | None = field(default=None, compare=False)
     subject: Subject | None = field(default=None, compare=False)
 
@@ -221,12 +213,12 @@ class Issuer(ABC):
         problem = self.explain_unsupported_key(key)
         if problem:
             remedy = offer("use the issuer authority for this key, or another algorithm", "correct")
-            raise IssuerRefused(f"the issuer {self.kind} cannot certify {key.algorithm} keys: {problem}; {remedy}")
+            raise IssuerRefused(f"the issuer {self.kind} cannot certify {key.algorithm} keys: {problem}", remedy)
         if key.is_unsigned and not (self.relies_on_challenge or self.replies_in_files):
             remedy = offer("Use the issuer authority, or restore the request that the key has signed", "correct")
             raise IssuerRefused(
-                f"the issuer {self.kind} refuses an unsigned CSR, and this key's token does not let it sign. {remedy}; "
-                "or rotate the key"
+                f"the issuer {self.kind} refuses an unsigned CSR, and this key's token does not let it sign",
+                remedy + "; or rotate the key",
             )
         post_quantum.require_library(key.algorithm)  # the controller validates the CSR and the certificate
 
@@ -236,13 +228,13 @@ class Issuer(ABC):
             return "they cannot sign their CSRs"
         return ""
 
-    def check_signing_key(self, policy: object, playbook_dir: str, is_first: bool) -> list[str]:
+    def check_signing_key(self, policy: object, playbook_dir: str, is_first: bool) -> None:
         """Compare the CA's key with a policy, if this collection signs with it. ``check`` has passed.
 
-        Return warnings, or raise PolicyRefused. ``is_first`` is whether it is to sign an item's first certificate; a
-        CA that could not revoke it raises IssuerRefused.
+        Report its violations, or raise PolicyRefused. ``is_first`` is whether it is to sign an item's first
+        certificate; a CA that could not revoke it raises IssuerRefused.
         """
-        return []
+        return
 
     def needs_tasks(self) -> bool:
         """Return whether it issues only through errands (_roles/routines/certification.py), and not by ``issue``."""
@@ -295,8 +287,8 @@ class Issuer(ABC):
         """Return the options that tell key_rotation which CA certifies a key. They are sent to the host."""
         return {"issuer_id": self.identify()}
 
-    def warn_of_unknown_host(self, hosts: Collection[str]) -> list[str]:
-        """Return a warning if the CA is on a host that the inventory lacks."""
+    def check_host(self, hosts: Collection[str]) -> list[Message]:
+        """Return advice if the CA is on a host that the inventory lacks."""
         return []
 
     def inspect(self, playbook_dir: str, now: datetime.datetime) -> IssuerStatus:
@@ -327,9 +319,9 @@ class Issuer(ABC):
         """Return the path of the CA on a vault server, at which the status can ask for those dates."""
         return None
 
-    def predict_warnings(self, playbook_dir: str) -> list[str]:
-        """Return the warnings that ``issue`` would cause, for check mode. ``check`` has passed."""
-        return []
+    def predict_messages(self, playbook_dir: str) -> None:
+        """Report the messages that ``issue`` would cause, for check mode. ``check`` has passed."""
+        return
 
     def check_renewal(self, current: x509.Certificate, requested: Content) -> None:
         """Raise the KeyopsError with which ``issue`` would refuse to renew a key's certificate, for check mode."""

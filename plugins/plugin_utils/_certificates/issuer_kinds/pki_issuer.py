@@ -83,7 +83,7 @@ class PkiIssuer(Issuer):
 
         csrs = [order["request"] for order in orders]
         given = {**self.settings, "requests": csrs}
-        params = cast(_SigningOptions, context.read_options(option_specs.PKI_ENGINE, given))
+        params = cast(_SigningOptions, issuer_settings.read_options(option_specs.PKI_ENGINE, given))
         with _connect(params["vault"], context) as server:
             return pki_engine.sign(server, params)
 
@@ -92,14 +92,14 @@ class PkiIssuer(Issuer):
         from .. import pki_revocation
 
         spec = {name: self.options[name] for name in ("vault", "mount")}
-        params = cast(_Engine, context.read_options(spec, issuer_settings.select(self.settings, spec)))
+        params = cast(_Engine, issuer_settings.read_options(spec, issuer_settings.select(self.settings, spec)))
         with _connect(params["vault"], context) as server:
             return pki_revocation.revoke(server, params["mount"], certificates, context.check_mode)
 
     def fetch_ca_certificates(self, context: IssuerContext) -> list[str]:
         from .. import pki_engine
 
-        params = cast(_Engine, context.read_options(self.options, dict(self.settings)))
+        params = cast(_Engine, issuer_settings.read_options(self.options, dict(self.settings)))
         with _connect(params["vault"], context) as server:
             return pki_engine.fetch_ca_certificates(server, self.get_mount())
 

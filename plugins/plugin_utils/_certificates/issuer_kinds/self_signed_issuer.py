@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, ClassVar
 
+from ....module_utils._base import messages
 from ....module_utils._base.algorithms import NONSIGNING
 from ....module_utils._base.errors import FormatError, OptionError
 from ....module_utils._base.formats import canonical, times
@@ -86,20 +87,24 @@ class SelfSignedIssuer(Issuer):
         rows = context.call(SELF_SIGN, requests).results
         with explain_malformed_reply("its self-signed certificates"):
             for row in rows:
-                canonical.check_fields(row, {"issued": str, "problem": str, "drops_serial": bool}, "a row")
+                canonical.check_fields(
+                    row, {"issued": str, "problem": str, "remedies": list, "drops_serial": bool}, "a row"
+                )
             if len(rows) != len(requests):
                 raise FormatError("the rows do not match the CSRs")
             for order, row in zip(orders, rows):
                 if row["drops_serial"]:
-                    context.warnings.append(self_signing.explain_dropped_serial(order["certificate"]))
+                    messages.report(self_signing.explain_dropped_serial(order["certificate"]))
                 if row["issued"] and order["usage"] == "certificate_signing":
-                    context.warnings.extend(self_signing.warn_of_kept_serial(order["certificate"], row["issued"]))
+                    messages.report(*self_signing.check_kept_serial(order["certificate"], row["issued"]))
 
         results = []
         for row in rows:
             problem = describe.escape_for_display(row["problem"]) or "the host has returned no certificate"
             # With ``issued_by``, the validation verifies that the certificate's own key has signed it.
-            results.append({"issued": row["issued"], "issued_by": row["issued"], "error": problem})
+            results.append(
+                {"issued": row["issued"], "issued_by": row["issued"], "error": problem, "remedies": row["remedies"]}
+            )
         return {"results": results}
 
     def revoke(self, certificates: Sequence[str], reason: str, context: IssuerContext) -> TaskResult:
@@ -108,7 +113,7 @@ class SelfSignedIssuer(Issuer):
 
     def _read_days(self, usage: str | None) -> int:
         """Return the validity period for a key of this usage; raise OptionError if the setting is invalid."""
-        params, _warnings = issuer_settings.read_options(self.options, dict(self.settings))
+        params = issuer_settings.read_options(self.options, dict(self.settings))
         days: int | None = params["days"]
         if days is None:
             return _ROOT_DAYS if usage == "certificate_signing" else _DEFAULT_DAYS

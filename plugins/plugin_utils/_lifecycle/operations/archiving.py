@@ -41,6 +41,7 @@ from ....module_utils._base.errors import OptionError, RecoveryGroupError
 from ....module_utils._base.formats import canonical, key_file_formats, times
 from ....module_utils._base.formats.record import Record
 from ....module_utils._base.locations.location import KeyLocation
+from ....module_utils._base.messages import Message
 from ....module_utils._base.remedies import offer
 from ....module_utils._custody.sealing.groups import parse_groups, require_quorum
 from ....module_utils._custody.sealing.sealed_keys import RecoveryGroup
@@ -129,7 +130,7 @@ class Archiving(KeyJob[protocol.KeyItem]):
     certified_ids: Collection[str] = ()
     absent: Collection[str] = ()
     other_files: Mapping[str, str | None] = field(default_factory=dict, repr=False)
-    optional: Mapping[str, str] = field(default_factory=dict)
+    optional: Mapping[str, Message] = field(default_factory=dict)
     patterns: Sequence[protocol.KeyItem] = field(default=(), repr=False)
     reports_takeovers: bool = False
 
@@ -501,7 +502,8 @@ def _archive_without(job: Archiving, missing: Collection[str]) -> Archived:
     """Archive the other keys than some optional ones that do not exist, and warn of these."""
     items = [item for item in job.items if item["key"] not in missing]
     outcome = archive(replace(job, items=items, optional={})) if items or job.patterns else Archived()
-    return replace(outcome, warnings=[*outcome.warnings, *(job.optional[key] for key in sorted(missing))])
+    messages.report(*(job.optional[key] for key in sorted(missing)))
+    return outcome
 
 
 def _compare_locations(
@@ -518,7 +520,7 @@ def _compare_locations(
     ]
     displaced = displaced_keys.find(host, found, expected.in_task)
     warnings = [displacement.explain_loss(host) for displacement in displaced.values()]
-    warnings += former_names.list_warnings(host, key_ids, expected.on_host.values())
+    former_names.report(host, key_ids, expected.on_host.values())
     return displaced.keys(), warnings
 
 

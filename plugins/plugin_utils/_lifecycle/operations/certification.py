@@ -41,6 +41,7 @@ from ....module_utils._base.errors import (
     VaultError,
 )
 from ....module_utils._base.formats import canonical, times
+from ....module_utils._base.messages import Message
 from ....module_utils._base.remedies import offer
 from ....module_utils._lifecycle.certification import held_requests, refused_certificates, uninstalled_certificates
 from ....module_utils._lifecycle.key_access import key_bundles
@@ -165,15 +166,14 @@ def certify(job: Certification, inspection: HostReply[None, protocol.InspectionR
     plans = _exclude_shared_issued_paths(plans)
     plans = _check_issuers(job, plans)  # 3
 
-    warnings = inspection.warnings
     for plan in plans:
         if plan.needs_issuer:
             issuer = registry.load(plan.issuer)
-            warnings += issuer.warn_of_unknown_host(host.all_names)
+            messages.report(*issuer.check_host(host.all_names))
             if host.check_mode:
-                warnings += issuer.predict_warnings(host.playbook_dir)
+                issuer.predict_messages(host.playbook_dir)
     if not host.check_mode:
-        context = IssuerContext(host.vault, host.playbook_dir, job.call, warnings)
+        context = IssuerContext(host.vault, host.playbook_dir, job.call)
         plans = subject_keys.verify_possession(plans, job.call)
         plans = _call_issuers(plans, context)  # 4
         plans = [held_orders.settle(plan) for plan in plans]  # 7
@@ -186,11 +186,11 @@ def certify(job: Certification, inspection: HostReply[None, protocol.InspectionR
         open_requests.record(host.vault, host.name, held_orders.list_findings(plans))
         plans = revoked_issuers.refuse(host.vault, host.name, plans)
         plans = _share_certificates(host, plans)
-        plans = _write_certificates(job, plans, warnings)
+        plans = _write_certificates(job, plans)
         if has_new_refusal:
             _log_refusals(host, plans)
 
-    outcome = _build_outcome(host, plans, warnings)
+    outcome = _build_outcome(host, plans)
     if host.check_mode or job.is_observed_later:
         return outcome
     new = _list_installed([plan for plan in plans if plan.new_certificate])
@@ -229,7 +229,8 @@ def _validate_inspection(reply: HostReply[None, protocol.InspectionRow], count: 
 def _validate_error(error: ErrorRow | None) -> None:
     """Raise FormatError unless a member of the host's reply is None or describes an error."""
     if error is not None:
-        canonical.check_fields(error, {"class": str, "message": str}, "an error")
+        steps = {"remedies": list} if isinstance(error, dict) and "remedies" in error else {}
+        canonical.check_fields(error, {"class": str, "message": str, **steps}, "an error")
 
 
 def _plan_item(
@@ -250,13 +251,13 @@ def _plan_item(
         subject_keys.check_supported(plan, predicted)
         if not host.check_mode:
             certificate_plans.require_certificate_source(plan)
-        warnings = _check_foreign_certificate(host, plan, predicted)
+        advice = _check_foreign_certificate(host, plan, predicted)
     except VaultError:  # it affects all keys
         raise
     except KeyopsError as error:
-        return replace(plan, error={"class": type(error).__name__, "message": f"{item['certificate']}: {error}"})
+        return replace(plan, error={**error.build_row(), "message": f"{item['certificate']}: {error}"})
     target_error = certificate_plans.find_target_error(plan, host.check_mode)
-    return replace(plan, warnings=plan.warnings + tuple(warnings), error=target_error)
+    return replace(plan, error=target_error).add_advice(*advice)
 
 
 def _reuse_earlier_order(host: ManagedHost, plan: CertificatePlan) -> CertificatePlan:
@@ -267,12 +268,14 @@ def _reuse_earlier_order(host: ManagedHost, plan: CertificatePlan) -> Certificat
     return certificate_plans.use_uninstalled_certificate(plan, certificate)
 
 
-def _check_foreign_certificate(host: ManagedHost, plan: CertificatePlan, predicted: PredictedKey | None) -> list[str]:
+def _check_foreign_certificate(
+    host: ManagedHost, plan: CertificatePlan, predicted: PredictedKey | None
+) -> list[Message]:
     """Check that a certificate file may be overwritten, if another tool put a different key's valid certificate there.
 
     The central key archive must show that this other key was once at this item's key path or URI; otherwise the path of
-    the key or of the certificate is probably mistyped. Where this cannot be checked, as without an archive, return a
-    warning.
+    the key or of the certificate is probably mistyped. Where this cannot be checked, as without an archive, return
+    advice.
 
     Raises:
         KeyExists: The archive does not know the other key at this location.
@@ -288,12 +291,13 @@ def _check_foreign_certificate(host: ManagedHost, plan: CertificatePlan, predict
         f"a valid certificate of another key ({other.facts.key_id[:16]}...), which this collection did not install"
     )
     if host.vault is None or not item["key"] or key_bundles.is_requested(item):
-        return [f"{item['certificate']}: it replaces {description}; that one is kept in the state directory"]
+        cause = f"{item['certificate']}: it replaces {description}; that one is kept in the state directory"
+        return [Message("foreign-certificate-replaced", cause, place=item["certificate"])]
     evidence = KeyEvidence(host.vault, [other.facts.key_id])
     if not holders.select_proven_at(evidence, host.name, item["key"]):
         correct = offer("Correct key or certificate", "correct")
         remove = offer("remove the file to get a new one", "remove_file", path=item["certificate"])
-        raise KeyExists(f"it is {description}, so it is kept. {correct}, or {remove}")
+        raise KeyExists(f"it is {description}, so it is kept", correct + ", or " + remove)
     return []
 
 
@@ -307,7 +311,7 @@ def _exclude_banned_keys(host: ManagedHost, plans: Sequence[CertificatePlan]) ->
                 standing.require_not_banned(host.vault, {plan.item["certificate"]: plan.csr.content.key_id})
             checked.append(plan)
         except BannedRefused as error:
-            checked.append(replace(plan, error={"class": type(error).__name__, "message": str(error)}))
+            checked.append(replace(plan, error=error.build_row()))
     return checked
 
 
@@ -331,9 +335,9 @@ def _exclude_shared_issued_paths(plans: Sequence[CertificatePlan]) -> list[Certi
 
 
 def _check_issuers(job: Certification, plans: Sequence[CertificatePlan]) -> list[CertificatePlan]:
-    """Check each CA that must issue, once per kind of order; return the plans, with warnings or a failed reply."""
+    """Check each CA that must issue, once per kind of order; return the plans, with a failed reply if it cannot."""
     orders: list[tuple[dict[str, Any], str | None, bool]] = []  # a dictionary cannot be hashed
-    outcomes: list[tuple[issuing.IssuerReply | None, list[str]]] = []
+    outcomes: list[issuing.IssuerReply | None] = []
     checked = []
     for plan in plans:
         if not plan.needs_issuer:
@@ -344,24 +348,25 @@ def _check_issuers(job: Certification, plans: Sequence[CertificatePlan]) -> list
         if order not in orders:
             orders.append(order)
             outcomes.append(_check_issuer(job, *order))
-        failure, warnings = outcomes[orders.index(order)]
+        failure = outcomes[orders.index(order)]
         if job.host.check_mode and failure is None:
             failure = _predict_refused_renewal(plan)
-        checked.append(replace(plan, reply=failure, warnings=plan.warnings + tuple(warnings)))
+        checked.append(replace(plan, reply=failure))
     return checked
 
 
 def _check_issuer(
     job: Certification, settings: dict[str, Any], usage: str | None, is_renewal: bool
-) -> tuple[issuing.IssuerReply | None, list[str]]:
-    """Return a failed reply if it is known in advance that a CA cannot or must not certify such keys, and warnings."""
+) -> issuing.IssuerReply | None:
+    """Return a failed reply if it is known in advance that a CA cannot or must not certify such keys."""
     host = job.host
     try:
         issuer = registry.load(settings)
         issuer.check(CheckContext(usage, host.policy, host.playbook_dir, ca_obstacles=job.ca_obstacles))
-        return None, issuer.check_signing_key(host.policy, host.playbook_dir, is_first=not is_renewal)
+        issuer.check_signing_key(host.policy, host.playbook_dir, is_first=not is_renewal)
     except KeyopsError as error:
-        return issuing.IssuerReply(error=str(error), error_class=type(error).__name__), []
+        return issuing.IssuerReply.of_error(error)
+    return None
 
 
 def _predict_refused_renewal(plan: CertificatePlan) -> issuing.IssuerReply | None:
@@ -374,7 +379,7 @@ def _predict_refused_renewal(plan: CertificatePlan) -> issuing.IssuerReply | Non
     except CertificateRefused:  # the library cannot read the certificate, so only a real run can tell
         return None
     except KeyopsError as error:
-        return issuing.IssuerReply(error=str(error), error_class=type(error).__name__)
+        return issuing.IssuerReply.of_error(error)
     return None
 
 
@@ -423,7 +428,7 @@ def _record_issued_certificates(host: ManagedHost, plans: Sequence[CertificatePl
 
 
 def _freeze_signing_keys(host: ManagedHost, plans: Sequence[CertificatePlan]) -> None:
-    """Freeze the archived keys whose refused certificates allow signing."""
+    """Freeze the archived keys whose refused certificates allow signing, and report them."""
     refused_csrs = [plan.csr for plan in plans if plan.csr and plan.refusal]
     key_ids = {csr.content.key_id for csr in refused_csrs if csr.usage in NONSIGNING}
     if host.vault is None or not key_ids:
@@ -457,12 +462,8 @@ def _share_certificates(host: ManagedHost, plans: list[CertificatePlan]) -> list
     return chosen
 
 
-def _write_certificates(
-    job: Certification, plans: Sequence[CertificatePlan], warnings: list[str]
-) -> list[CertificatePlan]:
+def _write_certificates(job: Certification, plans: Sequence[CertificatePlan]) -> list[CertificatePlan]:
     """Have the host install the valid new certificates, and save those that failed validation in separate files.
-
-    The host's warnings are added to ``warnings``.
 
     Returns:
         ``plans`` (one per key), with the paths at which the host keeps the replaced and the rejected certificates, and
@@ -481,7 +482,6 @@ def _write_certificates(
         canonical.check_fields(reply.relay, expected_notes, "the refusals")
         for note in reply.relay.values():
             canonical.check_fields(note, _REFUSAL_NOTE_FIELDS, "a refusal")
-    warnings.extend(reply.warnings)
 
     backups = {row["path"]: row["replaced"] or None for row in reply.results}
     errors = {row["path"]: row["error"] for row in reply.results if row["error"]}
@@ -555,14 +555,13 @@ def _log_refusals(host: ManagedHost, plans: Sequence[CertificatePlan]) -> None:
     host.log.write("certify", "refused", keys, "a certificate that was issued is not used")
 
 
-def _build_outcome(host: ManagedHost, plans: Sequence[CertificatePlan], task_warnings: Sequence[str]) -> Certified:
+def _build_outcome(host: ManagedHost, plans: Sequence[CertificatePlan]) -> Certified:
     batch_scope = "" if host.lockstep else host.name
     if host.policy is not None:  # one host submits a batch, with its own policy
         batch_scope += f" {host.policy}"
     rows = []
     waiting: list[protocol.WaitingRow] = []
     diff = []
-    warnings = list(task_warnings)
     for plan in plans:
         failure = certificate_failures.describe_failure(plan)
         row = certificate_plans.build_row(plan, host.check_mode, failure, held_orders.describe(plan))
@@ -574,14 +573,13 @@ def _build_outcome(host: ManagedHost, plans: Sequence[CertificatePlan], task_war
         if row["changed"]:
             diff.append(certificate_plans.build_diff(plan))
         if not plan.error:
-            warnings.extend(plan.warnings)
+            messages.report(*plan.advice)
 
     error = certificate_failures.summarize(plans)
     return Certified(
         changed=any(row["changed"] for row in rows) or any(map(_has_new_note, plans)),
         rows=rows,
         diff=diff,
-        warnings=list(dict.fromkeys(warnings)),
         failure=Failure.of_row(error) if error else None,
         waiting=waiting,
         installed={} if host.check_mode else _list_installed(plans),

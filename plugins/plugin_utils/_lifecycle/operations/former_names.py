@@ -12,18 +12,20 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
+from ....module_utils._base import messages
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.locations.location import KeyLocation
+from ....module_utils._base.messages import Message
 from ....module_utils._base.playbook_names import PROVISION
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import offer
 from ..._ansible.managed_host import ManagedHost
 from ..._state.ledger import holders
 from ..._state.ledger.commands import format_command, format_variable
 from ..._state.ledger.key_evidence import KeyEvidence
 
 
-def list_warnings(host: ManagedHost, keys: Mapping[str, str], recorded_ids: Iterable[str]) -> list[str]:
-    """Return a warning for each user of the host's unrecorded keys that the inventory lacks.
+def report(host: ManagedHost, keys: Mapping[str, str], recorded_ids: Iterable[str]) -> None:
+    """Warn of each user of the host's unrecorded keys that the inventory lacks.
 
     Args:
         keys: The IDs of the keys that the run has found, by location.
@@ -34,16 +36,17 @@ def list_warnings(host: ManagedHost, keys: Mapping[str, str], recorded_ids: Iter
     }
     new_ids = sorted(on_tokens.keys() - set(recorded_ids))
     if host.vault is None or not new_ids:
-        return []
+        return
 
     locations_by_name: dict[str, list[str]] = {}
     for key_id, users in holders.find_token_users(KeyEvidence(host.vault, new_ids), host.all_names).items():
         for name in users - {host.name, *host.all_names}:
             locations_by_name.setdefault(name, []).append(on_tokens[key_id])
-    return [_explain(host, name, locations) for name, locations in sorted(locations_by_name.items())]
+    for name, locations in sorted(locations_by_name.items()):
+        messages.report(_explain(host, name, sorted(locations)))
 
 
-def _explain(host: ManagedHost, name: str, locations: Iterable[str]) -> str:
+def _explain(host: ManagedHost, name: str, locations: list[str]) -> Message:
     retire = offer("retire that name", "retire_if_gone", host=name)
     command = format_command(
         host.inventory,
@@ -52,8 +55,9 @@ def _explain(host: ManagedHost, name: str, locations: Iterable[str]) -> str:
         "keyops_reason=renamed",
         "keyops_host_is_gone=true",
     )
-    return escape_controls(
-        f"The inventory lacks {name}, which is recorded as another user of {', '.join(sorted(locations))}. "
-        f"{host.name} cannot replace such a key alone. If that is its former name, run {PROVISION.name}, and then "
-        f"{retire}: {command}"
+    cause = (
+        f"The inventory lacks {name}, which is recorded as another user of {', '.join(locations)}. {host.name} cannot "
+        "replace such a key alone"
     )
+    remedy = f"If that is its former name, run {PROVISION.name}, and then " + retire + escape_controls(f": {command}")
+    return Message("possible-former-host-name", escape_controls(cause), remedy, place=locations[0])

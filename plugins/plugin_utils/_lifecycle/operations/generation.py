@@ -209,7 +209,7 @@ def _compare_with_vault(
     held = _list_held_keys(job, reply.results) if host.vault is not None else {}
     kept = _list_kept_keys(job, reply, held)
     kept_ids = {key.location.text: key.key_id for key in kept}
-    warnings += former_names.list_warnings(host, kept_ids, known.recorded.values())
+    former_names.report(host, kept_ids, known.recorded.values())
 
     findings = generation_plans.classify_held_keys(held, displaced_keys.find(host, kept, known.recorded))
     warnings += [found.explain_loss(host) for found in findings.rolled_back]

@@ -17,6 +17,7 @@ from typing import Any
 
 from ....module_utils._base import messages
 from ....module_utils._base.errors import NotArchivedRefused
+from ....module_utils._base.messages import Message
 from ....module_utils._protocol import csr as protocol
 from ..._ansible.host_reply import HostReply, hold_messages
 from ..._ansible.managed_host import KeyJob
@@ -43,7 +44,7 @@ def request(job: Requesting, predicted: HostReply[Any, protocol.Row] | None = No
         predicted: The host's reply if the step has just run in check mode, so that it need not run that way again.
     """
     host = job.host
-    warnings: list[str] = []
+    advice: list[Message] = []
     if host.policy is not None:
         # Not at the top: it costs about 50 ms per run, and a play without a policy does not need it.
         from ..._policy import policy_enforcement
@@ -53,59 +54,55 @@ def request(job: Requesting, predicted: HostReply[Any, protocol.Row] | None = No
         if predicted is None:
             predicted = hold_messages(lambda: job.call(protocol.WRITE, None, predicting=True))
         advice = policy_enforcement.check_csrs(host.policy, items, predicted.results)
-        warnings = [message.format() for message in advice]
 
     only_predicts = host.check_mode and host.vault is None
     if predicted and (only_predicts or _is_prediction_final(predicted)):
-        messages.report(*predicted.messages)
-        return _build_outcome(job, predicted, warnings)
+        return _build_outcome(job, predicted, [*predicted.messages, *advice])
     reply = _write_csrs(job)  # 2
-    return _build_outcome(job, reply, warnings)
+    return _build_outcome(job, reply, advice)
 
 
 def check_drafts(job: Requesting, written: HostReply[None, protocol.Row]) -> Outcome[protocol.Row]:
     """Check CSRs that are yet to be written against any policy, and return the outcome that writing them has."""
     host = job.host
     items = job.items
-    warnings: list[str] = []
+    advice: list[Message] = []
     if host.policy is not None:
         # Not at the top, as in request.
         from ..._policy import policy_enforcement
 
         policy_enforcement.check_csrs(host.policy, items, items)
         advice = policy_enforcement.check_csrs(host.policy, items, written.results)
-        warnings = [message.format() for message in advice]
-    return _build_outcome(job, written, warnings)
+    return _build_outcome(job, written, advice)
 
 
 def _build_outcome(
-    job: Requesting, reply: HostReply[Any, protocol.Row], warnings: Sequence[str]
+    job: Requesting, reply: HostReply[Any, protocol.Row], advice: Sequence[Message]
 ) -> Outcome[protocol.Row]:
-    outcome: Outcome[protocol.Row] = Outcome.of_reply(reply)
-    return outcome.add_warnings([*warnings, *_warn_of_names(job.items)])
+    messages.report(*advice)
+    _check_names(job.items)
+    return Outcome.of_reply(reply)
 
 
-def _warn_of_names(items: Sequence[protocol.KeyItem]) -> list[str]:
-    """Return warnings about servers whose alternative names omit their common name. The host has checked the syntax."""
+def _check_names(items: Sequence[protocol.KeyItem]) -> None:
+    """Warn of servers whose alternative names omit their common name. The host has checked the syntax."""
     named_items = [item for item in items if item["subject"] and item["subject_alt_name"]]
     if not named_items:
-        return []
+        return
 
     # Not at the top: loading X.509 support takes about 50 ms.
     from ..._certificates import server_names
 
-    warnings = []
     for item in named_items:
-        warnings += server_names.warn_of_omitted_common_names(item)
-    return warnings
+        messages.report(*server_names.check_omitted_common_names(item))
 
 
 def _is_prediction_final(predicted: HostReply[Any, protocol.Row]) -> bool:
-    """Return whether the host's check mode reply makes a real run unnecessary: it has no changes and no warnings.
+    """Return whether the host's check mode reply makes a real run unnecessary: it has no changes and no advice.
 
-    Warnings count because check mode only warns where a real run fails.
+    Advice counts because check mode only warns where a real run fails.
     """
-    return not (predicted.changed or predicted.warnings or predicted.messages)
+    return not (predicted.changed or predicted.messages)
 
 
 def _write_csrs(
@@ -128,21 +125,20 @@ def _write_csrs(
 
     archives = confirmed_archives.read(host.vault, [key["key_id"] for key in unconfirmed])
     missing = [key for key in unconfirmed if not archives.is_confirmed(key["key_id"], key["sealed_key"])]
-    messages = [_describe_missing_archive(key) for key in missing]
+    refusals = [_describe_missing_archive(key) for key in missing]
     if missing and not host.check_mode:
         with host.log.refusals_recorded("provision", [key["key_id"] for key in missing]):
-            raise NotArchivedRefused("; ".join(messages))
+            raise NotArchivedRefused("; ".join(refusal.cause for refusal in refusals))
 
-    reply = job.call(protocol.WRITE, None)
-    if missing:
-        reply.raw["warnings"] = [*reply.warnings, *messages]
-    return reply
+    messages.report(*refusals)
+    return job.call(protocol.WRITE, None)
 
 
-def _describe_missing_archive(key: protocol.UnconfirmedKey) -> str:
-    """Return the error message for a key that its host records as archived, but that the vault cannot recover."""
-    return (
+def _describe_missing_archive(key: protocol.UnconfirmedKey) -> Message:
+    """Return the message for a key that its host records as archived, but that the vault cannot recover."""
+    cause = (
         f"{key['key']}: this host has a receipt for {key['key_id'][:16]}..., but the vault has no recoverable "
         "archive of it, or the key is frozen, so no certificate is requested. Archive it with key_archive, specify "
         "the vault that has its archive, or set require_receipt: false"
     )
+    return Message("csr-awaits-archive", cause, place=key["key"], key_id=key["key_id"])

@@ -20,6 +20,7 @@ from dataclasses import dataclass, replace
 
 from ....module_utils._base.errors import Refusal, record_missing_library
 from ....module_utils._base.formats import canonical, times
+from ....module_utils._base.messages import Message
 from ....module_utils._pki.keys import certificate_parts, certificate_signature, pem
 from ....module_utils._pki.keys.certificate_signature import Verification
 from ....module_utils._pki.usage import usages
@@ -100,12 +101,12 @@ def _prefer_claimed(
 
         ca_certificate = _find_ca_certificate(plan, own)
         if ca_certificate is None:
-            warning = (
-                f"{plan.item['certificate']}: another host has this key with another certificate, which cannot be "
-                "verified, because the issuer's reply lacks the CA's certificate. Have the issuer append that, or "
-                "copy one certificate to all these hosts"
+            path = plan.item["certificate"]
+            cause = (
+                f"{path}: another host has this key with another certificate, which cannot be verified, because the "
+                "issuer's reply lacks the CA's certificate"
             )
-            return replace(plan, warnings=(*plan.warnings, warning))
+            return plan.add_advice(Message("unverified-shared-certificate", cause, place=path, key_id=own.facts.key_id))
         if certificate_signature.verify_issuer(other.chain[0], ca_certificate) is Verification.VALID:
             return replace(plan, new_certificate=other)
     return plan

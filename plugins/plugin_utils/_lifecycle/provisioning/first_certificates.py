@@ -19,7 +19,7 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from ....module_utils._base import remedies
+from ....module_utils._base import messages, remedies
 from ....module_utils._base.errors import KeyExists, KeyNotFound, KeyopsError
 from ....module_utils._base.remedies import offer
 from ....module_utils._lifecycle.key_access import key_bundles
@@ -111,7 +111,8 @@ def find_policy_refusals(items: Sequence[KeyItem], policy: object, playbook_dir:
 def find_policy_refusal(issuer: object, policy: object, playbook_dir: str) -> ErrorRow | None:
     """Return why the policy would refuse the key of an issuer's CA for a first certificate, if it would."""
     try:
-        registry.load(issuer).check_signing_key(policy, playbook_dir, is_first=True)  # key_certificate warns
+        with messages.hold():  # key_certificate warns
+            registry.load(issuer).check_signing_key(policy, playbook_dir, is_first=True)
     except KeyopsError as refusal:
         return refusal.build_row()
     return None

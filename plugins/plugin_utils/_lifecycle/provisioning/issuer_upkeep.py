@@ -13,6 +13,7 @@ from typing import Any
 
 from ....module_utils._base.errors import KeyopsError
 from ....module_utils._base.formats.names import escape_controls
+from ....module_utils._base.messages import Message
 from ....module_utils._pki.ca.ca_records import Records
 from ....module_utils._protocol.common import ErrorRow
 from ..._certificates import engine_dates
@@ -41,7 +42,7 @@ class Upkeep:
     not_after: dict[str, datetime.datetime | None] = field(default_factory=dict)
     records: dict[str, Records] = field(default_factory=dict)
     subjects: dict[str, Subject] = field(default_factory=dict)
-    warnings: list[str] = field(default_factory=list)
+    advice: list[Message] = field(default_factory=list)
     renewed_crls: list[str] = field(default_factory=list)
     errors: dict[str, ErrorRow] = field(default_factory=dict)
     needs_task: bool = False
@@ -57,7 +58,7 @@ def inspect(issuers_by_key: Mapping[str, IssuerOption], playbook_dir: str, now: 
     upkeep = Upkeep()
     for issuer, keys in _group_keys(issuers_by_key):
         status = issuer.inspect(playbook_dir, now)
-        upkeep.warnings += status.warnings
+        upkeep.advice += status.advice
         upkeep.not_after.update(dict.fromkeys(keys, status.not_after))
         if status.records:
             upkeep.records.update(dict.fromkeys(keys, status.records))
@@ -75,7 +76,7 @@ def renew_crls(
     scope: str = "",
 ) -> None:
     """Renew the CRLs that are due, and add the outcome to ``upkeep``. ``scope`` is as in ``CrlContext``."""
-    context = CrlContext(vault, playbook_dir, check_mode, upkeep.warnings, scope)
+    context = CrlContext(vault, playbook_dir, check_mode, scope)
     for issuer, _keys in _group_keys(issuers_by_key):
         if issuer.needs_crl_task():
             upkeep.needs_task = True
@@ -86,10 +87,8 @@ def renew_crls(
             upkeep.errors[str(issuer.settings["certificate"])] = error.build_row()
 
 
-def record_dates(
-    issuers_by_key: Mapping[str, IssuerOption | None], vault: Vault | None, playbook_dir: str
-) -> list[str]:
-    """Record for the status the dates of the CAs on the controller and the mounts of PKI engines; return warnings."""
+def record_dates(issuers_by_key: Mapping[str, IssuerOption | None], vault: Vault | None, playbook_dir: str) -> None:
+    """Record for the status the dates of the CAs on the controller and the mounts of PKI engines."""
     configured = {key: issuer for key, issuer in issuers_by_key.items() if issuer}
     mounts = set()
     for issuer, _keys in _group_keys(configured):
@@ -97,7 +96,7 @@ def record_dates(
         mount = issuer.get_mount()
         if mount:
             mounts.add(mount)
-    return engine_dates.record_mounts(vault, mounts)
+    engine_dates.record_mounts(vault, mounts)
 
 
 def _group_keys(issuers_by_key: Mapping[str, IssuerOption]) -> list[tuple[Issuer, list[str]]]:

@@ -37,8 +37,8 @@ class PassObservations:
     certificates: Mapping[str, str]
     service_rows: Mapping[str, key_services.Row]
 
-    def record(self, vault: Vault | None, host: str, playbook_dir: str, owned: Sequence[OwnedItem]) -> list[str]:
-        """Record the keys, and the CAs that have just certified one. Return warnings."""
+    def record(self, vault: Vault | None, host: str, playbook_dir: str, owned: Sequence[OwnedItem]) -> None:
+        """Record the keys, and the CAs that have just certified one."""
 
         def change(keys: ObservedKeys) -> None:
             self._apply(keys)
@@ -53,7 +53,7 @@ class PassObservations:
             in_use = {key: text for key, text in new.items() if not KeyLocation.parse(key).is_successor}
             observed_certificates.record_new_certificates(vault, host, in_use, self.outcome.certificate_rows)
         issuers = {str(item["key"]): item["issuer"] for item in self.params["certify"] if item["key"] in certified}
-        return issuer_upkeep.record_dates(issuers, vault, playbook_dir)
+        issuer_upkeep.record_dates(issuers, vault, playbook_dir)
 
     def _list_certified(self) -> set[str | None]:
         return {row["key"] for row in self.outcome.certificate_rows if row["changed"]}

@@ -14,6 +14,7 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 
 from ....module_utils._base.errors import KeyopsError
+from ....module_utils._base.messages import Message
 from ....module_utils._protocol import csr, key_certificate, private_key
 from ....module_utils._protocol.provisioned_keys import Options
 from ..._ansible.managed_host import ManagedHost
@@ -53,7 +54,7 @@ def find_skipped(
     params: Options,
     declared: Sequence[Declaration],
     expected: Mapping[str, str] | None,
-) -> dict[str, str]:
+) -> dict[str, Message]:
     """Return, by the key of each item to skip, the warning.
 
     1. Select the items of roles whose keys provisioning would generate.
@@ -75,9 +76,9 @@ def find_skipped(
 
     skipped = {}
     for item in items:
-        warning = _explain_skipping(host.name, item, specs, facts)  # 3
-        if warning:
-            skipped[item.key] = warning
+        message = _explain_skipping(item, specs, facts)  # 3
+        if message:
+            skipped[item.key] = message
     return skipped
 
 
@@ -103,7 +104,7 @@ def _read_facts(
     return _Facts(missing, archived, inspections)
 
 
-def _explain_skipping(host_name: str, item: Declaration, specs: _Specs, facts: _Facts) -> str | None:
+def _explain_skipping(item: Declaration, specs: _Specs, facts: _Facts) -> Message | None:
     """Return the warning for an item that must be left to its role, or None if provisioning handles it."""
     is_missing = item.key in facts.missing
     is_archived = item.key in facts.archived
@@ -113,10 +114,10 @@ def _explain_skipping(host_name: str, item: Declaration, specs: _Specs, facts: _
     row = facts.inspections.get(item.key)
     if row and (row["certificate"] or row["error"]):
         has_other_names = _has_other_names(row, specs.csrs[item.key], specs.orders[item.key]["issuer_id"])
-        return role_names.explain_kept_names(host_name, item) if has_other_names else None
+        return role_names.explain_kept_names(item) if has_other_names else None
     if is_missing and (row or not is_archived):
-        return role_names.explain_missing(host_name, item, "key")
-    return role_names.explain_missing(host_name, item, "certificate") if row else None
+        return role_names.explain_missing(item, "key")
+    return role_names.explain_missing(item, "certificate") if row else None
 
 
 def _has_other_names(row: key_certificate.InspectionRow, item: csr.KeyItem, issuer_id: str | None) -> bool:

@@ -361,9 +361,7 @@ def _plan_without_renewal(plan: KeyPlan, options: KeyOptions, host: HostFacts) -
         cause = f"{options.key}: {options.certificate} has no certificate of this key"
         found.append(Message("certificate-not-installed", cause, _offer_manual_certificate(options), place=options.key))
     if options.certificate and host.certificate and host.certificate.is_placeholder:
-        found.append(
-            Message("renewal-would-not-help", placeholders.explain_kept(options.certificate, str(host.key_id)))
-        )
+        found.append(placeholders.explain_kept(options.certificate, str(host.key_id)))
     return plan.add_messages(*found)
 
 
@@ -492,9 +490,11 @@ def _plan_successor(
             plan, step=NextStep.DISCARD, messages=(Message("successor-discarded", cause, place=options.key),)
         )
     if successor.needs_revocation:
-        return replace(plan, problem=CertificateRefused(f"{successor.problem}. The old key stays in use"))
+        return replace(
+            plan, problem=CertificateRefused(f"{successor.problem}. The old key stays in use", successor.remedy)
+        )
     if successor.has_clock_conflict:
-        return replace(plan, problem=CertificateRefused(str(successor.problem)))
+        return replace(plan, problem=CertificateRefused(str(successor.problem), successor.remedy))
 
     has_other_issuer = bool(successor.issuer_id and options.issuer_id and successor.issuer_id != options.issuer_id)
     step = NextStep.PREPARE if successor.problem or has_other_issuer else NextStep.SWITCH

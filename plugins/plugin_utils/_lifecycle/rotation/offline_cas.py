@@ -12,7 +12,6 @@ from ....module_utils._base import messages
 from ....module_utils._base.errors import IssuerRefused, KeyNotFound
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.messages import Message
-from ....module_utils._base.remedies import Remedy
 from ..._certificates import absent_cas, due_reasons
 from .key_plans import NextStep
 from .rotation_state import RotationState
@@ -73,5 +72,5 @@ def postpone_renewals(state: RotationState) -> None:
         cause = (
             f"the certificate of {key} is due, and expires at {planned.row['not_after']}. Its offline CA is needed now"
         )
-        remedy = Remedy(absent_cas.describe_ceremony(state.host.inventory))
+        remedy = absent_cas.offer_ceremony(state.host.inventory)
         messages.report(Message("renewal-awaits-offline-ca", escape_controls(cause), remedy, place=key))

@@ -444,10 +444,9 @@ def _plan(
     if sharers and sharers.unknown and plan.step is key_plans.NextStep.PREPARE:
         found.append(_describe_unknown_sharers(row["key"], key_id, sharers.unknown))
     if host.certificate and not plan.describe_reasons():
-        texts = due_dates.warn_of_expiry_before_next_run(
+        found += due_dates.check_expiry_before_next_run(
             key.options.key, host.certificate.not_before, host.certificate.not_after, criteria.ahead, criteria.now
         )
-        found += [Message("renewal-would-not-help", text) for text in texts]
     if not (key.is_delivered or key.leaves_old_key):
         found.extend(predecessor_plans.describe_kept(row, records, criteria.compromised))
         found.extend(predecessor_plans.describe_disputed_periods(row, key.item, records, criteria))
@@ -494,6 +493,7 @@ def _build_host_facts(key: InspectedKey) -> HostFacts:
             problem=row["problem"],
             needs_revocation=_needs_revocation(row),
             has_clock_conflict=rotation_rows.has_clock_conflict(row),
+            remedy=row["verdict"].remedy if "verdict" in row else remedies.NONE,
         )
     supplied = None
     if "supplied" in row and not row["is_supplied_installed"]:
@@ -542,12 +542,12 @@ def parse_optional_time(text: str | None) -> datetime.datetime | None:
 
 def ask_acme_servers(
     items: Sequence[KeyItem], rows: Sequence[CheckedRow], now: datetime.datetime
-) -> tuple[Mapping[str, RenewalAdvice], list[str]]:
-    """Return the ACME renewal information (RFC 9773) by key location, and warnings about failed queries."""
+) -> Mapping[str, RenewalAdvice]:
+    """Return the ACME renewal information (RFC 9773) by key location."""
     if not any(item["acme"] for item in items):
-        return {}, []
+        return {}
     # Not at the top: loading the ACME code costs about 90 ms per run, and it needs an optional library.
     from ..._certificates.acme import renewal_information
 
-    advised_rows, warnings = renewal_information.add_renewal_times(rows, items, now)
-    return {row["key"]: row for row in advised_rows}, warnings
+    advised_rows = renewal_information.add_renewal_times(rows, items, now)
+    return {row["key"]: row for row in advised_rows}

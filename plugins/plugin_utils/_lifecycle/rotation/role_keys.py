@@ -12,6 +12,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from ....module_utils._base import messages
 from ....module_utils._base.errors import CertificateRefused, KeyopsError
 from ....module_utils._pki.keys import pem
 from ....module_utils._protocol.rotated_keys import CERTIFICATES
@@ -29,7 +30,7 @@ from .rotation_state import RotationState
 
 def warn_of_missing(state: RotationState, key: str) -> None:
     """Warn of a role's key that does not exist, and is not lost."""
-    state.warnings.append(role_names.explain_missing(state.host.name, state.items.get_declaration(key), "key"))
+    messages.report(role_names.explain_missing(state.items.get_declaration(key), "key"))
 
 
 def skip_uncertified(state: RotationState) -> None:
@@ -40,12 +41,14 @@ def skip_uncertified(state: RotationState) -> None:
             continue
         if _find_certificate(state, planned) or _must_be_replaced_first(state, planned):
             continue
-        message = role_names.explain_missing(state.host.name, item, "certificate")
+        message = role_names.explain_missing(item, "certificate")
         if planned.plan.is_urgent:
-            error = CertificateRefused(f"{message}. Its services cannot load it with another key's certificate")
+            error = CertificateRefused(
+                f"{message.cause}. Its services cannot load it with another key's certificate", message.remedy
+            )
             state.progress.fail(planned.key, error)
         else:
-            state.warnings.append(message)
+            messages.report(message)
             state.progress.of(planned.key).is_stopped = True
 
 
@@ -92,7 +95,7 @@ def keep_names(state: RotationState, planned: PlannedKey) -> None:
         raise role_names.explain_unverified(item)
     if not role_names.is_vouched_for(certificate, _list_cas(state, issuer, certificate)):
         if role_names.is_self_signed(certificate) and _must_be_replaced_first(state, planned):
-            state.warnings.append(role_names.explain_listed_names(state.host.name, item))
+            messages.report(role_names.explain_listed_names(item))
             return
         if not registry.load(issuer).needs_crl_task():
             raise role_names.explain_unverified(item)
@@ -101,7 +104,7 @@ def keep_names(state: RotationState, planned: PlannedKey) -> None:
     names = role_names.read(certificate)
     state.items.fill_names(key, names)
     state.progress.names[key] = names
-    state.warnings.append(role_names.explain_kept_names(state.host.name, item))
+    messages.report(role_names.explain_kept_names(item))
 
 
 def _find_certificate(state: RotationState, planned: PlannedKey) -> IssuedCertificate | None:
@@ -122,7 +125,7 @@ def _add_chain(state: RotationState, key: str, certificate: IssuedCertificate) -
 def _list_cas(state: RotationState, issuer: Mapping[str, Any], certificate: IssuedCertificate) -> list[str]:
     """Return, in PEM, the CAs that may vouch for a certificate: the issuer's, and the trusted roots in files."""
     host = state.host
-    context = IssuerContext(host.vault, host.playbook_dir, host.connection.call, state.warnings)
+    context = IssuerContext(host.vault, host.playbook_dir, host.connection.call)
     cas = registry.load(issuer).list_vouching_cas(certificate.pem, context)
     for entry in trust_lists.to_list(state.read_trusted_roots() or []):
         if not isinstance(entry, Mapping):

@@ -22,17 +22,16 @@ from .rotation_rows import CheckedRow
 from .rotation_state import RotationState
 
 
-def record(state: RotationState) -> list[str]:
-    """Record the keys and CAs as one task of rotated_keys leaves them, and return warnings."""
+def record(state: RotationState) -> None:
+    """Record the keys and CAs as one task of rotated_keys leaves them."""
     if state.host.check_mode or state.host.vault is None:
-        return []
+        return
     prefetching.fetch_observations(state.host.vault, state.host.name)
     observed_keys.update(state.host.vault, state.host.name, partial(_apply, state))
     reported_revocations.record(state.host.vault, _list_revoked(state))
     if not state.criteria.compromised and (state.progress.is_first or state.prepared):
         issuers = {key: state.items.get_issuer(key) for key in state.items.rotated}
-        return issuer_upkeep.record_dates(issuers, state.host.vault, state.host.playbook_dir)
-    return []
+        issuer_upkeep.record_dates(issuers, state.host.vault, state.host.playbook_dir)
 
 
 def is_rolled_back(state: RotationState, row: CheckedRow) -> bool:

@@ -67,8 +67,7 @@ def survey(state: RotationState, peers: Peers) -> None:
     keys = state.list_open()
     unsettled = [key for key in keys if not state.progress.of(key).is_replaced]
     rows = [state.inspections.rows[key] for key in unsettled]
-    state.advice, warnings = planned_keys.ask_acme_servers(state.list_items(unsettled), rows, state.criteria.now)
-    state.warnings += warnings
+    state.advice = planned_keys.ask_acme_servers(state.list_items(unsettled), rows, state.criteria.now)
 
     state.plan(keys)
     offline_cas.postpone_renewals(state)
@@ -139,7 +138,7 @@ def _look_after_issuers(state: RotationState, peers: Peers) -> None:
     issuer_upkeep.renew_crls(
         state.upkeep, issuers, state.host.vault, state.host.playbook_dir, state.host.check_mode, peers.scope
     )
-    state.warnings += state.upkeep.warnings
+    messages.report(*state.upkeep.advice)
     for certificate, error in state.upkeep.errors.items():
         if not (state.host.check_mode and ca_lineages.has_overdue_renewal(ca_lineages.name_ca("", certificate))):
             state.progress.errors[certificate] = error

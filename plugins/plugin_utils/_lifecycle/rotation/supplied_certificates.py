@@ -13,6 +13,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
+from ....module_utils._base import messages
 from ....module_utils._base.formats import canonical, times
 from ....module_utils._protocol.key_rotation import KeyItem
 from ....module_utils._protocol.rotated_keys import INSTALL_SUPPLIED, REMOVE_SUPPLIED, SuppliedRequest
@@ -31,7 +32,7 @@ def install(state: RotationState) -> None:
     planned = [key for key in state.select(NextStep.CERTIFY) if not key.inspected.options.can_certify]
     for key in planned:
         verdict = key.row["supplied"]
-        state.warnings += verdict.warnings
+        messages.report(*verdict.advice)
         if not state.host.check_mode:
             _note_certificate(state, verdict.der, verdict.delivered_chain)  # first, so that a compromise finds it
             _run_step(state, key, INSTALL_SUPPLIED)

@@ -131,15 +131,14 @@ def agree(job: Switching, reply: _InspectionReply) -> Switched:
 
 
 def _add_verdicts(outcome: Switched, rows: Iterable[CheckedRow]) -> Switched:
-    """Return an outcome with the problems and warnings of the successors' certificates."""
-    warnings = list(outcome.warnings)
+    """Return an outcome with the problems of the successors' certificates, and report the advice about them."""
     refused = []
     for row in rows:
         if "verdict" in row:
-            warnings.extend(row["verdict"].warnings)
+            messages.report(*row["verdict"].advice)
             if row["verdict"].problem:
                 refused.append(row["verdict"].problem)
-    return replace(outcome, refused_certificates=refused, warnings=warnings)
+    return replace(outcome, refused_certificates=refused)
 
 
 def _check_successors(

@@ -50,7 +50,7 @@ def warn(state: RotationState, unremoved: Iterable[str]) -> None:
             _report(key, "its file lacks the mode, owner, group or passphrase of its item")
         difference = _compare_request(state.items, planned) if planned.plan.state == "current" else None
         if difference and role_keys.has_other_names(state, planned):
-            state.warnings.append(role_names.explain_kept_names(state.host.name, state.items.get_declaration(key)))
+            messages.report(role_names.explain_kept_names(state.items.get_declaration(key)))
         elif difference:
             _report(key, difference, _REMEDY if state.items.get_issuer(key) else _REMEDY_WITHOUT_ISSUER)
 

@@ -28,7 +28,7 @@ def check(state: RotationState) -> None:
 
     recorded = _read_recorded(state, found)
     key_ids = {location: key.key_id for location, key in found.items()}
-    state.warnings += former_names.list_warnings(host, key_ids, recorded.values())
+    former_names.report(host, key_ids, recorded.values())
     displaced = displaced_keys.find(host, list(found.values()), recorded)
     for location, key in found.items():
         displacement = displaced.get(location)

@@ -15,8 +15,7 @@ from ....module_utils._base.errors import FileMissing, KeyopsError, StateError
 from ....module_utils._base.formats import times
 from ....module_utils._base.messages import Message
 from ....module_utils._base.playbook_names import ROTATE, choose
-from ....module_utils._base.remedies import Remedy
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import Remedy, offer
 from ....module_utils._pki.ca import crl_sets, trusted_cas
 from ....module_utils._protocol.common import ErrorRow, TaskResult
 from ..._ansible.ca_inventory import InventoryCa
@@ -103,11 +102,15 @@ def _ask(visit: Visit, result: TaskResult) -> CaReport:
     report = _build_report(copy, visit)
     if visit.renew is None or _read_key_id(copy.certificate) in report.banned:
         return report
+    found: list[Message] = []
     try:
         if not copy.next_update:
             require_first_crl(copy, visit.vault)
-        renewed = visit.renew()
+        # The records of a key that this run has generated cannot have been lost.
+        with messages.hold() as found:
+            renewed = visit.renew()
     except KeyopsError as error:
+        messages.report(*found)
         if copy.next_update:
             cause = f"The CRL of {visit.ca.describe()} was not renewed: {error.cause}"
             messages.report(Message("unrenewed-trusted-crl", cause, error.remedy, place=visit.ca.options["key"]))
@@ -116,10 +119,8 @@ def _ask(visit: Visit, result: TaskResult) -> CaReport:
         return report
 
     result["changed"] = bool(renewed.get("changed"))
-    warnings = renewed.get("warnings") or []
-    if not copy.next_update:  # the warning of new records passes through the filter for keys that this run generated
-        warnings = new_ca_keys.warn_of_new_records({"key_id": _read_key_id(copy.certificate), "warnings": warnings})
-    result["warnings"] += warnings
+    if copy.next_update or not new_ca_keys.is_new(_read_key_id(copy.certificate)):
+        messages.report(*found)
     if visit.check_mode:
         report.is_changing = result["changed"]
     elif result["changed"]:

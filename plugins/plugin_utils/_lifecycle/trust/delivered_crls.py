@@ -110,7 +110,7 @@ def plan(station: Station, host: ManagedHost, is_local: bool) -> TaskResult:
         cas=[asdict(ca) for ca in cas if _may_sign(vault, ca, due)],
         failures=[failure.dump() for failure in failures],
     )
-    return {"changed": bool(upkeep.renewed_crls), "warnings": upkeep.warnings, **remaining}
+    return {"changed": bool(upkeep.renewed_crls), **remaining}
 
 
 def list_known_ids(vault: Vault | None, ca: InventoryCa) -> set[str]:
@@ -134,5 +134,5 @@ def _renew_on_controller(station: Station, host: ManagedHost) -> issuer_upkeep.U
     for line in upkeep.describe_renewals(host.check_mode):
         host.show(line)
     if not host.check_mode:
-        upkeep.warnings += issuer_upkeep.record_dates(issuers, host.vault, host.playbook_dir)
+        issuer_upkeep.record_dates(issuers, host.vault, host.playbook_dir)
     return upkeep

@@ -2,35 +2,213 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The messages about certificates, CAs and their CRLs."""
+"""The messages about CSRs, certificates and their issuers."""
 
 from __future__ import annotations
 
 from .entry import Entry, Kind
 
+_CORRECT_CAUSE = "Correct the cause that the message names, and run again"
+
 ENTRIES: tuple[Entry, ...] = (
     Entry(
-        "unread-earlier-crl",
-        Kind.REFUSAL,
-        "A CA signs no first CRL, because a file that may be an earlier CRL of it is damaged or unreadable",
-        "Replace the file with an intact copy, or move it out of the directory of the CA certificate",
+        "csr-awaits-archive",
+        Kind.ADVICE,
+        "Check mode has found no archive of a decryption key, without which a real run writes no CSR",
     ),
     Entry(
-        "relative-ca-records",
-        Kind.REFUSAL,
-        "A CA signs no first CRL, because its option `records` is relative, and its revocations may be elsewhere",
-        "Set `records` to an absolute path",
+        "omitted-common-name",
+        Kind.ADVICE,
+        "A server's alternative names omit its common name",
+        "Add it to the names if clients connect to it",
     ),
     Entry(
-        "missing-ca-records",
-        Kind.PROBLEM,
-        "The records of a CA with a `crl_url` are missing, so its published CRL is not renewed",
-        "Restore the records, or sign a new CRL from the last published one with `revoked_certificates`",
+        "no-alternative-name",
+        Kind.ADVICE,
+        "A new certificate names a host only in its common name, which TLS clients ignore",
+        "For a server, set purpose: tls_server, or extended_key_usage: [serverAuth] in request; for a client, use "
+        "clientAuth",
     ),
     Entry(
-        "unwritable-ca-records",
-        Kind.REFUSAL,
-        "A CA cannot write its records, so it could not revoke. It issues no first certificate, but still renews",
-        "Set the CA's option `records` to a writable directory",
+        "constrained-common-name",
+        Kind.ADVICE,
+        "Java or GnuTLS takes a common name for a host name that the CA's name constraints forbid",
+        "If such a program must accept the certificate, change its names",
+    ),
+    Entry(
+        "lifetime-rejected-by-clients",
+        Kind.ADVICE,
+        "A server's certificate lasts longer than macOS and iOS accept",
+        "If they connect to it, lower the issuer's days, and replace it",
+        is_about_host=False,
+    ),
+    Entry(
+        "algorithm-rejected-by-clients",
+        Kind.ADVICE,
+        "Some browsers reject the algorithm of a server's key",
+        "If they connect to it, rotate to a key with algorithm: ec-p256",
+        is_about_host=False,
+    ),
+    Entry(
+        "short-lived-certificate",
+        Kind.ADVICE,
+        "A certificate can become due and expire between two daily runs",
+        "Run `rotate` more often, or have the CA issue for at least three days",
+    ),
+    Entry(
+        "certificate-differs-from-csr",
+        Kind.ADVICE,
+        "A CA has changed the subject, usages or validity of a certificate, or has added names",
+    ),
+    Entry(
+        "certificate-lacks-requested-content",
+        Kind.ADVICE,
+        "A new certificate lacks a requested alternative name or extension",
+    ),
+    Entry("unused-certificates-in-reply", Kind.ADVICE, "A CA's reply has certificates that are not part of the chain"),
+    Entry(
+        "unverified-signature",
+        Kind.ADVICE,
+        "The controller's library cryptography cannot verify a signature in a new certificate's chain",
+        "Upgrade it on the controller, or check the chain with openssl verify",
+    ),
+    Entry(
+        "possession-not-challenged",
+        Kind.ADVICE,
+        "A key with an unsigned CSR is certified although it could not be challenged",
+    ),
+    Entry(
+        "unverified-shared-certificate",
+        Kind.ADVICE,
+        "Hosts that share a decryption key have different certificates",
+        "Have the issuer append that, or copy one certificate to all these hosts",
+    ),
+    Entry(
+        "foreign-certificate-differs",
+        Kind.ADVICE,
+        "Another tool's certificate is kept, although it differs from the item",
+        "Correct the item, or replace the key with `rotate`",
+    ),
+    Entry(
+        "foreign-certificate-replaced",
+        Kind.ADVICE,
+        "A valid certificate of another key is replaced, and kept in the state directory",
+    ),
+    Entry(
+        "uncompared-certificate",
+        Kind.ADVICE,
+        "A certificate is kept, although the library cryptography cannot parse it",
+        "Replace the key with `rotate`",
+    ),
+    Entry(
+        "certificate-from-other-issuer",
+        Kind.ADVICE,
+        "A certificate is from another issuer than the item's",
+        "Run `rotate`",
+    ),
+    Entry(
+        "unmet-ca-limits",
+        Kind.ADVICE,
+        "A CA's certificate lacks the declared path length or name constraints",
+        "Run `rotate`, or ask its issuer for a certificate with these limits",
+    ),
+    Entry(
+        "kept-placeholder",
+        Kind.ADVICE,
+        "A self-signed certificate stays in service, although a CA is configured",
+        "Give the key a `purpose`, and run `provision`",
+    ),
+    Entry(
+        "rejected-certificate-retried",
+        Kind.ADVICE,
+        "A certificate that a service has rejected is installed again",
+        "If it is rejected again, correct the service",
+    ),
+    Entry(
+        "role-has-not-run",
+        Kind.ADVICE,
+        "A role has not yet created a key or a certificate that the inventory lists for it",
+        "Run the play with that role",
+    ),
+    Entry(
+        "role-names-kept",
+        Kind.ADVICE,
+        "A certificate keeps other names than those in its role's list",
+        "Run the play with that role",
+    ),
+    Entry(
+        "role-names-replaced",
+        Kind.ADVICE,
+        "A new key gets the names in its role's list, and not those of its self-signed certificate",
+    ),
+    Entry(
+        "possible-former-host-name",
+        Kind.ADVICE,
+        "The inventory lacks a recorded user of a key on a token",
+        "If that is the host's former name, retire it with `retire_host`",
+        is_about_host=False,
+    ),
+    Entry("pending-request-not-checked", Kind.ADVICE, "Check mode does not ask a CA about a request that it holds"),
+    Entry(
+        "abandoned-ca-request",
+        Kind.ADVICE,
+        "A request that a CA holds is for another CSR or issuer, and is not followed further",
+        "Have the CA deny it, or revoke its certificate if it is issued",
+    ),
+    Entry(
+        "certificate-not-downloaded",
+        Kind.ADVICE,
+        "AD CS has issued a certificate, but its download has failed",
+        "Run again",
+    ),
+    Entry("leftover-ca-reply", Kind.ADVICE, "The file with a CA's reply could not be removed", "remove it"),
+    Entry("no-chain-to-copy", Kind.ADVICE, "The file `chain` is not written, because the certificate has no chain"),
+    Entry(
+        "certificate-not-put-on-token",
+        Kind.ADVICE,
+        "A new certificate could not be stored on its key's token",
+        _CORRECT_CAUSE,
+    ),
+    Entry(
+        "expiring-requester-certificate",
+        Kind.ADVICE,
+        "The certificate that a CA has issued for signing recovery requests expires soon, or has expired",
+        "have a new one issued by its CA",
+    ),
+    Entry(
+        "pki-engine-warning",
+        Kind.ADVICE,
+        "A PKI engine has signed a CSR with a warning of its own",
+        is_about_host=False,
+    ),
+    Entry(
+        "preferred-chain-not-offered",
+        Kind.ADVICE,
+        "An ACME server does not offer the preferred chain, so its default chain is used",
+        is_about_host=False,
+    ),
+    Entry(
+        "no-renewal-information",
+        Kind.ADVICE,
+        "An ACME server has given no renewal information, so only the expiry date counts",
+    ),
+    Entry(
+        "leftover-acme-challenges",
+        Kind.ADVICE,
+        "The files of ACME challenges could not be removed from the webroot",
+        "remove them",
+    ),
+    Entry(
+        "unusable-acme-state",
+        Kind.ADVICE,
+        "The controller ignores a damaged file with an ACME server's delay or renewal information",
+        is_about_host=False,
+    ),
+    Entry(
+        "unwritable-acme-state",
+        Kind.ADVICE,
+        "The controller cannot store an ACME server's delay or renewal information",
+        "set XDG_STATE_HOME to a writable directory that persists",
+        is_about_host=False,
     ),
 )

@@ -18,7 +18,7 @@ from typing import Any
 from ....module_utils._base.errors import FormatError, KeyopsError, OptionError
 from ....module_utils._base.formats import periods
 from ....module_utils._base.fs import safe_files
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import offer
 from ....module_utils._lifecycle.generation import key_file_warnings
 from ....module_utils._pki.ca.authority import CertificateAuthority
 from ....module_utils._pki.ca.ca_records import Records
@@ -138,7 +138,7 @@ class Planner:
         plan = self._plan(key, usage, options, installed, self.get_criteria(key.host))
         for reason in plan.reasons:
             if reason.is_overdue and reason.futility:
-                return f"{reason.futility}."
+                return f"{reason.futility}. {reason.remedy}." if reason.remedy else f"{reason.futility}."
         return _explain_plan(plan, options) or _explain_manual_renewal(usage)
 
     def advise_on_age(self, key: ObservedKey, usage: str | None) -> str:

@@ -211,7 +211,8 @@ class Certification:
         row = answer.reply or IssuedRow(issued=None)
         if row.get("issued"):
             return row
-        self._fail(order.key, answer.failure or Failure(), row.get("error"))
+        failure = answer.failure or Failure()
+        self._fail(order.key, replace(failure, remedies=row.get("remedies") or failure.remedies), row.get("error"))
         return None
 
     def _fail(self, key: str, failure: Failure, own_message: str | None = None) -> None:

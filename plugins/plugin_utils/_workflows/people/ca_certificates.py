@@ -51,7 +51,7 @@ def _read_listed(run: PeopleRun) -> list[str]:
 
 def _ask_issuers(run: PeopleRun) -> list[str]:
     host = run.host
-    context = IssuerContext(host.vault, host.playbook_dir, host.connection.call, run.warnings)
+    context = IssuerContext(host.vault, host.playbook_dir, host.connection.call)
     asked = []
     certificates = []
     for entry in run.settings.entries.values():

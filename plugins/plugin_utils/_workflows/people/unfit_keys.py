@@ -17,7 +17,7 @@ from ....module_utils._base.errors import CertificateRefused
 from ....module_utils._base.formats import times
 from ....module_utils._base.formats.names import join_first
 from ....module_utils._base.messages import Message
-from ....module_utils._base.remedies import offer
+from ....module_utils._base.remedies import Remedy, offer
 from ..._ansible.managed_host import ManagedHost
 from ..._certificates import delivered_keys, due_reasons
 from ..._certificates.due_reasons import Check, Reason
@@ -84,14 +84,14 @@ def _stop_refused_deliveries(run: PeopleRun) -> None:
 
 
 def _report_waiting_renewals(run: PeopleRun) -> None:
-    people_by_cause: dict[str, set[str]] = {}
+    people_by_cause: dict[tuple[str, Remedy], set[str]] = {}
     for person_id, reason in _list_remaining(run, Check.EXPIRY):
         if reason.futility:
-            people_by_cause.setdefault(reason.futility, set()).add(person_id)
-    for cause, person_ids in people_by_cause.items():
+            people_by_cause.setdefault((reason.futility, reason.remedy), set()).add(person_id)
+    for (cause, remedy), person_ids in people_by_cause.items():
         names = join_first(sorted(person_ids), _MAX_NAMED_PEOPLE)
         text = f"{names}: a certificate is due, but its renewal waits. {cause}"
-        messages.report(Message("renewal-for-people-waits", text, place=names))
+        messages.report(Message("renewal-for-people-waits", text, remedy, place=names))
 
 
 def describe_cas(observed: Observed) -> dict[str, str]:
