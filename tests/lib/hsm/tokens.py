@@ -41,9 +41,12 @@ base = "ansible_collections.keyops.lifecycle.plugins.module_utils."
 module = importlib.import_module(base + asked["module"])
 errors = importlib.import_module(base + "_base.errors")
 tasks = importlib.import_module(base + "_module")
+messages = importlib.import_module(base + "_base.messages")
 try:
-    done = module.run(tasks.HostTask(asked["params"], asked["check"], asked["step"], asked["relay"]))
-    answer = {name: getattr(done, name) for name in ("changed", "results", "diff", "relay", "extra", "warnings")}
+    with messages.collect() as collector:
+        done = module.run(tasks.HostTask(asked["params"], asked["check"], asked["step"], asked["relay"]))
+    answer = {name: getattr(done, name) for name in ("changed", "results", "diff", "relay", "extra")}
+    answer["warnings"] = [message.format() for message in collector.reported]
 except errors.KeyopsError as error:
     answer = {"error_class": type(error).__name__, "msg": str(error)}
 print(json.dumps(answer))

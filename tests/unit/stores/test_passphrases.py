@@ -140,15 +140,15 @@ def test_a_combined_file_keeps_its_other_blocks_and_text(tmp_path):
 
 
 @pytest.mark.parametrize(("encoding", "form"), [("PEM", "TraditionalOpenSSL"), ("DER", "PKCS8")])
-def test_the_encoding_stays_and_a_new_format_is_reported(tmp_path, encoding, form):
+def test_the_encoding_stays_and_a_new_format_is_reported(tmp_path, reported, encoding, form):
     path = tmp_path / "a.key"
     encryption = serialization.BestAvailableEncryption(OLD.encode())
     formats = (getattr(serialization.Encoding, encoding), getattr(serialization.PrivateFormat, form))
     path.write_bytes(generate().private_bytes(*formats, encryption))
-    result = run(tmp_path, describe(path))
+    run(tmp_path, describe(path))
     assert key_file.read_facts(path.read_bytes(), NEW).container == "encrypted-pkcs8"
     assert pem.looks_like_pem(path.read_bytes()) == (encoding == "PEM")
-    assert len(result.warnings) == (form != "PKCS8")
+    assert len(reported) == (form != "PKCS8")
 
 
 def test_a_symbolic_link_stays_and_its_target_changes(tmp_path):
@@ -169,12 +169,12 @@ def test_a_key_that_neither_passphrase_opens_keeps_its_files_and_blocks_no_other
     assert changed["files"] == [str(other)]
 
 
-def test_other_files_that_cannot_change_are_named(tmp_path):
+def test_other_files_that_cannot_change_are_named(tmp_path, reported):
     key = write_key(tmp_path / "a.key")
     strays = [write_key(tmp_path / "a.key.2020010112000000"), write_key(tmp_path / "a.key.next", "a third phrase")]
     result = run(tmp_path, describe(key))
     assert result.results[0]["files"] == [str(key)]
-    assert [warning.partition(":")[0] for warning in result.warnings] == list(map(str, strays))
+    assert [message.place for message in reported] == list(map(str, strays))
 
 
 def test_a_keystore_is_refused_until_it_has_the_new_passphrase(tmp_path):

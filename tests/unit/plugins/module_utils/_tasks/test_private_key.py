@@ -134,7 +134,7 @@ def existing(host):
 
 @pytest.mark.parametrize("kind", ["algorithm", "usage", "encryption", "format"])
 @pytest.mark.parametrize("regenerate", ["never", "fail", "partial_idempotence", "full_idempotence", "always"])
-def test_regenerate(host, existing, kind, regenerate):
+def test_regenerate(host, reported, existing, kind, regenerate):
     if isinstance(existing[kind], dict):
         host.run(host.key(**existing[kind]))
     else:
@@ -152,7 +152,7 @@ def test_regenerate(host, existing, kind, regenerate):
         return
     predicted, done = host.run(item, check=True), host.run(item)
     assert predicted.changed is done.changed is replaces
-    assert bool(done.warnings) is not replaces
+    assert bool(reported) is not replaces
     if not replaces:
         assert {name: content for name, (content, dummy, dummy) in host.snapshot().items()} == {
             name: content for name, (content, dummy, dummy) in before.items()
@@ -427,14 +427,14 @@ def protection(path) -> tuple:
 
 
 @pytest.mark.parametrize("regenerate", ["fail", "never"])
-def test_a_key_that_stays_keeps_its_protection(host, regenerate):
+def test_a_key_that_stays_keeps_its_protection(host, reported, regenerate):
     (made,) = host.run(host.key()).results
     file_acl.let_group_read(made["key"], 8)
     os.setxattr(made["key"], "user.purpose", b"turn server")
     before = protection(made["key"])
     for check in (True, False):
         result = host.run(host.key(regenerate=regenerate), check=check)
-        assert (result.changed, result.diff, result.warnings) == (False, [], [])
+        assert (result.changed, result.diff, reported) == (False, [], [])
         assert result.results[0]["mode"] == "0640"
     assert protection(made["key"]) == before
 
@@ -456,11 +456,11 @@ def test_a_key_that_takes_the_place_of_another_has_its_protection(host, named):
     assert file_acl.group_can_read(made["key"], 8) is not bool(named)
 
 
-def test_a_new_key_is_never_open_to_everybody(host):
+def test_a_new_key_is_never_open_to_everybody(host, reported):
     (made,) = host.run(host.key()).results
     os.chmod(made["key"], 0o644)
     kept = host.run(host.key())
-    assert not kept.changed and len(kept.warnings) == 1 and "0644" in kept.warnings[0]
+    assert not kept.changed and [message.id for message in reported] == ["world-readable-key"]
     assert host.run(host.key(regenerate="always")).results[0]["mode"] == "0640"
 
 

@@ -179,7 +179,7 @@ def test_one_sufficient_kind_of_evidence_is_enough():
 
 @pytest.mark.parametrize(("is_ca", "cause"), [(True, "it is a CA's"), (False, "nothing proves that it is dispensable")])
 def test_the_warning_says_why_a_key_is_kept(is_ca, cause):
-    assert cause in removal_reasons.explain_kept("/a.key", KEY_ID, is_ca)
+    assert cause in removal_reasons.explain_kept("/a.key", KEY_ID, is_ca).cause
 
 
 def test_a_file_is_removed_only_with_the_permit_for_its_key(tmp_path):

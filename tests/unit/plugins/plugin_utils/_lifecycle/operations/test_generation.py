@@ -651,7 +651,9 @@ def test_a_banned_key_fails_the_task_until_it_is_removed(site):
         ({}, False, False),
     ],
 )
-def test_a_former_key_is_refused_without_a_sign_that_it_is_wanted(site, signer, options, is_certified, is_refused):
+def test_a_former_key_is_refused_without_a_sign_that_it_is_wanted(
+    site, signer, reported, options, is_certified, is_refused
+):
     site.expect({FILE: OTHER_ID})
     site.rotate(FILE, signer.id)
     reply = build_reply(build_row(key_id=signer.id), certificates=signer.certificates if is_certified else [])
@@ -661,7 +663,7 @@ def test_a_former_key_is_refused_without_a_sign_that_it_is_wanted(site, signer, 
     assert outcome.lost_keys == ({FILE: OTHER_ID} if is_refused else {})
     assert [keys for _action, _outcome, keys in site.read_events()] == ([[(OTHER_ID, "")]] if is_refused else [])
     assert any("is back there" in warning for warning in outcome.warnings) != is_refused
-    assert any("has reappeared" in warning for warning in outcome.warnings)
+    assert any(message.id == "reappeared-replaced-key" for message in reported)
 
 
 def test_one_failure_names_the_displaced_and_the_missing_keys(site):

@@ -219,6 +219,6 @@ def test_a_card_with_one_certificate_for_each_key_names_the_others(tmp_path: Pat
     card = SimpleNamespace(objects=[], capabilities=SimpleNamespace(can_copy=False, relabelling="in_place"))
     source = SourceKey({}, None, None, other_certificates=(der,))
     completion = further_certificates.complete(card, source, "mail", "01", check_mode=False)
-    (warning,) = completion.list_warnings("the card")
+    (message,) = completion.list_messages("the card")
     assert not completion.changed
-    assert "cannot hold the certificate CN=Dora Old" in warning
+    assert "cannot hold the certificate CN=Dora Old" in message.cause
