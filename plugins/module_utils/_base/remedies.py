@@ -6,12 +6,13 @@
 A remedy is a field of its error, message, row or failure, and reaches the task's result through them.
 
 A message is stored and passed on as one line, because every text from a host is escaped. ``break_lines`` gives the
-remedy its own line when the message is displayed.
+remedy, and each further failure, its own line when the message is displayed. Such a line begins with a fixed label, so
+a host cannot make it pass for anything else.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from . import playbook_names, remedy_rows
@@ -24,6 +25,8 @@ COLLECT_REPLIES = "Collect replies from more agents, and run this again"
 _LABEL = "Remedy:"
 #: The start of the sentence with the entry of ``keyops_audit_accepted``.
 ACCEPTANCE_LABEL = "To accept this, add to keyops_audit_accepted:"
+_NEXT_FAILURE_LABEL = "Also:"
+_LINE_LABELS = (_LABEL, ACCEPTANCE_LABEL, _NEXT_FAILURE_LABEL)
 
 
 @dataclass(frozen=True)
@@ -100,8 +103,21 @@ def format_line(cause: str, remedy: Remedy) -> str:
     return f"{cause.removesuffix('.')}. {_LABEL} {remedy.text}"
 
 
+def join_failures(texts: Sequence[str]) -> str:
+    """Return the messages of one or more failures as one line."""
+    *earlier, last = texts
+    return f". {_NEXT_FAILURE_LABEL} ".join([*(text.removesuffix(".") for text in earlier), last])
+
+
 def break_lines(text: str) -> str:
-    """Return a text for display, in which each remedy and each acceptance begins a line."""
-    for label in (_LABEL, ACCEPTANCE_LABEL):
+    """Return a text for display, in which each remedy, acceptance and further failure begins a line."""
+    for label in _LINE_LABELS:
         text = text.replace(f" {label} ", f"\n{label} ")
+    return text
+
+
+def join_lines(text: str) -> str:
+    """Undo ``break_lines``, for code that reads the ``msg`` of an earlier task."""
+    for label in _LINE_LABELS:
+        text = text.replace(f"\n{label} ", f" {label} ")
     return text

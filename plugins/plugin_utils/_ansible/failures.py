@@ -15,7 +15,8 @@ from typing import Any, TypedDict
 
 from ...module_utils._base import errors as error_classes
 from ...module_utils._base import remedy_rows
-from ...module_utils._base.remedies import Remedy, RemedyRow, list_steps
+from ...module_utils._base.formats.names import escape_controls
+from ...module_utils._base.remedies import Remedy, RemedyRow, join_failures, join_lines, list_steps
 from ...module_utils._protocol.common import ErrorRow, TaskResult
 from . import quoted_variables
 from .host_reply import HostFailed
@@ -61,14 +62,14 @@ class Failure:
     @classmethod
     def of_row(cls, error: ErrorRow, key: str = "") -> Failure:
         """Return the failure in a row of a result."""
-        return cls(error["message"], error["class"], key, error.get("remedies", ()))
+        return cls(_read_message(error), error["class"], key, error.get("remedies", ()))
 
     @classmethod
     def of_keys(cls, errors: Mapping[str, ErrorRow]) -> Failure:
         """Return the failure that names each of these keys; keys with the same message share it."""
         keys_by_message: dict[str, list[str]] = {}
         for key, error in errors.items():
-            keys_by_message.setdefault(error["message"], []).append(key)
+            keys_by_message.setdefault(_read_message(error), []).append(key)
 
         messages = []
         for message, keys in keys_by_message.items():
@@ -76,12 +77,12 @@ class Failure:
             messages.append(f"{', '.join(unnamed)}: {message}" if unnamed else message)
         first_error = next(iter(errors.values()))
         steps = _list_distinct(step for error in errors.values() for step in error.get("remedies", ()))
-        return cls(". ".join(messages), first_error["class"], remedies=steps)
+        return cls(join_failures(messages), first_error["class"], remedies=steps)
 
     @classmethod
     def read(cls, result: Mapping[str, Any]) -> Failure:
         """Return the failure that a result describes, without any variable that Ansible has quoted in it."""
-        message = quoted_variables.hide(str(result.get("msg") or ""))
+        message = quoted_variables.hide(join_lines(str(result.get("msg") or "")))
         return cls(message, str(result.get("error_class") or ""), remedies=list(result.get("remedies") or ()))
 
     @classmethod
@@ -94,11 +95,10 @@ class Failure:
         """Return one failure with all distinct messages, all remedies and the first class; None if there is none."""
         if not failures:
             return None
-        *earlier, last = dict.fromkeys(failure.message or _NO_MESSAGE for failure in failures)
-        sentences = [message.removesuffix(".") for message in earlier]
+        messages = list(dict.fromkeys(failure.message or _NO_MESSAGE for failure in failures))
         error_class = next((failure.error_class for failure in failures if failure.error_class), "")
         steps = _list_distinct(step for failure in failures for step in failure.remedies)
-        return cls(". ".join([*sentences, last]), error_class, remedies=steps)
+        return cls(join_failures(messages), error_class, remedies=steps)
 
     @property
     def remedy(self) -> Remedy:
@@ -148,6 +148,11 @@ def repeat(results: Sequence[Mapping[str, Any]]) -> TaskResult:
     """Return a failed result for rescued or deferred ones. Unlike ``fail``, it keeps their class and remedies."""
     joined = Failure.join([Failure.read(result) for result in results]) or Failure(_NO_MESSAGE)
     return {"failed": True, "changed": False, **joined.dump()}
+
+
+def _read_message(error: ErrorRow) -> str:
+    """Return the message of a row as one printable line, since a host may have chosen it."""
+    return escape_controls(" ".join(str(error["message"]).splitlines()))
 
 
 def _list_distinct(steps: Iterable[RemedyRow]) -> list[RemedyRow]:

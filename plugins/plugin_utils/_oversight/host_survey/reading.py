@@ -27,6 +27,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, NamedTuple
 
+from ....module_utils._base import remedies
 from ....module_utils._base.algorithms import SIGNING
 from ....module_utils._base.errors import AlgorithmUnavailable
 from ....module_utils._base.formats.names import escape_controls
@@ -134,7 +135,7 @@ def explain_failure(result: Any) -> str | None:
         return _NO_FACTS
     has_failed = result.get("failed") or result.get("unreachable") or "error_class" in result
     if has_failed or "results" not in result:
-        return host_rows.read_message(result.get("msg")) or _NO_FACTS
+        return host_rows.read_message(_join_lines(result.get("msg"))) or _NO_FACTS
     return None
 
 
@@ -633,3 +634,7 @@ def _read_error_message(error: object) -> str | None:
     if not isinstance(error, Mapping):
         return None
     return host_rows.read_text(error.get("message"))
+
+
+def _join_lines(message: object) -> object:
+    return remedies.join_lines(message) if isinstance(message, str) else message

@@ -14,6 +14,7 @@ import re
 import textwrap
 from collections.abc import Iterator, Mapping, Sequence
 
+from ....module_utils._base import remedies
 from ....module_utils._base.formats.names import escape_controls
 from ..._ansible.failures import Failure
 
@@ -66,7 +67,8 @@ def _split_message(message: str) -> Iterator[str]:
     """Yield the wrapped clauses of a message. Commands and paths are never wrapped, so that they can be copied."""
     wrapper = textwrap.TextWrapper(_WIDTH, subsequent_indent=_INDENT, break_long_words=False, break_on_hyphens=False)
     text = escape_controls(" ".join(shorten(message, _MAX_MESSAGE_LENGTH).splitlines()))
-    for clause in _BREAK.split(text):
+    clauses = [clause for line in remedies.break_lines(text).split("\n") for clause in _BREAK.split(line)]
+    for clause in clauses:
         prose, program, arguments = clause.partition(_COMMAND)
         yield from wrapper.wrap(prose)
         if program:

@@ -16,8 +16,10 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass, field, replace
 from typing import TYPE_CHECKING, Final, Literal, cast
 
+from ....module_utils._base import remedies
 from ....module_utils._base.errors import HostError, KeyLost, QuorumNotReached, VaultRolledBack
 from ....module_utils._base.formats.names import escape_controls
+from ....module_utils._base.remedies import Remedy
 from ....module_utils._pki.statements.codec import Head
 from ....module_utils._protocol.archive_status import Status
 from ..._ansible.failures import Failure
@@ -128,12 +130,12 @@ def _select_failures(failures: Failures) -> Failures:
 def _export_failure(host: str, failure: Failure) -> dict[str, str | None]:
     remedy = failure.message or _SEE_OUTPUT
     if unreachable_hosts.is_unreachable(failure):  # Ansible's message has only the cause
-        remedy = f"{remedy.rstrip().removesuffix('.')}. Run again when the host answers."
+        remedy = remedies.format_line(remedy.rstrip(), Remedy("Run again when the host answers."))
     return {
         "host": _sanitize(host, _MAX_NAME_LENGTH),
         "key": _sanitize(_PIN.sub("***", failure.key), _MAX_NAME_LENGTH),
         "error_class": _sanitize(failure.error_class, _MAX_NAME_LENGTH),
-        "remedy": _sanitize(remedy, _MAX_REMEDY_LENGTH),
+        "remedy": remedies.break_lines(_sanitize(remedy, _MAX_REMEDY_LENGTH) or _SEE_OUTPUT),
     }
 
 

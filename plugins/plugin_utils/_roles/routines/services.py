@@ -230,5 +230,4 @@ def _read_report(answer: Answer[Mapping[str, Any]]) -> Mapping[str, Any]:
     """Return the fields of a ``CaReport``, also for a CA that could not be asked."""
     if answer.failure is None:
         return answer.reply or {}
-    error = {"class": StateError.__name__, "message": answer.failure.message}
-    return {"problem": error, "remedies": list(answer.failure.remedies)}
+    return {"problem": {**answer.failure.build_row(), "class": StateError.__name__}}

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from ..._ansible import quoted_variables
+from ..._ansible.failures import Failure
 
 #: The cause for a host that has not failed, but has never returned from the user's own tasks.
 ENDED_BY_OWN_TASK = (
@@ -37,4 +37,4 @@ def read(variables: Mapping[str, Any]) -> object:
     rotation = variables.get("keyops_rotation") or {}
     if rotation.get("unreachable"):
         return rotation.get("msg") or "it became unreachable"
-    return quoted_variables.hide(str(variables.get("__keyops_failure") or ""))
+    return Failure.read({"msg": variables.get("__keyops_failure")}).message

@@ -46,8 +46,10 @@ DUTIES = {
 }
 #: The remedy if the collection is not found.
 COLLECTION_REMEDY = "correct the name, or set ANSIBLE_COLLECTIONS_PATH in the job's environment"
-#: The line in which Ansible reports an error. Group 1 is a plain message, and group 2 a task's message in JSON.
-_ANSIBLE_ERROR = re.compile(r"^(?:\[ERROR\]: |ERROR! )(.+)|^fatal: .*?\"msg\": (\"(?:[^\"\\]|\\.)*\")", re.MULTILINE)
+#: Ansible's report of an error. Group 1 is a plain message with its remedy, and group 2 a task's message in JSON.
+_ANSIBLE_ERROR = re.compile(
+    r"^(?:\[ERROR\]: |ERROR! )(.+(?:\n *Remedy: .+)?)|^fatal: .*?\"msg\": (\"(?:[^\"\\]|\\.)*\")", re.MULTILINE
+)
 
 
 def check_job(options: dict, user: str, config_dir: str) -> list[str]:
