@@ -265,10 +265,13 @@ class LifecycleAction(ModuleRunner):
         host = str(self._variables.get("inventory_hostname"))
         with task_messages.collect(self._templar, self._variables) as reported:
             try:
-                result = self._redirect_remedies(self._run_and_catch_errors(), reported)
+                result = self._run_and_catch_errors()
             except Exception:  # a host that becomes unreachable still has its messages
                 self._display_warnings(task_messages.publish({}, reported, host))
                 raise
+        if self._host_vaults is not None:
+            is_selected = SELECTOR in self._variables
+            result = vault_remedies.redirect_with_messages(result, reported, self._host_vaults, is_selected)
         if not self._is_check_mode:  # what a predicting call has assumed does not matter: the real call checks it
             reported = [message for message in reported if message.id != predictions.MISSING_PREREQUISITE]
         result = task_messages.publish(result, reported, host)
@@ -276,20 +279,13 @@ class LifecycleAction(ModuleRunner):
             self._display_warnings(result)
         return result
 
-    def _redirect_remedies(self, result: TaskResult, reported: list[messages.Message]) -> TaskResult:
-        """Make the remedies of a result, and those of the task's messages, act on the task's vault."""
-        if self._host_vaults is None:
-            return result
-        if not reported:
-            return vault_remedies.redirect(result, self._host_vaults, SELECTOR in self._variables)
-        with messages.hold() as added:
-            rows = {**result, "messages": [message.dump() for message in reported]}
-            redirected = vault_remedies.redirect(rows, self._host_vaults, SELECTOR in self._variables)
-        reported[:] = [*map(messages.Message.load, redirected.pop("messages")), *added]
-        return redirected
-
     def _display_warnings(self, result: TaskResult) -> None:
-        """Display them at once: Ansible hides those of a task that is ok with ``display_ok_hosts=false``."""
+        """Display them at once: Ansible hides those of a task that is ok with ``display_ok_hosts=false``.
+
+        Ansible displays each text only once. With ``no_log``, it decides what is shown.
+        """
+        if self._hides_result:
+            return
         for warning in result.get("warnings") or ():
             self._warn(warning)
 

@@ -76,6 +76,7 @@ def read_from_host(rows: object) -> list[Message]:
     with explain_malformed_reply("its messages"):
         if not isinstance(rows, list):
             raise FormatError("they are not a list")
+        host_remedies.restrict(rows)
         return [_read_host_message(row) for row in rows[:_MAX_MESSAGES_OF_HOST]]
 
 
@@ -84,7 +85,6 @@ def _read_host_message(row: object) -> Message:
 
     if not isinstance(row, dict) or set(row) != set(MessageRow.__annotations__) or str(row["id"]) not in entries.BY_ID:
         raise FormatError("one is not in the catalogue")
-    host_remedies.restrict(row)
     cause, remedy, place, key_id = (
         names.escape_controls(str(row[name]))[:_MAX_TEXT_LENGTH] for name in ("cause", "remedy", "place", "key_id")
     )

@@ -28,6 +28,16 @@ _COMMAND = re.compile(rf"\bansible-playbook (?:{_INVENTORY_ARGUMENT})*keyops\.li
 _SELECTION = re.compile(rf'{SELECTOR}(?:=|":)')
 
 
+def redirect_with_messages(
+    result: TaskResult, reported: list[Message], vaults: HostVaults, is_selected: bool
+) -> TaskResult:
+    """Return what ``redirect`` does, and redirect the remedies of the task's ``reported`` messages in place."""
+    with messages.hold() as added:
+        redirected = redirect({**result, "messages": [message.dump() for message in reported]}, vaults, is_selected)
+    reported[:] = [*map(Message.load, redirected.pop("messages")), *added]
+    return redirected
+
+
 def redirect(result: TaskResult, vaults: HostVaults, is_selected: bool) -> TaskResult:
     """Return a result with ``keyops_vault_of`` in the remedies and commands that need it.
 

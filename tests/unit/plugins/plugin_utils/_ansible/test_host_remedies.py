@@ -6,15 +6,9 @@
 
 import pytest
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._base import remedy_rows
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import host_remedies
 
 VALID = {"text": "move it away", "action": "move_file", "path": "/a"}
-
-
-@pytest.fixture(autouse=True)
-def _new_process(monkeypatch):
-    monkeypatch.setattr(remedy_rows, "_offers", {})
 
 
 @pytest.mark.parametrize(
@@ -29,14 +23,25 @@ def _new_process(monkeypatch):
     ],
 )
 def test_only_well_formed_remedies_are_returned(other):
-    host_remedies.offer_again([other, VALID])
+    reply = {"remedies": [other, VALID], "results": [{"key": "/a", "error": {"remedies": [VALID, other]}}]}
 
-    assert remedy_rows.attach({"msg": "move it away"})["remedies"] == [VALID]
+    host_remedies.restrict(reply)
+
+    assert reply == {"remedies": [VALID], "results": [{"key": "/a", "error": {"remedies": [VALID]}}]}
 
 
-def test_a_host_cannot_have_the_result_searched_without_a_limit():
-    remedies = [{"text": f"step {number}.", "action": "repeat"} for number in range(1000)]
+@pytest.mark.parametrize("steps", [None, "move it away", VALID])
+def test_steps_that_are_not_in_a_list_are_ignored(steps):
+    rows = [{"remedies": steps}]
 
-    host_remedies.offer_again(remedies)
+    host_remedies.restrict(rows)
 
-    assert remedy_rows.attach({"msg": [remedy["text"] for remedy in remedies]})["remedies"] == remedies[:100]
+    assert rows == [{"remedies": []}]
+
+
+def test_the_steps_of_all_rows_together_have_a_limit():
+    rows = [{"error": {"remedies": [{**VALID, "path": f"/{row}/{n}"} for n in range(400)]}} for row in range(4)]
+
+    host_remedies.restrict({"results": rows})
+
+    assert [len(row["error"]["remedies"]) for row in rows] == [400, 400, 200, 0]
