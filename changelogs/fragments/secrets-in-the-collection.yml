@@ -9,4 +9,4 @@ breaking_changes:
   - >-
     Playbooks - a secret in the installed collection fails the run at its end (``secret-in-collection``), so that it is
     not lost. **Before you upgrade**, move each such file from the collection's directory ``playbooks`` into your
-    project, and give the lookup ``password`` that absolute path.
+    project, and give the lookup ``password`` that absolute path. A run that finds one prints the command.
