@@ -38,6 +38,10 @@ options:
     description: Internal. Set by the collection's action plugin only, which refuses it in a task.
     type: bool
     version_added: 1.7.0
+  _lists_sudo:
+    description: Internal. Set by the collection's action plugin only, which refuses it in a task.
+    type: bool
+    version_added: 2.0.0
   _accepted:
     description: Internal. Set by the collection's action plugin only, which refuses it in a task.
     type: str

@@ -39,6 +39,7 @@ from ._base import (
     rejected_pins,
     remedies,
     remedy_rows,
+    sudo_listing,
     supported,
 )
 from ._base.errors import AlgorithmUnavailable, AnsibleNotKnown, KeyopsError, explain_lack_of_memory, require_libraries
@@ -123,6 +124,8 @@ def run_module(argument_spec: ArgumentSpec, flow: Callable[[HostTask[Any]], AnyF
     for_action: dict[str, object] = {}
     if verdicts:
         for_action["logins"] = list(verdicts.values())
+    if module.params["_lists_sudo"]:
+        for_action["sudo_listing"] = sudo_listing.read()
     if collector.reported:
         for_action["messages"] = _escape_file_names([message.dump() for message in collector.reported])
     if isinstance(outcome, dict):

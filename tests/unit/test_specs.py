@@ -16,7 +16,7 @@ ROOT = Path(__file__).parents[2]
 PACKAGE = "ansible_collections.keyops.lifecycle.plugins."
 MODULES = sorted(path.stem for path in (ROOT / "plugins" / "modules").glob("*.py"))
 ROLES = sorted(path.name for path in (ROOT / "roles").iterdir())
-INTERNAL = {"step", "relay", "standalone", "logins", "_is_apply", "_accepted"}
+INTERNAL = {"step", "relay", "standalone", "logins", "_is_apply", "_accepted", "_lists_sudo"}
 
 
 def documented(name: str, section: str = "options") -> dict:

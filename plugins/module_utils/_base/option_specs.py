@@ -172,6 +172,7 @@ STEP = {
     "logins": {"type": "str"},
     "_is_apply": {"type": "bool"},
     "_accepted": {"type": "str"},
+    "_lists_sudo": {"type": "bool"},
 }
 
 #: The location and passphrase of a key.

@@ -93,6 +93,7 @@ from . import (
     shared_hsms,
     silent_hsms,
     stray_secrets,
+    sudo_settings,
     task_messages,
     unreadable_lists,
     validation,
@@ -495,8 +496,11 @@ class LifecycleAction(ModuleRunner):
             arguments["_is_apply"] = True
         if messages.list_accepted():
             arguments["_accepted"] = json.dumps(messages.list_accepted())
-        send = partial(self._send_arguments, module, arguments)
         host = self._get_target_host()
+        own_host = str(self._variables.get("inventory_hostname"))
+        if self._uses_sudo and sudo_settings.claim_check(own_host, host, [arguments, relay]):
+            arguments["_lists_sudo"] = True
+        send = partial(self._send_arguments, module, arguments)
         used_hsms = silent_hsms.find_used(self._shared_keys, arguments, relay)
         try:
             with silent_hsms.watch(used_hsms, host, self._variables):
@@ -505,6 +509,8 @@ class LifecycleAction(ModuleRunner):
             if not self.fails_if_unreachable:
                 raise
             result = self._describe_unreachable(error)
+        if listing := result.pop("sudo_listing", None):
+            sudo_settings.report_input_log(listing, own_host, host)
         messages.report(*task_messages.read_from_host(result.pop("messages", [])))
         host_remedies.offer_again(result.get("remedies"))
         if result.get("failed") or "digest" not in result:

@@ -310,6 +310,11 @@ class ModuleRunner(ActionBase):
         return bool(self._task.no_log or C.DEFAULT_NO_LOG)
 
     @property
+    def _uses_sudo(self) -> bool:
+        become = getattr(self._connection, "become", None)
+        return become is not None and become.name == "sudo"
+
+    @property
     def _runs_once(self) -> bool:
         return bool(self._task.run_once)
 

@@ -2,16 +2,21 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Recognize the two settings of sudo that conflict with pipelining: ``requiretty``, and the input log."""
+"""Recognize the two settings of sudo that conflict with pipelining: ``requiretty``, and the input log.
+
+``prepare`` checks both. In any other run, the first call that sends a secret to a host through sudo also returns the
+settings, so that needs no further task or connection.
+"""
 
 from __future__ import annotations
 
 import re
 from collections.abc import Mapping, Sequence
 
+from ...module_utils._base import messages
 from ...module_utils._base.messages import Message
 from ...module_utils._base.remedies import Remedy, offer
-from . import written_values
+from . import run_notes, task_messages, written_values
 
 _ACCOUNT = re.compile(r"^User ([\w.@-]{1,64}) may run", re.MULTILINE | re.ASCII)
 _ACCOUNT_DEFAULTS = re.compile(r"^Matching Defaults entries .*\n((?: .*\n)+)", re.MULTILINE)
@@ -19,6 +24,8 @@ _ROOT_DEFAULTS = re.compile(r"Defaults>(?:root|ALL)\b(.*?)(?=Defaults|$)", re.MU
 #: The tags of a rule that allows every command, as Ansible needs.
 _RULE_TAGS = re.compile(r"^ +\(.*?\)(.*) ALL$", re.MULTILINE)
 _ANY_ACCOUNT = "ACCOUNT"
+#: A host chooses its listing, and the patterns are not linear.
+_MAX_LISTING_LENGTH = 20_000
 _HOST_SECRET = re.compile(r"(\w+_)?(passphrase|password|pin)")
 #: The variables whose secrets stay on the controller.
 _VAULT_VARIABLES = ("keyops_vault", "keyops_officer_vault", "keyops_destroyer_vault")
@@ -39,25 +46,59 @@ def find_requiretty(listing: str) -> Message | None:
     return None
 
 
+def claim_check(host: str, target: str, sent: object) -> bool:
+    """Return whether this is the first call of a host's tasks that sends a secret to the ``target`` in this run."""
+    return _contains_secret(sent) and run_notes.claim(f"sudo settings of {target} for {host}")
+
+
+def report_input_log(listing: object, host: str, target: str) -> None:
+    """Report a problem if sudo has recorded a call that ``claim_check`` has chosen."""
+    remedy = _find_exemption(str(listing)[:_MAX_LISTING_LENGTH])
+    if remedy:
+        message = _explain_logged_secrets(remedy, "" if target == host else target)
+        if not messages.is_accepted(message):
+            task_messages.display([message], host)  # it stays true if the caller discards the call's messages
+
+
 def find_input_log(listing: str, variables: Mapping[str, object]) -> Message | None:
     """Return a message if the output of ``sudo -l`` shows that sudo records its input."""
+    remedy = _find_exemption(listing)
+    if not remedy:
+        return None
+    if _has_secrets(variables):
+        return _explain_logged_secrets(remedy)
+    return Message(
+        "sudo-logs-input", "sudo's input log would record any PIN or passphrase for this host", Remedy(remedy)
+    )
+
+
+def _find_exemption(listing: str) -> str | None:
+    """Return how to turn off the input log, or None if it is off."""
     account = _read_account(listing)
     rules = _RULE_TAGS.findall(listing)
     tags = rules[-1].split() if rules else []  # the last rule applies, and its tags override the defaults
     input_log = _find_enabled(_read_settings(listing), "log_input", "log_stdin")
     if "LOG_INPUT:" in tags:
-        remedy = f"Replace LOG_INPUT with NOLOG_INPUT in the sudoers rule for {account}."
-    elif input_log and "NOLOG_INPUT:" not in tags:
-        remedy = _describe_exemption(account, input_log)
-    else:
-        return None
+        return f"Replace LOG_INPUT with NOLOG_INPUT in the sudoers rule for {account}."
+    if input_log and "NOLOG_INPUT:" not in tags:
+        return _describe_exemption(account, input_log)
+    return None
 
-    if _has_secrets(variables):
-        cause = "sudo's input log records every PIN and passphrase that this collection sends to the host"
-        return Message("sudo-logs-secrets", cause, offer(remedy, "correct"))
-    return Message(
-        "sudo-logs-input", "sudo's input log would record any PIN or passphrase for this host", Remedy(remedy)
-    )
+
+def _explain_logged_secrets(remedy: str, delegate: str = "") -> Message:
+    cause = f"sudo's input log records every PIN and passphrase that this collection sends to {delegate or 'the host'}"
+    return Message("sudo-logs-secrets", cause, offer(remedy, "correct"), place=delegate)
+
+
+def _contains_secret(value: object) -> bool:
+    """Return whether a call's JSON values have a PIN or passphrase, at any depth."""
+    if isinstance(value, Mapping):
+        if any(
+            member and isinstance(member, str) and _HOST_SECRET.fullmatch(str(name)) for name, member in value.items()
+        ):
+            return True
+        value = list(value.values())
+    return isinstance(value, (list, tuple)) and any(map(_contains_secret, value))
 
 
 def _has_secrets(variables: Mapping[str, object]) -> bool:

@@ -59,7 +59,7 @@ def test_the_line_that_prepare_prints_keeps_passphrases_out_of_the_input_log(fle
     output = " ".join(fleet.play("keyops.lifecycle.prepare", code=2).split())
     assert "'Defaults:ops !log_input'" in output
     assert "pycryptodomex is not installed" in output
-    play(fleet, "provision")
+    assert "(sudo-logs-secrets)" in fleet.play("keyops.lifecycle.provision", code=2)
     assert PASSPHRASE in take_input_log(fleet)
 
     add_to_sudoers(fleet, "Defaults:ops !log_input")

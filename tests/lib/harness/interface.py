@@ -26,7 +26,7 @@ _OPTION_PARTS = ("type", "elements", "default", "choices", "required", "aliases"
 #: The types of plugins that a play can name, in addition to modules.
 _PLUGIN_TYPES = ("filter", "lookup", "test", "callback")
 #: The options that only the collection itself sets.
-_INTERNAL_OPTIONS = {"step", "relay", "standalone", "logins", "_is_apply", "_accepted"}
+_INTERNAL_OPTIONS = {"step", "relay", "standalone", "logins", "_is_apply", "_accepted", "_lists_sudo"}
 #: The file that lists the variables which users can set in a checkout.
 _VARIABLE_NAMES = "plugins/plugin_utils/**/variable_names.py"
 _ERRORS = "plugins/module_utils/_base/errors.py"

@@ -6,7 +6,8 @@
 
 import pytest
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import sudo_settings
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import messages
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_problems, sudo_settings
 
 LISTING = """Matching Defaults entries for ops on web1:
     env_reset, {settings}
@@ -30,3 +31,22 @@ def test_the_input_log_is_reported_until_the_account_is_exempt(variables: dict, 
 
     assert message.id == expected and "'Defaults:ops !log_input'" in message.remedy.text
     assert sudo_settings.find_input_log(LISTING.format(settings="log_input, !log_input"), variables) is None
+
+
+def test_only_the_first_call_with_a_secret_asks_for_the_settings() -> None:
+    with_secret = [{"step": "batch"}, {"calls": [{"keys": [{"key": "/a.key", "passphrase": "x"}]}]}]
+
+    assert not sudo_settings.claim_check("web1", "web1", [{"keys": [{"key": "/a.key", "passphrase": None}]}, None])
+    assert [sudo_settings.claim_check("web1", "web1", with_secret) for _call in range(2)] == [True, False]
+    assert sudo_settings.claim_check("web1", "ca1", [{"key_pin": "1234"}, None])
+
+
+def test_a_logged_call_is_a_problem_even_if_its_messages_are_discarded() -> None:
+    with messages.hold():
+        sudo_settings.report_input_log(LISTING.format(settings="log_input"), "web1", "ca1")
+        sudo_settings.report_input_log(LISTING.format(settings="log_input, !log_input"), "web2", "web2")
+    with messages.collect([{"id": "sudo-logs-secrets", "place": "", "key_id": ""}]):
+        sudo_settings.report_input_log(LISTING.format(settings="log_input"), "web3", "web3")
+
+    [problem] = run_problems.read()
+    assert (problem.host, problem.id, problem.place) == ("web1", "sudo-logs-secrets", "ca1")
