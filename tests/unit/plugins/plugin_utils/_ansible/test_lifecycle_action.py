@@ -11,6 +11,7 @@ import json
 from pathlib import Path
 from types import SimpleNamespace
 from typing import ClassVar
+from unittest.mock import Mock
 
 import pytest
 from ansible.errors import AnsibleError
@@ -96,7 +97,7 @@ class TwoVaults(LifecycleAction):
 
     def __init__(self, **args: object) -> None:
         self._task, self._connection, self._templar = Task(**args), None, None
-        self._loader = self._display = None
+        self._loader, self._display = None, Mock()
         self.sent: dict = {}
 
     def _require_pipelining(self) -> None:
