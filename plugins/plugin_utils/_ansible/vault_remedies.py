@@ -32,9 +32,9 @@ def redirect_with_messages(
     result: TaskResult, reported: list[Message], vaults: HostVaults, is_selected: bool
 ) -> TaskResult:
     """Return what ``redirect`` does, and redirect the remedies of the task's ``reported`` messages in place."""
-    with messages.hold() as added:
+    with messages.collect() as collector:
         redirected = redirect({**result, "messages": [message.dump() for message in reported]}, vaults, is_selected)
-    reported[:] = [*map(Message.load, redirected.pop("messages")), *added]
+    reported[:] = [*map(Message.load, redirected.pop("messages")), *collector.reported]
     return redirected
 
 

@@ -26,7 +26,7 @@ from hsm import in_process
 from hsm.tokens import SOFTHSM
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _module
-from ansible_collections.keyops.lifecycle.plugins.module_utils._base import predictions, remedy_rows
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import messages, predictions, remedy_rows
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.step_deadlines import ServiceOverdue
 from simulation import services
 from simulation.player.runs import Site
@@ -147,7 +147,11 @@ def _run_nested(
 @contextlib.contextmanager
 def _own_process() -> Iterator[None]:
     """Give a task or a call on a host the global state of a new process."""
-    with mock.patch.dict(predictions._state, is_check_mode=False), mock.patch.dict(remedy_rows._offers, clear=True):
+    with (
+        mock.patch.object(messages, "_collectors", []),
+        mock.patch.dict(predictions._state, is_check_mode=False),
+        mock.patch.dict(remedy_rows._offers, clear=True),
+    ):
         yield
 
 
