@@ -8,3 +8,4 @@ breaking_changes:
   - >-
     A key does not pass to another person when its item names a new ``key_owner``; the run fails for that key. For another person, run ``rotate`` with the
     printed key ID. For the same person or service under a new name, set the item's new option ``former_owner``. Old keys stay in their owner's history.
+    That also applies if the item had no ``key_owner`` in between.

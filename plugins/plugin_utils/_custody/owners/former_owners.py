@@ -6,7 +6,8 @@
 
 An item describes a location, and a workstation's locations pass to its next user. An archive under that user's name
 would release the former owner's key with every request for the new owner's keys. So a key passes on only if its item
-has ``former_owner``, and never if that person has left. Owners that are hosts are ignored.
+has ``former_owner``, and never if that person has left. A key may pass to its host, but still counts as its last
+person's when the item names another.
 """
 
 from __future__ import annotations
@@ -90,7 +91,7 @@ def keep(
     """
     recorded_owners = {}
     for index, (item, row) in enumerate(zip(items, rows)):
-        owner = _find_other_owner(row, vault_facts, item["key_owner"] or default_owner)
+        owner = _find_other_owner(row, vault_facts, host, item["key_owner"] or default_owner)
         if owner:
             recorded_owners[index] = owner
     if not recorded_owners:
@@ -129,13 +130,16 @@ def find_takeovers(
     owners = held_owners.read(vault, host, {key_ids[item.location] for item in personal})
 
     takeovers = []
+    of_host = set()
     for item in personal:
         key_id = key_ids[item.location]
         held = owners.get(key_id)
         if held is None or item.owner in held.names:
             continue
-        if held.names[-1] and _is_takeover(held.names[-1], item.owner, item.former_owner, held.hosts):
-            takeovers.append(Takeover(item.location, key_id, held.names[-1], item.owner))
+        if held.last_person and _is_takeover(held.last_person, item.owner, item.former_owner, held.hosts):
+            takeovers.append(Takeover(item.location, key_id, held.last_person, item.owner))
+            if held.names[-1] in held.hosts:  # a departure does not end such a key
+                of_host.add(key_id)
     if not takeovers:
         return {}
 
@@ -144,7 +148,8 @@ def find_takeovers(
     return {
         takeover.location: takeover
         for takeover in takeovers
-        if takeover.key_id not in departed_keys and owner_spellings.normalize(takeover.owner) not in departed_owners
+        if takeover.key_id not in departed_keys
+        and (takeover.key_id in of_host or owner_spellings.normalize(takeover.owner) not in departed_owners)
     }
 
 
@@ -188,7 +193,7 @@ def mark_reassigned(vault: Vault, items: Sequence[declared_owners.OwnedItem], ke
         keys[item.location].is_reassigned = item not in skipped
 
 
-def _find_other_owner(row: FactsRow, vault_facts: KeysInVault, declared_owner: str) -> str | None:
+def _find_other_owner(row: FactsRow, vault_facts: KeysInVault, host: str, declared_owner: str) -> str | None:
     """Return the owner in a key's archive, unless it has none or is in the declared owner's history already."""
     revisions = vault_facts.list_valid(row["key_id"]) if row["key_id"] else ()
     if not revisions or any(revision.key_owner == declared_owner for revision in revisions):
@@ -196,7 +201,11 @@ def _find_other_owner(row: FactsRow, vault_facts: KeysInVault, declared_owner: s
     if is_disk(revisions[-1].place):  # a volume with another owner gets a new disk key
         return None
     with_receipt = [revision for revision in revisions if revision.sealed_key == row["receipt"]]
-    return (with_receipt or revisions)[-1].key_owner
+    owner = (with_receipt or revisions)[-1].key_owner
+    hosts = {host, *(revision.host for revision in revisions)}
+    if owner in hosts and declared_owner not in hosts:
+        return next((revision.key_owner for revision in reversed(revisions) if revision.key_owner not in hosts), owner)
+    return owner
 
 
 def _explain(row: FactsRow, owner: str) -> Message:

@@ -19,18 +19,27 @@ class HeldOwners:
     """The owners for whom a host has one key.
 
     Attributes:
-        names: The owner in the note, or those of the records, with the latest last.
+        names: The owner in the note, or those of the records, with the latest last. If the note names the host, the
+            person who had the key before is listed too.
         hosts: That host, and those that have archived the key.
     """
 
     names: tuple[str, ...]
     hosts: frozenset[str]
 
+    @property
+    def last_person(self) -> str:
+        """The latest owner that is not a host; empty if there is none."""
+        return next((name for name in reversed(self.names) if name not in self.hosts), "")
+
 
 def read(vault: Vault, host: str, key_ids: Set[str]) -> dict[str, HeldOwners]:
     """Return, by key ID, the owners of those keys of a host for which the vault knows any."""
     noted = owner_notes.read_owners(vault, host, key_ids)
     found = {key_id: HeldOwners((owner,), frozenset({host})) for key_id, owner in noted.items()}
+    passed_to_host = [key_id for key_id, owner in noted.items() if owner == host]
+    for key_id, person in owner_notes.read_last_people(vault, host, passed_to_host).items():
+        found[key_id] = HeldOwners((person, host), frozenset({host}))
     for key_id, revisions in records.read_valid(vault, key_ids - noted.keys()).items():
         if revisions:
             names = tuple(revision.key_owner for revision in revisions)

@@ -89,6 +89,17 @@ def read_owners(vault: Vault, host: str, key_ids: Iterable[str]) -> dict[str, st
     return owners
 
 
+def read_last_people(vault: Vault, host: str, key_ids: Iterable[str]) -> dict[str, str]:
+    """Return the last owner other than itself that a host has named for each of these keys, if any."""
+    people = {}
+    for key_id, contents in numbered.read(vault, partial(_build_path, host), key_ids).items():
+        for content in contents:
+            note = notes.load(content, _FORMAT, _MEMBERS)
+            if note and note["key_owner"] != host:
+                people[key_id] = note["key_owner"]
+    return people
+
+
 def read_all(vault: Vault, skipped: Iterable[str] = ()) -> Iterable[Ownership]:
     """Yield the notes of all keys but the ``skipped`` ones. Those of a key on one host come oldest first."""
     for note in notes.read(vault, notes.walk_key_paths(vault, paths.KEY_OWNERS, skipped), _FORMAT, _MEMBERS):

@@ -354,6 +354,34 @@ def test_a_new_owner_gets_new_keys_instead_of_a_colleagues(station, playbook):
     assert list_history(station, BOB) == {read_key_id(items[0])}
 
 
+@pytest.mark.parametrize("has_left", [False, pytest.param(True, marks=pytest.mark.system)])
+def test_a_key_does_not_pass_to_another_person_by_way_of_its_host(station, has_left):
+    if has_left:
+        other = station.add("other", key_owner=ALICE)
+    items = [
+        station.add(usage, usage, {"subject_alt_name": ["DNS:desk.example.com"]}, key_owner=ALICE)
+        for usage in ("key_agreement", "authentication")
+    ]
+    station.run("provision")
+    hers = [read_key_id(item) for item in items]
+    for item in items:
+        del item["key_owner"]
+    station.run("provision")
+    if has_left:
+        station.leave()
+        other["state"] = "absent"
+    for item in items:
+        item["key_owner"] = BOB
+
+    assert re.findall(r"keyops_rotate_key_ids=(\w+)", play(station, "provision").message) == hers
+    play(station, "archive")
+    assert list_history(station, BOB) == set()
+
+    station.run("rotate", keyops_rotate_key_ids=hers)
+    station.run("provision")
+    assert list_history(station, BOB) == {read_key_id(items[0])}
+
+
 def test_a_renewal_keeps_the_key_only_for_a_renamed_owner(station):
     items = provision_mail_keys(station)
     hers = [read_key_id(item) for item in items]
