@@ -27,7 +27,8 @@ description:
     specifies the same export.
   - If a vault is given, frozen keys and keys in its signing register are refused, and every export is logged.
   - A PKCS#12 file or a token gets every certificate of each key and their chains, from the named files and the vault.
-    A warning names a missing issuer, and what a token cannot hold.
+    A warning names a missing issuer, and what a token cannot hold. A PKCS#12 file is refused if one of its keys
+    has no certificate.
   - If an export fails, the others are still written, and then the task fails.
 options:
   exports:

@@ -17,8 +17,10 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+from ..._base import messages
 from ..._base.algorithms import is_kem
 from ..._base.errors import (
+    CertificateRefused,
     FileError,
     KeyExists,
     KeyNotFound,
@@ -89,10 +91,30 @@ def build_plan(spec: ExportSpec, sources: Sequence[SourceKey], history: tuple[Ex
     Raises:
         KeyExists, KeyNotFound, WrongPassphrase, KeyUnreadable, FileError: The export is impossible without a loss.
         PostQuantumLayerRefused: The password would protect an ML-KEM key only classically.
+        CertificateRefused: A PKCS#12 file would have a key without a certificate.
     """
     _require_post_quantum_password(spec, sources)
+    plan = _compare(spec, sources, history, tokens)
+    if plan.action != "delivered":  # a file that is kept counts too, because the host's keys are deleted next
+        _require_certificates(spec, sources)
+    return plan
+
+
+def _require_certificates(spec: ExportSpec, sources: Sequence[SourceKey]) -> None:
+    paths = [source.item["key"] for source in sources if source.facts and source.certificate is None]
+    if paths and spec.format == "pkcs12":
+        cause = (
+            f"{spec.dest}: no certificate of {', '.join(paths)} is known, and most programs cannot import such a key "
+            "from PKCS#12, so it is not exported"
+        )
+        remedy = offer("Name its file as the key's certificate, or export the key with format: pkcs8", "correct")
+        messages.refuse(Message("export-without-certificate", cause, remedy, place=spec.dest), CertificateRefused)
+
+
+def _compare(spec: ExportSpec, sources: Sequence[SourceKey], history: tuple[ExportVersion, ...], tokens: Any) -> Plan:
+    """Return the plan that follows from what the destination has."""
     facts = describe_export(spec, sources)
-    advice = _check_certificates(spec, sources) + _check_ml_kem_profile(spec, sources)
+    advice = _check_chains(spec, sources) + _check_ml_kem_profile(spec, sources)
     planned = Plan(spec, sources, "created", facts, history=history, advice=advice)
     if spec.format == "token":
         return replace(planned, **tokens.plan(spec, sources[0], history))
@@ -146,18 +168,11 @@ def _is_recorded(key: ExportedKeyFacts, recorded: ExportFacts) -> bool:
     return key in recorded["keys"] or key["key_id"] in uncertified_ids
 
 
-def _check_certificates(spec: ExportSpec, sources: Sequence[SourceKey]) -> tuple[Message, ...]:
-    """Return advice if an export would have keys without a certificate, or certificates without their issuers."""
+def _check_chains(spec: ExportSpec, sources: Sequence[SourceKey]) -> tuple[Message, ...]:
+    """Return advice if an export would have certificates without their issuers."""
     if spec.format == "pkcs8":
         return ()
     advice = []
-    paths = [source.item["key"] for source in sources if source.facts and source.certificate is None]
-    if paths and spec.format == "pkcs12":
-        cause = (
-            f"{spec.dest}: {', '.join(paths)} is exported without a certificate, and most programs cannot import such "
-            "a key"
-        )
-        advice.append(Message("export-without-certificate", cause, place=spec.dest))
     cas = list(itertools.chain.from_iterable(source.chain for source in sources))
     for source in sources:
         without_issuer = key_certificates.list_without_issuer(source.without_issuer, cas)

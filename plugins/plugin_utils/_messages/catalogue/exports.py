@@ -41,11 +41,6 @@ ENTRIES: tuple[Entry, ...] = (
         "A CA's certificates cannot be read on the controller, so an export may lack its chain",
     ),
     Entry(
-        "export-without-certificate",
-        Kind.ADVICE,
-        "A key is exported without a certificate",
-    ),
-    Entry(
         "export-without-chain",
         Kind.ADVICE,
         "An export lacks the certificate of a CA",
@@ -93,5 +88,11 @@ ENTRIES: tuple[Entry, ...] = (
         "summary-not-in-log",
         Kind.ADVICE,
         "A recovery of data is closed, but the event log has no event for its summary",
+    ),
+    Entry(
+        "export-without-certificate",
+        Kind.REFUSAL,
+        "A PKCS#12 file would have a key without a certificate, which most programs cannot import",
+        "Name the key's `certificate`, or export it with `format: pkcs8`",
     ),
 )

@@ -18,7 +18,7 @@ from types import SimpleNamespace
 import pytest
 from key_files.exporting import PASSWORD, Host, decrypt_password, openssl, read_pkcs12
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._base import errors, export_history
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import errors, export_history, messages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.export import export_options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.pkcs12 import (
@@ -550,3 +550,26 @@ def test_a_windows_provider_is_named_on_each_key_and_compared(host):
     for wrong in ({**named, "windows_provider": ""}, host.item("new", format="pkcs8", windows_provider=name)):
         with pytest.raises(errors.OptionError):
             host.run(wrong)
+
+
+@pytest.mark.parametrize("remedy", ["certificate", "pkcs8", "acceptance"])
+def test_a_pkcs12_file_needs_a_certificate_for_each_key(host, remedy):
+    item = host.item("new")
+    (key,) = item["keys"]
+    certificate = host.out / "elsewhere.pem"
+    (host.folder / "new.pem").rename(certificate)
+    key.update(certificate=None, accept_declared_usage=True)
+    for check in (True, False):
+        with pytest.raises(errors.CertificateRefused, match="export-without-certificate"):
+            host.run(item, check=check)
+    assert not (host.out / "a.p12").exists()
+
+    accepted = []
+    if remedy == "certificate":
+        key["certificate"] = str(certificate)
+    elif remedy == "pkcs8":
+        item["format"] = "pkcs8"
+    else:
+        accepted = [{"id": "export-without-certificate", "place": item["dest"], "key_id": ""}]
+    with messages.collect(accepted):
+        assert host.run(item).changed
