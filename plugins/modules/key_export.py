@@ -113,7 +113,8 @@ options:
             type: str
       password:
         description: >-
-          Password of the file, at least 8 printable ASCII characters. Specify either this or O(exports[].password_to).
+          Password of the file, at least 8 printable ASCII characters, or 12 with the profile V(windows) or V(legacy).
+          Specify either this or O(exports[].password_to).
         type: str
       password_to:
         description: >-

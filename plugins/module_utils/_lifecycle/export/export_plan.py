@@ -37,7 +37,7 @@ from ..._base.messages import Message
 from ..._base.remedies import Remedy, offer
 from ..._pki.keys import der, pem
 from ..._pki.keys import file as key_file
-from ..pkcs12 import export_profiles, key_certificates, pkcs12_summary
+from ..pkcs12 import export_profiles, key_certificates, passwords, pkcs12_summary
 from .export_options import ExportSpec, require_writable
 from .export_sources import (
     ExportedKeyFacts,
@@ -130,6 +130,7 @@ def _compare(spec: ExportSpec, sources: Sequence[SourceKey], history: tuple[Expo
     if existing is None:
         planned = replace(planned, existing_password_file=_read_existing_password_file(spec, history))
         require_writable(spec)
+        _require_long_password(spec)
         return planned
 
     before = _read_existing_facts(spec, existing, history)
@@ -143,6 +144,7 @@ def _compare(spec: ExportSpec, sources: Sequence[SourceKey], history: tuple[Expo
     _require_nothing_lost(spec, sources, before)
     try:
         require_writable(spec)
+        _require_long_password(spec)
     except (FileError, OptionError) as error:
         if before is None or not _lacks_only_certificates(before, facts):
             raise
@@ -199,6 +201,19 @@ def _check_ml_kem_profile(spec: ExportSpec, sources: Sequence[SourceKey]) -> tup
         "to import"
     )
     return (Message("ml-kem-in-older-profile", cause, place=spec.dest),)
+
+
+def _require_long_password(spec: ExportSpec) -> None:
+    """Refuse to write a file whose given password is too short for its profile."""
+    password = spec.item["password"]
+    minimum = passwords.MIN_LENGTH_FOR_WEAK_DERIVATION
+    if password and spec.profile.has_weak_derivation and len(password) < minimum:
+        cause = (
+            f"{spec.dest}: with profile: {spec.profile.name}, a password of fewer than {minimum} characters can be "
+            "guessed offline"
+        )
+        remedy = offer("Give a longer password, or generate one with password_to", "correct")
+        messages.refuse(Message("export-password-too-short", cause, remedy, place=spec.dest), OptionError)
 
 
 def _require_post_quantum_password(spec: ExportSpec, sources: Sequence[SourceKey]) -> None:

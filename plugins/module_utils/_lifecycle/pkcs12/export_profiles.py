@@ -43,18 +43,20 @@ class Profile:
     Attributes:
         scheme: The encryption scheme, as ``identify_scheme`` names it.
         iterations: For every key derivation, including the MAC's.
+        has_weak_derivation: Whether guesses are so cheap that a given password must be longer.
     """
 
     name: str
     scheme: str
     iterations: int
     mac_hash: str
+    has_weak_derivation: bool = False
 
 
 PROFILES = {
     "modern": Profile("modern", "pbes2 aes-256-cbc sha256", 600_000, "sha256"),
-    "windows": Profile("windows", "pbes2 aes-256-cbc sha256", 10_000, "sha256"),
-    "legacy": Profile("legacy", "3des", 50_000, "sha1"),
+    "windows": Profile("windows", "pbes2 aes-256-cbc sha256", 10_000, "sha256", has_weak_derivation=True),
+    "legacy": Profile("legacy", "3des", 50_000, "sha1", has_weak_derivation=True),
 }
 
 

@@ -20,6 +20,8 @@ _ALPHABET = "".join(sorted(set(string.ascii_uppercase + string.digits) - set("IL
 _GROUP_COUNT = 5
 _GROUP_LENGTH = 5
 _MIN_LENGTH = 8
+#: A guess is up to 60 times cheaper with such a profile. Four more characters outweigh that, even if they are digits.
+MIN_LENGTH_FOR_WEAK_DERIVATION = 12
 
 
 def check(password: str) -> None:

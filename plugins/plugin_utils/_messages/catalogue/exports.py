@@ -95,4 +95,10 @@ ENTRIES: tuple[Entry, ...] = (
         "A PKCS#12 file would have a key without a certificate, which most programs cannot import",
         "Name the key's `certificate`, or export it with `format: pkcs8`",
     ),
+    Entry(
+        "export-password-too-short",
+        Kind.REFUSAL,
+        "A given password has fewer than 12 characters, and the profile `windows` or `legacy` makes guesses cheap",
+        "Give a longer `password`, or generate one with `password_to`",
+    ),
 )

@@ -573,3 +573,18 @@ def test_a_pkcs12_file_needs_a_certificate_for_each_key(host, remedy):
         accepted = [{"id": "export-without-certificate", "place": item["dest"], "key_id": ""}]
     with messages.collect(accepted):
         assert host.run(item).changed
+
+
+@pytest.mark.parametrize("profile", ["windows", "legacy"])
+def test_a_weak_derivation_needs_a_longer_password(host, profile):
+    item = host.item("new", profile=profile, password="eleven long")
+    for check in (True, False):
+        with pytest.raises(errors.OptionError, match="export-password-too-short"):
+            host.run(item, check=check)
+    assert not (host.out / "a.p12").exists()
+    assert host.run(host.item("new", dest="longer.p12", profile=profile, password="twelve chars")).changed
+    assert host.run(host.item("new", dest="modern.p12", password="8letters")).changed
+
+    with messages.collect([{"id": "export-password-too-short", "place": item["dest"], "key_id": ""}]):
+        assert host.run(item).changed
+    assert not host.run(item).changed  # an existing file needs no acceptance
