@@ -99,7 +99,7 @@ def test_rotate_removes_an_old_key_only_after_archive_has_sealed_it_again(site):
 @pytest.mark.full
 def test_deliver_keeps_a_key_of_former_agents_until_archive_has_sealed_it_again(site):
     key_id = _add_archived_key(site)
-    export = {"dest": str(site.directory / "owner.p12"), "password": removal_site.PASSWORD}
+    export = {"dest": str(site.directory / "owner.p8"), "format": "pkcs8", "password": removal_site.PASSWORD}
     export["keys"] = [{"key": site.keys[0]["key"]}]
     site.replace_quorum()
     assert "run the playbook archive" in _fail(site, "deliver", "NotArchivedRefused", keyops_exports=[export])

@@ -27,7 +27,7 @@ def _install_certificate(bench: Bench) -> dict:
 
 
 def _export(bench: Bench) -> dict:
-    export = {"dest": str(bench.directory / "owner.p12"), "password": PASSWORD, **_name_key(bench)}
+    export = {"dest": str(bench.directory / "owner.p8"), "format": "pkcs8", "password": PASSWORD, **_name_key(bench)}
     return {"exports": [export], "key_owner": "owner"}
 
 

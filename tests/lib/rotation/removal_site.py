@@ -213,9 +213,12 @@ class Site:
         return plan["warnings"]
 
     def export(self, item: dict) -> tuple[list[dict], list[dict]]:
-        """Export an inventory entry's key to a PKCS#12 file; return key_export's option ``exports`` and results."""
+        """Export an inventory entry's key to a file; return key_export's option ``exports`` and results."""
         exported = {name: item[name] for name in ("key", "certificate") if name in item}
-        exports = [{"dest": str(self.directory / "owner.p12"), "password": PASSWORD, "keys": [exported]}]
+        file_format = "pkcs12" if "certificate" in item else "pkcs8"
+        exports = [
+            {"dest": str(self.directory / "owner.p12"), "format": file_format, "password": PASSWORD, "keys": [exported]}
+        ]
         return exports, self.host.run("key_export", exports=exports, key_owner="owner")["results"]
 
     def remove_delivered(self, exports: list[dict], rows: list[dict]) -> dict:

@@ -97,7 +97,12 @@ def test_copy_does_not_hide_the_loss_at_a_declared_path(site):
 
 def test_delivered_key_is_missed_after_its_recovery_until_it_is_delivered_again(site):
     def deliver(path):
-        export = {"dest": f"{path}.p12", "keys": [{"key": str(path)}], "password": "a long enough password 4711"}
+        export = {
+            "dest": f"{path}.p8",
+            "format": "pkcs8",
+            "keys": [{"key": str(path)}],
+            "password": "a long enough password 4711",
+        }
         site.host.variables["keyops_exports"] = [export]
         outcome = site.play("deliver")
         assert outcome.succeeded and not path.exists(), outcome.message

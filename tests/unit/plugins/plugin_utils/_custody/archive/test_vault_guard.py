@@ -128,7 +128,12 @@ def test_a_moved_key_is_not_archived_in_another_vault(site):
 def test_another_vault_neither_rotates_nor_exports_nor_certifies(site):
     other = _create_other_vault(site)
     key = site.keys[0]["key"]
-    export = {"dest": str(site.key_dir / "mail.p12"), "password": "a long password for a test", "keys": [{"key": key}]}
+    export = {
+        "dest": str(site.key_dir / "mail.p8"),
+        "format": "pkcs8",
+        "password": "a long password for a test",
+        "keys": [{"key": key}],
+    }
     tasks = {
         "key_rotation": {"keys": [{"key": key}]},
         "key_export": {"exports": [export]},

@@ -38,7 +38,13 @@ def _export_with_force(site: Site, path: str) -> None:
     key = str(site.key_dir / "exported.key")
     site.host.run("private_key", keys=[{"key": key, "usage": "key_agreement"}])
     site.host.run("key_archive", keys=[{"key": key}], key_owner="owner", recovery_groups=site.firm.groups())
-    export = {"dest": path, "password": "another long password", "force": True, "keys": [{"key": key}]}
+    export = {
+        "dest": path,
+        "format": "pkcs8",
+        "password": "another long password",
+        "force": True,
+        "keys": [{"key": key}],
+    }
     site.host.run("key_export", exports=[export])
 
 

@@ -39,7 +39,8 @@ def host(scene: story.Scene, monkeypatch: pytest.MonkeyPatch) -> story.Machine:
 
 
 def item(host: story.Machine, name: str = "mail.key", **options: object) -> dict:
-    defaults = {"dest": str(host.folder / "a.p12"), "password": PASSWORD, "keys": [{"key": str(host.folder / name)}]}
+    keys = [{"key": str(host.folder / name)}]
+    defaults = {"dest": str(host.folder / "a.p8"), "format": "pkcs8", "password": PASSWORD, "keys": keys}
     return {name: value for name, value in {**defaults, **options}.items() if value is not None}
 
 
@@ -58,12 +59,12 @@ def test_nothing_goes_out_when_no_event_can_be_written(host: story.Machine, monk
     host.vault_path.chmod(0o400)
     with pytest.raises(errors.VaultReadOnly):
         host.run("key_export", exports=[item(host)])
-    assert not (host.folder / "a.p12").exists()
+    assert not (host.folder / "a.p8").exists()
 
 
 def test_an_export_is_an_event_also_when_the_run_ended_before_it(host: story.Machine) -> None:
     assert host.run("key_export", exports=[item(host)])["changed"]
-    assert events(host)[-1] == ("export", "success", [f"pkcs12 {host.folder}/a.p12"])
+    assert events(host)[-1] == ("export", "success", [f"pkcs8 {host.folder}/a.p8"])
     count = len(events(host))
     assert not host.run("key_export", exports=[item(host)])["changed"]
     assert len(events(host)) == count
@@ -73,11 +74,11 @@ def test_an_export_is_an_event_also_when_the_run_ended_before_it(host: story.Mac
             raise KeyboardInterrupt
         return results, relay
 
-    (host.folder / "a.p12").unlink()
+    (host.folder / "a.p8").unlink()
     host.on_reply = ended
     with pytest.raises(KeyboardInterrupt):
         host.run("key_export", exports=[item(host)])
-    assert (host.folder / "a.p12").exists()
+    assert (host.folder / "a.p8").exists()
     host.on_reply = None
     result = host.run("key_export", exports=[item(host)])
     assert [row["action"] for row in result["results"]] == ["kept"]
@@ -98,7 +99,7 @@ def test_every_export_that_was_not_told_is_told(host: story.Machine) -> None:
             host.run("key_export", exports=[forced])
     host.on_reply = None
     host.run("key_export", exports=[forced])
-    assert events(host)[count:] == [("export", "success", [f"pkcs12 {host.folder}/a.p12"] * 3)]
+    assert events(host)[count:] == [("export", "success", [f"pkcs8 {host.folder}/a.p8"] * 3)]
     assert not host.run("key_export", exports=[forced])["changed"]
     assert len(events(host)) == count + 1
 
@@ -130,7 +131,7 @@ def test_a_password_gets_into_the_vault_whenever_the_run_ends(host: story.Machin
     message.write_bytes(base64.b64decode(value["message"]))
     opened = story.openssl("cms", "-decrypt", "-inform", "DER", "-in", message, "-inkey", scene.folder / "o.key")
     password = opened.decode().splitlines()[0]
-    story.openssl("pkcs12", "-in", row["dest"], "-passin", "stdin", "-nodes", stdin=password.encode())
+    story.openssl("pkey", "-in", row["dest"], "-passin", "stdin", stdin=password.encode())
     assert password not in json.dumps(events(host))
 
 
@@ -149,7 +150,7 @@ def test_a_message_in_the_vault_can_have_a_post_quantum_layer(host: story.Machin
     (scene.folder / "inner").write_bytes(inner)
     message = ("-in", scene.folder / "inner", "-inkey", owner.folder / "encryption.key")
     password = story.openssl("cms", "-decrypt", "-inform", "DER", *message).decode().splitlines()[0]
-    story.openssl("pkcs12", "-in", row["dest"], "-passin", "stdin", "-nodes", stdin=password.encode())
+    story.openssl("pkey", "-in", row["dest"], "-passin", "stdin", stdin=password.encode())
 
 
 def test_what_the_vault_knows_to_sign_or_froze_goes_nowhere(host: story.Machine, scene: story.Scene) -> None:
@@ -161,7 +162,7 @@ def test_what_the_vault_knows_to_sign_or_froze_goes_nowhere(host: story.Machine,
     scene.generate(host, "sign.key", "signature")
     with pytest.raises(errors.SigningUsageRefused):
         host.run("key_export", exports=[item(host, "sign.key")])
-    assert not (host.folder / "a.p12").exists()
+    assert not (host.folder / "a.p8").exists()
     assert [event[:2] for event in events(host)[-1:]] == [("export", "refused")]
 
 
@@ -197,7 +198,7 @@ def test_the_rule_once_lets_no_signing_key_into_a_file(host: story.Machine, scen
     scene.generate(host, "sign.key", "signature")
     with pytest.raises(errors.SigningUsageRefused):
         host.run("key_export", exports=[item(host, "sign.key")], policy={"usages": {"signature": {"export": "once"}}})
-    assert not (host.folder / "a.p12").exists()
+    assert not (host.folder / "a.p8").exists()
 
 
 def ec() -> dict:
@@ -255,5 +256,5 @@ def test_a_lying_host_logs_exports_of_its_own_keys_only(host: story.Machine, sce
 
     host.on_reply = lie
     host.run("key_export", exports=[item(host)])
-    detail = f"pkcs12 {host.folder}/a.p12"
+    detail = f"pkcs8 {host.folder}/a.p8"
     assert sorted(events(host)[-1][2]) == [detail, f"the host says: {detail}"]

@@ -13,6 +13,7 @@ from plays import story
 from rotation.removal_site import PASSWORD, Site
 
 from ansible_collections.keyops.lifecycle.plugins.filter.retired_keys import retired_keys
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import messages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import FileError, NotArchivedRefused
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.files import rotation as file_rotation
 
@@ -45,6 +46,8 @@ def _plan_retirement(site: Site, **options: object) -> dict:
 def _describe_export(site: Site, name: str, items: list[dict], recipient: dict | None, way: str = "password") -> dict:
     """Return an export of these keys that is, or whose password is, encrypted to the recipient's key."""
     export = {"dest": str(site.directory / f"{name}.p12"), "keys": [{"key": item["key"]} for item in items]}
+    if len(items) == 1:  # PKCS#12 needs certificates
+        export["format"] = "pkcs8"
     if recipient is None:
         return {**export, "password": PASSWORD}
     message = str(site.directory / f"{name}.p7m")
@@ -205,7 +208,9 @@ def test_other_options_do_not_make_a_copy_of_an_export_that_cannot_be_written_ag
     unarchived = _add_key(site, "unarchived", destroy_unarchived=True)
     _add_key(site, "card")
     *delivered, card = site.keys
-    _deliver(site, _describe_export(site, "both", delivered, delivered[1]))
+    export = _describe_export(site, "both", delivered, delivered[1])
+    with messages.collect([{"id": "export-without-certificate", "place": export["dest"], "key_id": ""}]):
+        _deliver(site, export)
     assert (site.has(archived), site.has(unarchived)) == (True, True)
     site.host.run("private_key", keys=[{**delivered[0], "state": "absent"}])
 
