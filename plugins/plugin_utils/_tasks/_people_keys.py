@@ -55,6 +55,7 @@ from .._workflows.people import (
     histories,
     key_entries,
     leftovers,
+    logins,
     mail_domains,
     observation,
     orders,
@@ -337,6 +338,9 @@ def _report_plan(people_run: PeopleRun) -> None:
         for delivery in planned.after.deliveries:
             if delivery.cause is Cause.ADOPTED and delivery not in planned.before.deliveries:
                 people_run.record_event(summary.describe_delivery(delivery), [planned.after.id])
+
+    former_upns = {planned.after.id: planned.former_upns for planned in plan.people.values()}
+    logins.report_former(former_upns, people_run.host.inventory)
 
     unknown = sorted(set(people_run.wanted.confirmed_rows) - plan.changes.keys())
     if unknown:

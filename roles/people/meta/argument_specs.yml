@@ -65,7 +65,9 @@ argument_specs:
         description: Confirms exactly this many departures. Required for more than ten that are also over a tenth of the list.
         type: int
       keyops_people_confirm:
-        description: IDs whose rows are right, although they have other people's addresses or contradict another station. Give it for one run.
+        description: >-
+          IDs whose rows are right, although they have other people's addresses or contradict another station. It also revokes their client certificates
+          with a former UPN. Give it for one run.
         type: list
         elements: str
         version_added: 1.5.0

@@ -57,11 +57,17 @@ def test_a_changed_upn_replaces_only_the_client_certificate(load: Load) -> None:
     old = load("person-upn")
     released = list_issued(old)
     old.facts["hosts"]["station"]["keyops_people"][0]["upn"] = "anna@corp.example.com"
-    old.play("people")
+    assert "former-upn-logs-in" in str(old.try_play("people").problems)
     (client,) = list_issued(old) - released
     names = client.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
     (upn,) = names.get_values_for_type(x509.OtherName)
     assert upn.value.endswith(b"anna@corp.example.com")
+
+    revoked = len(list_revoked(old))
+    confirmed = old.play("people", keyops_people_confirm=[old.facts["hosts"]["station"]["keyops_people"][0]["id"]])
+    assert not confirmed.problems and len(list_revoked(old)) == revoked + 1
+    later = old.play("people")
+    assert not later.problems and not later.changed
 
 
 def test_an_added_device_gets_the_decryption_key_and_no_further_signing_key(load: Load) -> None:

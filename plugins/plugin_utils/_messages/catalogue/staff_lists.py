@@ -109,16 +109,15 @@ ENTRIES: tuple[Entry, ...] = (
         is_about_host=False,
     ),
     Entry(
-        "former-upn-logs-in",
-        Kind.ADVICE,
-        "A person's client certificate still logs in with their former UPN",
-        "If that passes to another person, name this one in keyops_people_resend",
-        is_about_host=False,
-    ),
-    Entry(
         "unknown-confirmed-id",
         Kind.ADVICE,
         "`keyops_people_confirm` names an ID that no row has",
         is_about_host=False,
+    ),
+    Entry(
+        "former-upn-logs-in",
+        Kind.PROBLEM,
+        "A person's client certificate still logs in with their former UPN",
+        "Once the new file is imported, run `people` with their ID in `keyops_people_confirm`, which revokes it",
     ),
 )

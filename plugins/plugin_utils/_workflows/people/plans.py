@@ -12,6 +12,7 @@ For each person:
 3. Apply the operator's order.
 4. Withdraw what the person must not get, or no longer needs.
 5. Start a delivery if a key is missing or due.
+6. Revoke the certificates with a former UPN, once the operator has confirmed the row.
 
 The run stores these states first, and then works from them alone. So any later run can finish what a killed one began.
 """
@@ -29,8 +30,8 @@ from ....module_utils._base.remedies import Remedy, offer
 from ..._ansible.failures import Failure
 from ..._state.ledger.commands import format_assignment, format_option
 from ..._state.ledger.owner_spellings import normalize
-from ..._state.ledger.person import Cause, Person, Stage
-from . import delivery_plans, file_names, identities, orders, row_changes
+from ..._state.ledger.person import CESSATION, Cause, Person, Revocation, Stage
+from . import delivery_plans, file_names, identities, logins, orders, row_changes
 from .plan_inputs import Observed, Wanted
 from .row_changes import Kind, RowChange
 from .staff_list import Row
@@ -48,6 +49,7 @@ class PersonPlan:
         row: The person's row, unless it is missing or has a mistake.
         is_served: Whether the person gets deliveries.
         problem: Why the operator's order cannot be carried out.
+        former_upns: Those with which the person's certificates still log in.
     """
 
     before: Person
@@ -56,6 +58,7 @@ class PersonPlan:
     is_served: bool = False
     problem: OptionError | None = None
     advice: tuple[Message, ...] = ()
+    former_upns: frozenset[str] = frozenset()
 
     @property
     def ends_keys(self) -> bool:
@@ -218,15 +221,26 @@ def _plan_person(before: Person, row: Row | None, is_listed: bool, wanted: Wante
         person = delivery_plans.apply_changed_entries(person, wanted, observed)
     person = delivery_plans.discard_unused_keys(person, observed)
 
+    former_upns: frozenset[str] = frozenset()
     if is_served and wanted.can_deliver:  # 5
         if kind:
             person = delivery_plans.take_over_history(person, observed)
         person = delivery_plans.adopt(person, observed)
         person = delivery_plans.start_if_needed(person, wanted, observed)
+        person, former_upns = _end_former_logins(person, wanted, observed)  # 6
+
     if person != before:
         person = delivery_plans.date_withdrawn_histories(before, person, observed)
         person = delivery_plans.drop_finished(person, observed)
-    return PersonPlan(before, person, row, is_served, problem, tuple(advice))
+    return PersonPlan(before, person, row, is_served, problem, tuple(advice), former_upns)
+
+
+def _end_former_logins(person: Person, wanted: Wanted, observed: Observed) -> tuple[Person, frozenset[str]]:
+    """Return the person with the revocations that a confirmation orders, and the former UPNs that still log in."""
+    former = logins.find_former(person, observed.people, wanted.login_entries, observed.now)
+    if person.normalized_id in wanted.confirmed_rows:
+        return person.with_revocations(Revocation(key_id, CESSATION) for key_id in former), frozenset()
+    return person, frozenset(former.values())
 
 
 def _may_end_keys(person: Person, row: Row | None, wanted: Wanted, observed: Observed) -> bool:

@@ -126,9 +126,9 @@ def _classify_known(person: Person, row: Row, today: datetime.date, staff: Staff
         cause = f"{person.id} had left on {person.left}, and returns with new keys"
         return RowChange(Kind.RETURNS, row, advice=(Message("person-returns", cause, place=person.id),))
     if not has_same_names(person, row, staff.domains):
-        return RowChange(Kind.CHANGED, row, advice=_check_former_upn(person, row))
+        return RowChange(Kind.CHANGED, row)
     if not logins.has_same_upn(person, row):
-        return RowChange(Kind.NEW_UPN, row, advice=_check_former_upn(person, row))
+        return RowChange(Kind.NEW_UPN, row)
     return RowChange(Kind.UNCHANGED if _format_names(person) == _format_names(row) else Kind.RESPELLED, row)
 
 
@@ -139,13 +139,6 @@ def _may_have_passed_on(person: Person, row: Row) -> bool:
     # A leaver's row may have lost its name and addresses.
     known = [delivery for delivery in person.deliveries if not delivery.is_history]
     return bool(known) and may_be_other_person(known[-1], row.name, row.addresses)
-
-
-def _check_former_upn(person: Person, row: Row) -> tuple[Message, ...]:
-    if not person.upn or logins.has_same_upn(person, row):
-        return ()
-    cause = f"{person.id}: a client certificate that was taken still logs in as {person.upn}"
-    return (Message("former-upn-logs-in", cause, place=person.id),)
 
 
 def _compare_stations(

@@ -831,10 +831,19 @@ def test_mixed_rows_apply_nothing_until_they_are_confirmed(company, rows):
     assert not company.plan().mistakes
 
 
-def test_new_upn_warns_that_the_former_one_still_logs_in():
-    company = Company(replace(ANNA, upn="old@example.com")).settle()
+def test_former_upn_is_reported_until_a_confirmation_revokes_its_certificate(monkeypatch):
+    monkeypatch.setattr(DeliveredKey, "is_self_signed", False)
+    company = Company(replace(ANNA, upn="old@example.com"))
+    company.wanted["login_entries"] = frozenset({"sign"})
+    former = company.settle().get_key_id("sign")
     company.rows[0] = replace(ANNA, upn="new@example.com")
-    assert "still logs in as old@example.com" in company.plan().changes["007"].advice[0].cause
+    for plan in (company.run(), company.settle().plan()):
+        assert plan.people["007"].former_upns == {"old@example.com"} and not list_revocations(plan)
+
+    company.wanted["confirmed_rows"] = {"007"}
+    plan = company.plan()
+    assert list_revocations(plan) == {(former, CESSATION)}
+    assert not plan.people["007"].former_upns and not list_started(plan)
 
 
 @pytest.mark.parametrize(
