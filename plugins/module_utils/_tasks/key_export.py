@@ -75,13 +75,11 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
     finished.sort(key=lambda pair: pair[0].spec.position)
     plans = [plan for plan, _row in finished]
     rows = [row for _plan, row in finished]
-    warnings = [warning for plan in plans for warning in plan.warnings]
-
     unrecorded = [] if task.check_mode else _find_unrecorded([plan.spec for plan in plans], state_dir)
     changed = any(row["changed"] for row in rows)
     reply: protocol.ExportReply = {"untold": unrecorded, **failures.report()}
     messages.report(*advice, *(message for plan in plans for message in plan.advice))
-    return FlowResult(changed, rows, diff=_build_diffs(plans), relay=reply, warnings=warnings)
+    return FlowResult(changed, rows, diff=_build_diffs(plans), relay=reply)
 
 
 def _list_facts(exports: Sequence[Export]) -> list[protocol.FactsRow]:

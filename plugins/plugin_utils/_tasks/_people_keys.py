@@ -234,7 +234,7 @@ def _prepare(task: _Task, notes: observation.PeopleNotes) -> PeopleRun:
         variants={name: entry.variants for name, entry in settings.entries.items()},
         login_entries=frozenset(name for name, entry in settings.entries.items() if entry.is_for_login),
     )
-    people = ca_revocations.record(host, settings, people, warnings)
+    people = ca_revocations.record(host, settings, people)
     observed = observation.observe(host, now, inspected, people, wanted)
     if params["previous"] is None:  # the first task stores the orders
         observed = observation.add_earlier_keys(host, observed, wanted)

@@ -72,7 +72,6 @@ class Plan:
     existing_password_file: ExistingFile | None = field(default=None, repr=False)
     history: tuple[ExportVersion, ...] = ()
     advice: tuple[Message, ...] = ()
-    warnings: tuple[str, ...] = ()
 
     @property
     def writes(self) -> bool:

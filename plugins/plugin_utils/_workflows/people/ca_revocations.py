@@ -24,7 +24,7 @@ from ..._state.ledger.people import People
 from .people_run import PeopleRun, Settings
 
 
-def record(host: ManagedHost, settings: Settings, people: People, warnings: list[str]) -> People:
+def record(host: ManagedHost, settings: Settings, people: People) -> People:
     """Note the revocations that the vault lacks, except in check mode, and return the people with them."""
     revoked: set[tuple[str, str]] = set()
     for issuer in _list_issuers(settings):
