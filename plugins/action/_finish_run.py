@@ -16,10 +16,11 @@ from collections.abc import Collection, Sequence
 from dataclasses import replace
 from functools import partial
 
+from ..module_utils._base import messages
 from ..module_utils._protocol._finish_run import Options
 from ..module_utils._protocol.common import TaskResult
 from ..modules._finish_run import ARGUMENT_SPEC
-from ..plugin_utils._ansible import guards, run_problems
+from ..plugin_utils._ansible import guards, run_problems, task_messages
 from ..plugin_utils._ansible.ansible_internals import evaluate
 from ..plugin_utils._ansible.controller_task import ControllerTask
 from ..plugin_utils._lifecycle.batches import timetable
@@ -97,8 +98,10 @@ class ActionModule(InventoryAction):
 
     def _warn_at_end(self, hosts: Sequence[Host], options: Options) -> None:
         if options["warns_of_mistakes"]:
-            for warning in inventory_mistakes.list_closing_warnings(self._read_play_hosts()):
-                self._warn(warning)
+            # The run's last task displays them at once, so that the summary comes last.
+            with messages.hold() as mistakes:
+                inventory_mistakes.report_at_end(self._read_play_hosts())
+            task_messages.display(mistakes)
         if unfinished := verdict.describe_unfinished(hosts):
             self._warn(unfinished)
 

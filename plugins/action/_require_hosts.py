@@ -27,7 +27,7 @@ class ActionModule(InventoryAction):
     def _run_entry_file(self, task: ControllerTask[Options]) -> TaskResult:
         runs_on = task.params["runs_on"]
         variables = task.params["variables"]
-        warnings = self._require_hosts(runs_on, variables, task.hosts, task.params["needs_policy"])
+        self._require_hosts(runs_on, variables, task.hosts, task.params["needs_policy"])
         owes_verdict = task.params["owes_verdict"] and self._has_active_target(runs_on)
         if owes_verdict:
             try:
@@ -35,7 +35,7 @@ class ActionModule(InventoryAction):
             except StateError as error:  # a full disk must not stop an incident
                 cause = f"a play that ends early may go unnoticed, because {error.cause}"
                 messages.report(Message("early-end-unnoticed", cause, error.remedy))
-        result: TaskResult = {"changed": False, "warnings": warnings, "owes_verdict": owes_verdict}
+        result: TaskResult = {"changed": False, "owes_verdict": owes_verdict}
 
         playbook = task.params["result_of"]
         if playbook and runs_on == "hosts" and required_hosts.excludes_all_targets(self._describe_run(variables)):

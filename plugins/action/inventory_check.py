@@ -6,6 +6,7 @@
 
 from __future__ import annotations
 
+from ..module_utils._base import messages
 from ..module_utils._protocol.common import TaskResult
 from ..module_utils._protocol.inventory_check import Options
 from ..modules.inventory_check import ARGUMENT_SPEC
@@ -29,7 +30,6 @@ class ActionModule(InventoryAction):
         if any(name.startswith("keyops.lifecycle.") for name in self._variables.get("ansible_parent_role_names", ())):
             return {"changed": False, "results": []}
         hosts = self._read_play_hosts()
-        hidden = hidden_lists.warn_of_role(self._variables, [host.name for host in hosts])
-        for warning in [*hidden, *hidden_lists.warn_of_unpassed_list(self._variables)]:
-            self._warn(warning)
+        messages.report(*hidden_lists.describe_hiding_role(self._variables, [host.name for host in hosts]))
+        messages.report(*hidden_lists.describe_unpassed_list(self._variables))
         return inventory_mistakes.check(hosts, task.params["strict"], task.params["only_if_strict"])

@@ -61,7 +61,7 @@ class ActionModule(LifecycleAction):
         declared = declarations.read_leniently(self._user_options.get("keys"))  # ``expand`` refuses anything else
         self._names = self._gather_names(declared)
         self._declared = fact_names.fill(declared, self._names)
-        self._user_options = declared_keys.expand(self._user_options, self._declared, self._warn, skips_refused=True)
+        self._user_options = declared_keys.expand(self._user_options, self._declared, skips_refused=True)
         return super()._validate_options()
 
     def _run_entry_file(self, task: ControllerTask[Any]) -> TaskResult:

@@ -59,9 +59,9 @@ _value:
 from collections.abc import Callable
 from typing import Any
 
-from ansible.utils.display import Display
-
+from ..module_utils._base import messages
 from ..module_utils._base.errors import OptionError
+from ..plugin_utils._ansible import task_messages
 from ..plugin_utils._ansible.plugin_errors import FilterFailed
 from ..plugin_utils._items.key_schema import DeclaredKey
 from ..plugin_utils._lifecycle.declaration import declared_keys
@@ -84,9 +84,12 @@ def key_options(
     if module not in names:
         raise FilterFailed(f"key_options: module must be one of {', '.join(names)}, not {module!r}")
     try:
-        return declared_keys.select(declared_keys.read(keys), module, issuer, notifies, Display().warning)
+        with messages.collect() as collector:
+            selected = declared_keys.select(declared_keys.read(keys), module, issuer, notifies)
     except OptionError as error:
         raise FilterFailed(str(error)) from None
+    task_messages.display(collector.reported)
+    return selected
 
 
 class FilterModule:

@@ -71,7 +71,7 @@ def archivable(value: object) -> bool:
     algorithm = value.get("algorithm")
     if usage not in (None, "conflict"):
         try:
-            normalized, _warnings = typed.read({"usage": {"type": "str", "choices": USAGES}}, {"usage": usage})
+            normalized, _advice = typed.read({"usage": {"type": "str", "choices": USAGES}}, {"usage": usage})
         except OptionError as error:
             raise FilterFailed(f"archivable: {error}") from error
         usage = normalized["usage"]

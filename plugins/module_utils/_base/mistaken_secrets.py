@@ -18,6 +18,8 @@ from typing import Any
 from .._protocol.common import ArgumentSpec
 from . import masking
 from .errors import OptionError
+from .messages import Message
+from .remedies import Remedy
 
 _LINE_BREAK_CAUSE = (
     "it contains a line break, such as the one that `echo TEXT | ansible-vault encrypt_string` or YAML's | appends"
@@ -57,13 +59,14 @@ def check_header_secret(option: str, secret: str | None) -> None:
         raise OptionError(f"{option}: {_LINE_BREAK_CAUSE}, and cannot be sent in an HTTP header; {_LINE_BREAK_REMEDY}")
 
 
-def list_warnings(spec: ArgumentSpec, params: dict[str, Any]) -> list[str]:
-    """Return a warning for each secret option with an evident mistake, such as a line break."""
+def describe(spec: ArgumentSpec, params: dict[str, Any]) -> list[Message]:
+    """Return a message for each secret option with an evident mistake, such as a line break."""
     secrets = dict(masking.find_secrets(spec, params))
-    warnings = []
+    found = []
     for name, secret in secrets.items():
         mistake = _find_mistake(secret)
         if mistake:
-            cause, remedy = mistake
-            warnings.append(f"{name}: {cause}. It is used unchanged; if that is not intended, {remedy}")
-    return warnings
+            cause, correction = mistake
+            remedy = Remedy(f"if that is not intended, {correction}")
+            found.append(Message("suspicious-secret", f"{name}: {cause}. It is used unchanged", remedy, place=name))
+    return found

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from typing import Any, TypedDict
 
+from .._base.remedies import RemedyRow
 from .archive_status import DeliveredRow, Status
 from .common import LogHead, PolicyOptions
 
@@ -286,3 +287,4 @@ class Result(TypedDict):
     changed: bool
     audit: Outcome
     reached: bool
+    remedies: list[RemedyRow]

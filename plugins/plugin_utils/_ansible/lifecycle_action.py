@@ -206,8 +206,6 @@ class LifecycleAction(ModuleRunner):
 
     #: The options as the user gave them. The task itself keeps only a masked copy.
     _user_options: dict[str, Any]
-    #: Warnings about options that may not mean what the user typed.
-    _option_warnings: Sequence[str] = ()
     _vaults: Sequence[Any] = ()
     _host_vaults: HostVaults | None = None
     _sharing: shared_hsms.DeclaredSharing
@@ -551,13 +549,14 @@ class LifecycleAction(ModuleRunner):
             options["logins"] = masking.MASK
 
     def _validate_options(self) -> dict[str, Any]:
-        """Return the task's validated options with their defaults, and keep the warnings for the result.
+        """Return the task's validated options with their defaults, and report misleading values.
 
         Raises:
             OptionError: An option is invalid.
             PolicyError: The option ``policy`` comes from an empty YAML file.
         """
-        params, self._option_warnings = validation.read(self.argument_spec, self._user_options)
+        params, advice = validation.read(self.argument_spec, self._user_options)
+        messages.report(*advice)
         is_empty = self._user_options.get("policy", {}) in (None, "")
         if is_empty and self._uses_from_yaml("policy", self._variables):
             if not self.policy_only_warns:
@@ -665,11 +664,8 @@ class LifecycleAction(ModuleRunner):
         result["invocation"] = {"module_args": self._mask(self._user_options)}
 
         supported.report_untested("the controller", supported.CONTROLLERS)
-        warnings = list(self._option_warnings)
         for vault in self._vaults:
             messages.report(*vault.list_messages())
-        if warnings:
-            result["warnings"] = [*warnings, *(result.get("warnings") or [])]
         return remedy_rows.attach(result)
 
 

@@ -14,6 +14,7 @@ from ansible.module_utils.errors import UnsupportedError
 
 from ...module_utils._base import masking, mistaken_secrets, option_specs
 from ...module_utils._base.errors import OptionError
+from ...module_utils._base.messages import Message
 from ...module_utils._protocol.common import ArgumentSpec
 from .._items import typed
 from . import duty_logins
@@ -22,8 +23,8 @@ from . import duty_logins
 _INTERNAL_OPTION = re.compile(r"\b_\w+, ")
 
 
-def read(spec: ArgumentSpec, given: dict[str, Any]) -> tuple[dict[str, Any], list[str]]:
-    """Return the validated options with their defaults, and warnings about values that may not mean what was typed.
+def read(spec: ArgumentSpec, given: dict[str, Any]) -> tuple[dict[str, Any], list[Message]]:
+    """Return the validated options with their defaults, and messages about values that may not mean what was typed.
 
     Raises:
         OptionError: An option is invalid.
@@ -34,13 +35,13 @@ def read(spec: ArgumentSpec, given: dict[str, Any]) -> tuple[dict[str, Any], lis
         # Converting a number such as 0123 to a string would silently change the passphrase.
         if not isinstance(secret, str) or secret == masking.MASK:
             raise OptionError(f"{name}: it must be a string; put it in quotes (a masked value is not a passphrase)")
-    options, warnings = typed.read(spec, given)
+    options, advice = typed.read(spec, given)
     validation = ArgumentSpecValidator(_unmark_dictionaries(spec)).validate(options)
     if validation.error_messages:
         # Validate again without the secrets, because Ansible's messages quote values.
         masked = ArgumentSpecValidator(spec).validate(masking.mask(spec, options))
         raise OptionError("; ".join(map(_format_validation_error, masked.errors)) or "a secret is malformed")
-    return validation.validated_parameters, [*warnings, *mistaken_secrets.list_warnings(spec, given)]
+    return validation.validated_parameters, [*advice, *mistaken_secrets.describe(spec, given)]
 
 
 def _unmark_dictionaries(spec: ArgumentSpec) -> ArgumentSpec:

@@ -281,7 +281,7 @@ def _parse(written: Mapping[str, Any]) -> _Parsed:
     mistake = None
     selectors = {name: written[name] for name in _SELECTING_OPTIONS if name in written}
     try:
-        selectors, _warnings = typed.read(_SELECTING_OPTIONS, selectors)
+        selectors, _advice = typed.read(_SELECTING_OPTIONS, selectors)
     except OptionError as error:
         mistake = str(error)
 

@@ -15,7 +15,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, cast
 
-from ...module_utils._base import algorithms, option_specs
+from ...module_utils._base import algorithms, messages, option_specs
 from ...module_utils._base.errors import OptionError
 from ...module_utils._base.locations.location import KeyLocation
 from ...module_utils._pki.usage.purpose_profiles import PROFILES
@@ -88,9 +88,8 @@ def _read_choices(name: str, value: object, choices: Sequence[str]) -> list[Any]
 
 
 def _read_list(name: str, value: object, element: dict[str, Any]) -> list[Any]:
-    repeated: list[str] = []  # the module that consumes the option gives these warnings
-    values = typed_values.read_list({}, value, name, repeated.append)
-    return [typed_values.read_single(element, single, name, repeated.append) for single in values]
+    with messages.collect():  # the module that consumes the option reports its misleading values
+        return [typed_values.read_single(element, single, name) for single in typed_values.read_list({}, value, name)]
 
 
 def _choose_usage(item: Mapping[str, Any], purpose: str) -> str:

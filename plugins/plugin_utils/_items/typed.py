@@ -15,11 +15,11 @@ typed_values.py parses the single values.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field
 from typing import Any
 
-from ...module_utils._base import option_specs
+from ...module_utils._base import messages, option_specs
 from ...module_utils._base.errors import OptionError
+from ...module_utils._base.messages import Message
 from ...module_utils._protocol.common import ArgumentSpec
 
 # Every action and filter that reads keys imports this file, and so knows the kinds of all registered stores.
@@ -31,64 +31,57 @@ from . import typed_values
 _MAX_REPORTED_ERRORS = 5
 
 
-@dataclass(frozen=True)
-class _Problems:
-    """The errors and warnings that are collected for the options of one task."""
-
-    mistakes: list[str] = field(default_factory=list)
-    warnings: list[str] = field(default_factory=list)
-
-
 def is_true(value: object) -> bool:
     """Return whether Ansible would read a value as the boolean true."""
     return str(value).lower() in ("true", "yes", "on", "y", "t", "1")
 
 
-def read(spec: ArgumentSpec, options: Mapping[str, Any]) -> tuple[dict[str, Any], list[str]]:
+def read(spec: ArgumentSpec, options: Mapping[str, Any]) -> tuple[dict[str, Any], list[Message]]:
     """Normalize a task's options as users type them (``RSA-3072``, ``24 h``) to what the argument spec expects.
 
     Returns:
-        The normalized options, and warnings.
+        The normalized options, and messages about misleading values, which the caller reports.
 
     Raises:
         OptionError: Some values are ambiguous or invalid.
     """
-    problems = _Problems()
-    options = _read_suboptions(spec, options, "", problems)
-    mistakes = list(dict.fromkeys(problems.mistakes))
+    found: list[str] = []
+    with messages.collect() as collector:  # unlike hold, it also works in filters and lookups
+        options = _read_suboptions(spec, options, "", found)
+    mistakes = list(dict.fromkeys(found))
     if mistakes:
         more = f"; and {len(mistakes) - _MAX_REPORTED_ERRORS} more" if len(mistakes) > _MAX_REPORTED_ERRORS else ""
         raise OptionError("; ".join(mistakes[:_MAX_REPORTED_ERRORS]) + more)
-    return options, list(dict.fromkeys(problems.warnings))
+    return options, list(dict.fromkeys(collector.reported))
 
 
 def _read_suboptions(
-    spec: ArgumentSpec, options: Mapping[str, Any], prefix: str, problems: _Problems
+    spec: ArgumentSpec, options: Mapping[str, Any], prefix: str, mistakes: list[str]
 ) -> dict[str, Any]:
     """Return task options with each value converted from the user's spelling to the one that ``spec`` expects.
 
-    Unknown options are kept for Ansible's validator to report. Errors and warnings are added to ``problems``, with
+    Unknown options are kept for Ansible's validator to report. Errors are added to ``mistakes``, with
     ``prefix`` before the option's name.
     """
     normalized = dict(options)
     for name, value in options.items():
         if name in spec:
-            normalized[name] = _read_option(spec[name], value, f"{prefix}{name}", problems)
+            normalized[name] = _read_option(spec[name], value, f"{prefix}{name}", mistakes)
     return normalized
 
 
-def _read_option(option: ArgumentSpec, value: Any, name: str, problems: _Problems) -> Any:
+def _read_option(option: ArgumentSpec, value: Any, name: str, mistakes: list[str]) -> Any:
     """Convert a task option's value from the user's spelling to the one that its argument spec expects.
 
-    A list is converted item by item, and secrets are left unchanged. Errors and warnings are added to ``problems``.
+    A list is converted item by item, and secrets are left unchanged. Errors are added to ``mistakes``.
     """
     if option.get("type") == "dict" and name.rpartition(".")[2] == "issuer" and value == option_specs.SELF_SIGNED:
         return {option_specs.SELF_SIGNED: {}}
     if value is None or option.get("no_log"):
         return value
     if option.get("type") != "list":
-        return _read_single(option, value, name, problems)
-    items = _try_reading(typed_values.read_list, option, value, name, problems)
+        return _read_single(option, value, name, mistakes)
+    items = _try_reading(typed_values.read_list, option, value, name, mistakes)
     if not isinstance(items, list):
         return items
 
@@ -96,24 +89,24 @@ def _read_option(option: ArgumentSpec, value: Any, name: str, problems: _Problem
     normalized = []
     for index, item in enumerate(items):
         item_name = name if len(items) == 1 else f"{name}[{index}]"
-        normalized.append(_read_single(item_option, item, item_name, problems))
+        normalized.append(_read_single(item_option, item, item_name, mistakes))
     return normalized
 
 
-def _read_single(option: ArgumentSpec, value: Any, name: str, problems: _Problems) -> Any:
+def _read_single(option: ArgumentSpec, value: Any, name: str, mistakes: list[str]) -> Any:
     """Convert a scalar option or a dictionary of suboptions from the user's spelling to the argument spec's.
 
-    Errors and warnings are added to ``problems``, under the option's ``name``.
+    Errors are added to ``mistakes``, under the option's ``name``.
     """
     if "options" in option and isinstance(value, Mapping):
-        return _read_suboptions(option["options"], value, f"{name}.", problems)
-    return _try_reading(typed_values.read_single, option, value, name, problems)
+        return _read_suboptions(option["options"], value, f"{name}.", mistakes)
+    return _try_reading(typed_values.read_single, option, value, name, mistakes)
 
 
-def _try_reading(reader: Callable[..., Any], option: ArgumentSpec, value: Any, name: str, problems: _Problems) -> Any:
-    """Parse an option's value with ``reader``. On an error, add it to ``problems`` and return the value unchanged."""
+def _try_reading(reader: Callable[..., Any], option: ArgumentSpec, value: Any, name: str, mistakes: list[str]) -> Any:
+    """Parse an option's value with ``reader``. On an error, add it to ``mistakes`` and return the value unchanged."""
     try:
-        return reader(option, value, name, problems.warnings.append)
+        return reader(option, value, name)
     except OptionError as error:
-        problems.mistakes.append(str(error))
+        mistakes.append(str(error))
         return value

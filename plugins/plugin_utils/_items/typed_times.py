@@ -7,15 +7,13 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from datetime import datetime, timezone
 from typing import Any
 
 from ...module_utils._base.errors import OptionError
 from ...module_utils._base.formats import periods, times
 from ...module_utils._base.masking import quote_value
-
-Warn = Callable[[str], None]
 
 #: The options that are a whole number of days.
 DAYS = ("days", "renew_days")

@@ -15,8 +15,10 @@ import unicodedata
 from collections.abc import Iterable, Mapping
 from typing import Any
 
+from ...module_utils._base import messages
 from ...module_utils._base.errors import OptionError
 from ...module_utils._base.masking import quote_value
+from ...module_utils._base.messages import Message
 from ...module_utils._base.option_specs import ALGORITHMS
 from ...module_utils._pki.keys import pem
 from ...module_utils._pki.usage.usages import EXTENDED_KEY_USAGES
@@ -85,7 +87,7 @@ _COMMENTS = ("reason", "title")
 _NEVER_EMPTY = ("ca_cert", "log_signing_key")
 
 
-def read_list(option: ArgumentSpec, value: Any, name: str, _warn: typed_times.Warn) -> Any:
+def read_list(option: ArgumentSpec, value: Any, name: str) -> Any:
     """Return the value as a list: a single value becomes its only item, and a string is split at commas."""
     if isinstance(value, (list, tuple)):
         return list(value)
@@ -100,10 +102,10 @@ def read_list(option: ArgumentSpec, value: Any, name: str, _warn: typed_times.Wa
     return [item.strip() for item in value.split(",")]
 
 
-def read_single(option: ArgumentSpec, value: Any, name: str, warn: typed_times.Warn) -> Any:
+def read_single(option: ArgumentSpec, value: Any, name: str) -> Any:
     """Convert one non-list value of the option ``name`` from the user's spelling to the argument spec's.
 
-    Raise OptionError for an ambiguous value, and call ``warn`` for one that may not mean what the user intended.
+    Raise OptionError for an ambiguous value, and report one that may not mean what the user intended.
     """
     kind = option.get("type", "str")
     short_name = re.sub(r".*\.|\[\d+\]$", "", name)
@@ -121,7 +123,7 @@ def read_single(option: ArgumentSpec, value: Any, name: str, warn: typed_times.W
         return value
     if "choices" in option:
         return _read_choice(option, value, name, short_name)
-    return _read_text(kind, _convert_to_string(value, name, short_name, warn), name, short_name, warn)
+    return _read_text(kind, _convert_to_string(value, name, short_name), name, short_name)
 
 
 def _is_dictionary(value: Any) -> bool:
@@ -164,7 +166,7 @@ def _fold(text: str) -> str:
     return re.sub(r"[\s_-]", "", text).lower()
 
 
-def _convert_to_string(value: Any, name: str, short_name: str, warn: typed_times.Warn) -> str:
+def _convert_to_string(value: Any, name: str, short_name: str) -> str:
     """Convert a value to a string. If YAML may have changed what the user typed, refuse it, unless it is a comment."""
     if isinstance(value, str):
         return value
@@ -181,7 +183,7 @@ def _convert_to_string(value: Any, name: str, short_name: str, warn: typed_times
     if isinstance(value, (bool, int, float)) and short_name not in (*_NUMBERS, *typed_times.PERIODS):
         if short_name not in _COMMENTS:
             raise OptionError(explain_unquoted(name, value))
-        warn(explain_unquoted(name, value))
+        messages.report(Message("unquoted-comment", explain_unquoted(name, value), place=name))
     return str(value)
 
 
@@ -217,7 +219,7 @@ def _read_mode(value: int, name: str) -> str:
     raise OptionError(f"{name}: without quotes, YAML reads it as {value}; write it like '{value:04o}'")
 
 
-def _read_text(kind: str, text: str, name: str, short_name: str, warn: typed_times.Warn) -> str:
+def _read_text(kind: str, text: str, name: str, short_name: str) -> str:
     """Return a string or path option's value in its canonical spelling, or raise OptionError if it is invalid.
 
     ``short_name``, the last component of the option's full ``name``, selects the rules: for example, those for periods,
@@ -236,7 +238,7 @@ def _read_text(kind: str, text: str, name: str, short_name: str, warn: typed_tim
         known_usages = {usage.lower(): usage for usage in EXTENDED_KEY_USAGES}
         return known_usages.get(_fold(text), text)
     if short_name in _OWNERS:
-        return _read_owner(text, name, warn)
+        return _read_owner(text, name)
     if text == "" and short_name in _NEVER_EMPTY:
         raise OptionError(f"{name}: it is empty; specify a file, or omit the option")
     if kind != "path" and pem.looks_like_pem(text):
@@ -282,19 +284,21 @@ def _describe_whitespace(text: str) -> str:
     return f"{where} with a {'line break' if edge in _LINE_ENDS else 'space'}"
 
 
-def _read_owner(text: str, name: str, warn: typed_times.Warn) -> str:
+def _read_owner(text: str, name: str) -> str:
     """Return a key owner's name unchanged; warn of surrounding whitespace or decomposed Unicode accents in it.
 
     It is not corrected, because keys may already be archived under that exact name. ``name`` is the option's name.
     """
     if text != text.strip():
-        warn(
+        cause = (
             f"{name}: {quote_value(text)} {_describe_whitespace(text)}, so it is a different owner from "
             f"{quote_value(text.strip())}"
         )
+        messages.report(Message("misleading-owner-name", cause, place=text))
     if text != unicodedata.normalize("NFC", text):
-        warn(
+        cause = (
             f"{name}: {quote_value(text)} has decomposed accents (Unicode NFD, as in macOS file names), so it is a "
             "different owner from the same name typed on a keyboard (NFC)"
         )
+        messages.report(Message("misleading-owner-name", cause, place=text))
     return text

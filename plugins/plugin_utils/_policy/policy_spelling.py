@@ -160,7 +160,7 @@ def _read_choice(option: str, value: object, definition: Schema) -> object:
 def _read_as_option(option: str, value: object, **spec: Any) -> object:
     """Parse a value as a module parses the option with this name and argument spec; return it unchanged on failure."""
     try:
-        options, _warnings = validation.read({option: spec}, {option: value})
+        options, _advice = validation.read({option: spec}, {option: value})
     except OptionError:
         return value  # the schema reports it, with its path in the document
     return options[option]

@@ -274,7 +274,8 @@ def _read_settings(task: _Task, obstacles: Obstacles) -> tuple[Settings, list[st
     page_text = ""
     profile = profiles.DEFAULT
     with obstacles:
-        entries, warnings = key_entries.read(params["keys"], params["issuer"], task.policy)
+        entries, advice = key_entries.read(params["keys"], params["issuer"], task.policy)
+        messages.report(*advice)
         recipient = help_desk.read_recipient(params["passwords_to"], params["plaintext_pages"])
         page_text = help_desk.read_page_text(params["page_text"])
         profile = profiles.read_default(params["profile"])

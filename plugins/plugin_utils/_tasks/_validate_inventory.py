@@ -32,13 +32,13 @@ def run(hosts: Iterable[tuple[str, Mapping[str, Any]]], templar: Any, variables:
         host = checks.check(name, written)
         checked.append(host)
         values = {**host.values, "keyops_keys": [item.written for item in host.declarations]}
-        messages = host.findings.mistakes if typed.is_true(values["keyops_strict"]) else host.findings.warnings
-        messages += map(variable_names.describe_unknown, variable_names.find_unknown(written, written))
+        unknown = map(variable_names.describe_unknown, variable_names.find_unknown(written, written))
+        host.findings.add_doubts(unknown, typed.is_true(values["keyops_strict"]))
         for key in find_unarchived(Host(name, values, values.get)):
             host.findings.mistakes.append(f"Not archived: {key}. {_UNARCHIVED_REMEDY}")
         host.findings.mistakes += report_unquoted(Host(name, written, values.get))
-        host.findings.warnings += groups.list_warnings(written)
-        host.findings.warnings += hidden_lists.warn_of_unadded_lists(written)
+        host.findings.advice += groups.describe_hidden(written)
+        host.findings.advice += hidden_lists.describe_unadded_lists(written)
     if not any(host.has_work for host in checked):
         raise InventoryMistake(
             "No host has keyops_keys, keyops_disks or keyops_people. Check their spelling, and the option -i."
@@ -47,10 +47,10 @@ def run(hosts: Iterable[tuple[str, Mapping[str, Any]]], templar: Any, variables:
     cas = ca_checks.CaChecks(templar, checked, str(variables.get("playbook_dir", "")))
     for host in checked:
         cas.check(host)
+    findings.report_advice({host.name: host.findings.advice for host in checked})
     unchecked = findings.format_lines({host.name: host.findings.unchecked for host in checked})
     return {
         "changed": False,
         "mistakes": findings.format_lines({host.name: host.findings.mistakes for host in checked}),
-        "warnings": findings.format_lines({host.name: host.findings.warnings for host in checked}),
         "unchecked": [*unchecked, _NEVER_VALIDATED],
     }

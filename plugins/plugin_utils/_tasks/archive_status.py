@@ -10,9 +10,11 @@ import json
 import os
 from collections.abc import Mapping, Sequence
 
+from ...module_utils._base import messages, remedies
 from ...module_utils._base.errors import ObjectNotFound, OptionError, StateError
 from ...module_utils._base.fs import safe_files
 from ...module_utils._base.fs.draft_files import NewFile
+from ...module_utils._base.messages import Message
 from ...module_utils._protocol import archive_status as protocol
 from ...module_utils._protocol.common import TaskResult
 from .._ansible.controller_task import ControllerTask
@@ -59,23 +61,22 @@ def _report(task: ControllerTask[protocol.Options]) -> TaskResult:
     survey = read_survey(task.vault, task.params["recovery_groups"], hosts)
     if survey.keys and not task.params["recovery_groups"]:
         raise OptionError("recovery_groups: today's agents are unknown; set keyops_recovery_groups in the inventory")
-    matches, find_warnings = _find_keys(task, survey, find) if find else ([], [])
+    matches = _find_keys(task, survey, find) if find else []
     events, index = activity.read_events_and_index(task.vault)
     histories = key_lookup.read_histories(task.vault, [match.key.key_id for match in matches])
     delivered = deliveries.read(task.vault, survey.archives, events)
     items = InventoryItems(task.list_key_locations, task.list_unchecked_keys)
     certificates = certificate_states.read_report(task.vault, hosts, events, delivered.in_use, items)
     volumes = volume_states.read_rows(task.vault, survey, hosts)
-    disks = volume_states.summarize(volumes)
     open_steps = incident_steps.find(task.vault, survey, hosts, task.read_shared_keys)
-    status = status_data.read_status(
+    status, offered = status_data.read_status(
         task.vault,
         survey,
         events,
         hosts,
         task.inventory,
         certificates,
-        disks,
+        volumes,
         open_steps=open_steps,
         delivered=delivered,
         items=items,
@@ -116,28 +117,27 @@ def _report(task: ControllerTask[protocol.Options]) -> TaskResult:
         "status": status,
         "results": rows,
         "lines": lines,
-        "warnings": find_warnings,
+        "remedies": remedies.list_steps(offered),
     }
 
 
-def _find_keys(
-    task: ControllerTask[protocol.Options], survey: Survey, text: str
-) -> tuple[list[Recoverability], list[str]]:
-    """Search the archived keys, and return them with warnings about the people who have that name.
+def _find_keys(task: ControllerTask[protocol.Options], survey: Survey, text: str) -> list[Recoverability]:
+    """Search the archived keys, and report the people who have that name.
 
     The error for a signing key's short ID has the full one, which a ban needs.
     """
     owner = key_lookup.resolve_owner(task.vault, survey, text)
     try:
-        return key_lookup.find_keys(survey, text, owner), [
-            message.format() for message in ([owner.ambiguity] if owner.ambiguity else owner.advice)
-        ]
+        matches = key_lookup.find_keys(survey, text, owner)
     except ObjectNotFound as error:
         owner.require_unambiguous("find")
         key_ids = short_ids.find_key_ids(task.vault, text)
         if not key_ids:
             raise
-        raise ObjectNotFound(f"{error}; the signing register has {', '.join(sorted(key_ids))}") from error
+        cause = f"{error.cause}; the signing register has {', '.join(sorted(key_ids))}"
+        raise ObjectNotFound(cause, error.remedy) from error
+    messages.report(*([owner.ambiguity] if owner.ambiguity else owner.advice))
+    return matches
 
 
 def _store_index(task: ControllerTask[protocol.Options], index: event_index.EventIndex) -> None:
@@ -147,7 +147,7 @@ def _store_index(task: ControllerTask[protocol.Options], index: event_index.Even
     try:
         event_index.store(task.vault, index)
     except StateError as error:
-        task.warn(str(error))
+        messages.report(Message("event-index-not-stored", error.cause, error.remedy))
 
 
 def _describe_matches(

@@ -16,7 +16,7 @@ from ...module_utils._base.errors import DigestMismatch, FormatError, ObjectNotF
 from ...module_utils._base.formats import paths, times
 from ...module_utils._base.formats.record import Record
 from ...module_utils._base.fs import safe_files
-from ...module_utils._base.remedy_rows import offer
+from ...module_utils._base.remedies import offer
 from ...module_utils._custody.sealing.agent_certificate import read_certificate
 from ...module_utils._lifecycle.key_access.key_files import read_private_key
 from ...module_utils._pki.statements.deposit_statement import DepositReceipt, Manifest
@@ -116,7 +116,7 @@ def _write_receipt(task: ControllerTask[protocol.Options], manifest: Manifest) -
             if earlier.digest == manifest.digest and earlier.deposited == manifest.created:
                 return False
         remedy = offer("choose another path", "correct")
-        raise OptionError(f"receipt: {dest} exists and is not the receipt for this deposit; {remedy}")
+        raise OptionError(f"receipt: {dest} exists and is not the receipt for this deposit", remedy)
 
     if not task.check_mode:
         now = times.format_time(times.now())

@@ -20,12 +20,14 @@ import os
 import stat
 from collections.abc import Mapping, Sequence
 
+from ...module_utils._base import messages
 from ...module_utils._base.errors import FileError, FormatError, OptionError, VaultError
 from ...module_utils._base.formats import paths, times
 from ...module_utils._base.formats.names import join_first
 from ...module_utils._base.formats.record import Record
 from ...module_utils._base.fs import extended_attributes, safe_directories, selinux_labels
-from ...module_utils._base.remedy_rows import offer
+from ...module_utils._base.messages import Message
+from ...module_utils._base.remedies import Remedy, offer
 from ...module_utils._custody.membership import successions
 from ...module_utils._lifecycle.key_access.key_files import read_private_key
 from ...module_utils._pki.statements.codec import Head
@@ -66,7 +68,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     previous = _read_existing_manifest(dest, group)
     head = event_log.read_head(task.vault)
     survey = read_survey(task.vault, task.params["recovery_groups"])
-    keys, warnings = _choose_keys(survey, group)
+    keys, omissions = _choose_keys(survey, group)
 
     # Check mode must not remove the file of a real run, whether that is killed or still writing.
     unfinished = f"{dest}.check" if task.check_mode else f"{dest}.new"
@@ -88,7 +90,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
             task.vault.create(pages)
 
         if is_new and previous and event_log.find_missing_heads(task.vault, [previous.log_head]):
-            warnings.append(_keep_previous(dest, task.check_mode))
+            _keep_previous(dest, task.check_mode)
         if is_new and not task.check_mode:
             _inherit_attributes(unfinished, dest)
             # Write the event first, so that a killed run leaves no deposit that is missing from the owner's log.
@@ -98,6 +100,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     finally:
         _remove(unfinished)
 
+    messages.report(*omissions)
     written = deposits.Deposit(group, manifest.created, manifest.digest, index)
     return {
         "changed": changed,
@@ -106,7 +109,6 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         "digest": manifest.digest,
         "dest": dest,
         "results": list_keys_not_current(survey, written),
-        "warnings": warnings,
     }
 
 
@@ -119,8 +121,8 @@ def _inherit_attributes(unfinished: str, dest: str) -> None:
         extended_attributes.inherit(file.fileno(), directory, dest, mode)
 
 
-def _keep_previous(dest: str, check_mode: bool) -> str:
-    """Move the existing deposit to a name that is not in use, and return a warning with that name."""
+def _keep_previous(dest: str, check_mode: bool) -> None:
+    """Move the existing deposit to a name that is not in use, and report that name."""
     names = (f"{dest}.kept-{number}" for number in itertools.count(1))
     kept = next(name for name in names if not os.path.lexists(name))
     if not check_mode:
@@ -129,11 +131,11 @@ def _keep_previous(dest: str, check_mode: bool) -> str:
         except OSError as error:
             raise FileError(f"dest: {dest} cannot be kept as {kept} ({error.strerror}); choose another path") from error
     verb = "would be" if check_mode else "is"
-    return (
+    cause = (
         f"the previous deposit {verb} kept as {kept}. It was written from a newer state of this vault, or from "
-        "another vault, so it may be the only archive of some keys. Tell the agency to keep its copy too. Each vault "
-        "needs a deposit file of its own (docs/reference/escrow.md)"
+        "another vault, so it may be the only archive of some keys"
     )
+    messages.report(Message("previous-deposit-kept", cause, place=dest))
 
 
 def _build_manifest(deposit: Vault, group: str, key_count: int, head: Head) -> Manifest:
@@ -210,8 +212,8 @@ def _remove(path: str) -> None:
             raise FileError(f"{path}{suffix} cannot be removed: {error.strerror}") from error
 
 
-def _choose_keys(survey: Survey, group: str) -> tuple[list[ArchivedKey], list[str]]:
-    """Return the archived keys that the named group of recovery agents can decrypt, and a warning about any others.
+def _choose_keys(survey: Survey, group: str) -> tuple[list[ArchivedKey], list[Message]]:
+    """Return the archived keys that the named group of recovery agents can decrypt, and messages about any others.
 
     ``survey`` describes all archived keys. Keys that are destroyed or approved for destruction are ignored, and so are
     damaged keys that an operator has recorded as unrecoverable.
@@ -238,23 +240,22 @@ def _choose_keys(survey: Survey, group: str) -> tuple[list[ArchivedKey], list[st
     if not keys:
         names = _collect_group_names(other_keys)
         archive = offer("add it to keyops_recovery_groups, and run the playbook archive", "run", playbook="archive")
-        remedy = suggest(group, names) or f"; {archive}"
-        raise OptionError(f"group: no record in this vault names a recovery group {group!r}{remedy}")
-    warnings = []
+        suggestion = suggest(group, names)
+        cause = f"group: no record in this vault names a recovery group {group!r}{suggestion}"
+        raise OptionError(cause, Remedy() if suggestion else archive)
+
+    omissions = []
+    if other_keys:
+        examples = join_first([format_key_name(key) for key in other_keys], 20)
+        cause = f"the group {group!r} cannot decrypt {len(other_keys)} keys, so they are not in the deposit: {examples}"
+        omissions.append(Message("keys-not-in-deposit", cause, place=group))
     if unused_count:
-        warnings.append(
+        cause = (
             f"{unused_count} replaced, retired or untested disk key(s) are not in the deposit. They were not archived "
             f"to the group {group!r}, and no host has them to archive again"
         )
-    if not other_keys:
-        return keys, warnings
-
-    examples = join_first([format_key_name(key) for key in other_keys], 20)
-    warning = (
-        f"the group {group!r} cannot decrypt {len(other_keys)} keys, so they are not in the deposit: "
-        f"{examples}. Run archive on their hosts with this group in keyops_recovery_groups"
-    )
-    return keys, [warning, *warnings]
+        omissions.append(Message("unused-disk-keys-not-deposited", cause, place=group))
+    return keys, omissions
 
 
 def _is_unused_disk_key(survey: Survey, key: ArchivedKey) -> bool:

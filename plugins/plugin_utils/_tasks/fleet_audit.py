@@ -15,9 +15,11 @@ from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass, replace
 from typing import Any
 
+from ...module_utils._base import remedies
 from ...module_utils._base.errors import FormatError, OptionError, StateError
 from ...module_utils._base.formats import paths, periods, times
 from ...module_utils._base.formats.canonical import check_digest
+from ...module_utils._base.remedies import Remedy
 from ...module_utils._custody.sealing.agent_certificate import read_certificates
 from ...module_utils._pki.statements.codec import Head
 from ...module_utils._pki.usage import vouched_certificates
@@ -243,7 +245,9 @@ def perform_audit(task: _Task) -> protocol.Result:
     host_names = settings.hosts | {host.name for host in hosts}
     outcome["responses"] = responses
     with _scanning(task):
-        status, status_notes = _read_status(task, observed_vault, host_names, bool(responses), locations)
+        status, status_notes, status_remedies = _read_status(
+            task, observed_vault, host_names, bool(responses), locations
+        )
         outcome["status"] = status
         outcome["notes"] += status_notes + disk_messages
         if observed_vault:
@@ -252,10 +256,15 @@ def perform_audit(task: _Task) -> protocol.Result:
     if observed_vault and observed_vault.delivered:
         outcome["people"] = people_rows.list_people(observed_vault.delivered)
         outcome["delivered_certificates"] = people_rows.list_certificates(observed_vault.delivered)
-    finding_actions.offer_remedies(_list_most_severe(outcome))
+    offered = [*finding_actions.list_remedies(_list_most_severe(outcome), evaluation.findings), *status_remedies]
 
     reached = params["fail_at"] != "never" and audit_outcome.reaches_severity(outcome, params["fail_at"])
-    return {"changed": bool(responses) or has_new_checks, "audit": outcome, "reached": reached}
+    return {
+        "changed": bool(responses) or has_new_checks,
+        "audit": outcome,
+        "reached": reached,
+        "remedies": remedies.list_steps(offered),
+    }
 
 
 def _scanning(task: _Task) -> AbstractContextManager[None]:
@@ -374,8 +383,8 @@ def _read_status(
     hosts: frozenset[str],
     has_responded: bool,
     locations: Mapping[str, Sequence[Coverage]],
-) -> tuple[Status | None, list[str]]:
-    """Return a report on which archived keys can be recovered, or None, and messages on why no report could be made.
+) -> tuple[Status | None, list[str], list[Remedy]]:
+    """Return a report on which archived keys can be recovered or None, the reasons for None, and its remedies.
 
     The report is that of the playbook ``status``. ``has_responded`` is whether this audit may have blocked the recovery
     of keys since it read the archive (``observed_vault``), in which case the archive is read again. ``locations`` has
@@ -383,14 +392,14 @@ def _read_status(
     """
     groups = task.params["recovery_groups"]
     if observed_vault is None or not observed_vault.survey.keys:
-        return None, []
+        return None, [], []
     if not groups:
-        return None, ["whether today's agents can recover the archived keys: no host has keyops_recovery_groups"]
+        return None, ["whether today's agents can recover the archived keys: no host has keyops_recovery_groups"], []
 
     survey = observed_vault.survey
     if has_responded:  # This audit may have frozen keys since the vault was read.
         survey = replace(read_survey(task.required_vault, groups, hosts), slot_notes=survey.slot_notes)
-    status = status_data.read_status(
+    status, offered = status_data.read_status(
         task.required_vault,
         survey,
         observed_vault.events,
@@ -401,7 +410,7 @@ def _read_status(
         delivered=observed_vault.delivered,
         items=InventoryItems(locations.get, task.list_unchecked_keys),
     )
-    return status, []
+    return status, [], offered
 
 
 def _note_unlisted_hosts(

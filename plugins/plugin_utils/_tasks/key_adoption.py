@@ -17,11 +17,13 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
+from ...module_utils._base import messages
 from ...module_utils._base.errors import FileError, HostError, OptionError
 from ...module_utils._base.formats.record import check_id
 from ...module_utils._base.fs import safe_files
 from ...module_utils._base.fs.draft_files import NewFile
-from ...module_utils._base.remedy_rows import offer
+from ...module_utils._base.messages import Message
+from ...module_utils._base.remedies import Remedy, offer
 from ...module_utils._pki.usage.directory_certificates import NOT_A_DIRECTORY
 from ...module_utils._protocol import key_adoption as protocol
 from ...module_utils._protocol.common import TaskResult
@@ -78,11 +80,11 @@ def run(task: _Task) -> TaskResult:
         raise OptionError(f"the inventory name {task.host!r} cannot be a file name; rename the host")
 
     proposals, search_problems = _parse_search_result(task.params["found"])
-    path_warnings = _check_search_paths(task, search_problems)
+    _check_search_paths(task, search_problems)
     proposals = _block_banned_keys(task, proposals)
     body = adoption_text.format_keys(proposals, search_problems).encode("utf-8")
     checksum = _compute_checksum(body)
-    target, warnings = _choose_output_file(f"{directory}/{task.host}.yml", checksum)
+    target = _choose_output_file(f"{directory}/{task.host}.yml", checksum)
 
     adopted = []
     not_adopted = []
@@ -91,8 +93,8 @@ def run(task: _Task) -> TaskResult:
             not_adopted.append(f"{proposal.key}: {proposal.obstacles[0]}")
         else:
             adopted.append(proposal.key)
-            # Ansible prints equal warnings once, and without their hosts.
-            warnings += [f"{task.host}: {proposal.key}: {text}" for text in proposal.warnings]
+            for text in proposal.caveats:
+                messages.report(Message("rotation-would-change-file", f"{proposal.key}: {text}", place=proposal.key))
 
     result: TaskResult = {
         "changed": target.checksum != checksum,
@@ -100,7 +102,6 @@ def run(task: _Task) -> TaskResult:
         "adopted": adopted,
         "not_adopted": not_adopted,
         "not_looked_at": list(search_problems),
-        "warnings": path_warnings + warnings,
     }
     if not result["changed"]:
         return result
@@ -120,21 +121,23 @@ def run(task: _Task) -> TaskResult:
     return result
 
 
-def _check_search_paths(task: _Task, search_problems: Sequence[str]) -> list[str]:
-    """Return a warning for each search path that the host reports as missing. The role's default paths are not.
+def _check_search_paths(task: _Task, search_problems: Sequence[str]) -> None:
+    """Report each search path that the host reports as missing. The role's default paths are not.
 
     Raises:
         OptionError: Paths are missing, and no other directory was searched.
     """
     missing = [text for text in search_problems if text.endswith(f": {NOT_A_DIRECTORY}")]
     if not missing:
-        return []
+        return
 
     remedy = offer("correct keyops_audit_paths for this host", "correct")
     remedy += ", or use --become if only root can see the path"
     if task.params["found"]["searched"].get("folders") == 0:
-        raise OptionError(f"no directory was searched, so nothing was written: {'; '.join(missing)}; {remedy}")
-    return [f"{task.host}: {text}, so it was not searched; {remedy}" for text in missing]
+        raise OptionError(f"no directory was searched, so nothing was written: {'; '.join(missing)}", remedy)
+    for text in missing:
+        path = text.removesuffix(f": {NOT_A_DIRECTORY}")
+        messages.report(Message("search-path-missing", f"{text}, so it was not searched", remedy, place=path))
 
 
 def _block_banned_keys(task: _Task, proposals: list[adoption_text.Proposal]) -> list[adoption_text.Proposal]:
@@ -191,8 +194,8 @@ def _parse_search_result(found: Mapping[str, Any]) -> tuple[list[adoption_text.P
     return proposals, problems
 
 
-def _choose_output_file(path: str, checksum: str) -> tuple[_OutputFile, list[str]]:
-    """Return the output file and any warnings: ``path``, or PATH.new if writing to ``path`` would lose manual edits.
+def _choose_output_file(path: str, checksum: str) -> _OutputFile:
+    """Return the output file: ``path``, or PATH.new if writing to ``path`` would lose manual edits.
 
     ``checksum`` is that of the content to write.
 
@@ -201,13 +204,15 @@ def _choose_output_file(path: str, checksum: str) -> tuple[_OutputFile, list[str
     """
     target = _OutputFile(path, safe_files.read_existing(path, _MAX_FILE_BYTES))
     if not target.is_edited or target.checksum == checksum:
-        return target, []
+        return target
 
     new_path = f"{path}.new"
     alternative = _OutputFile(new_path, safe_files.read_existing(new_path, _MAX_FILE_BYTES))
     if alternative.is_edited and alternative.checksum != checksum:
         raise FileError(f"{path} and {new_path} were both edited, and the proposal has changed; move one away")
-    return alternative, [f"{path} was edited and is kept; compare it with the new proposal, {new_path}"]
+    remedy = Remedy(f"compare it with the new proposal, {new_path}")
+    messages.report(Message("edited-proposal-kept", f"{path} was edited and is kept", remedy, place=path))
+    return alternative
 
 
 def _compute_checksum(body: bytes) -> str:

@@ -23,6 +23,7 @@ from ...module_utils._base import messages
 from ...module_utils._base.errors import KeyopsError, OptionError, QuorumNotReached
 from ...module_utils._base.formats import canonical, key_file_formats
 from ...module_utils._base.locations.location import KeyLocation
+from ...module_utils._base.messages import Message
 from ...module_utils._base.remedies import COLLECT_REPLIES
 from ...module_utils._lifecycle.certification import certificate_files
 from ...module_utils._protocol import data_recovery
@@ -117,7 +118,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         _close_request(task, keys, reply)
 
     warnings = [*_warn_of_keys(task, keys, reply), *policy_warnings, *relay_warnings]
-    warnings += _warn_of_unlisted_keys(task, keys.other_items, reply)
+    messages.report(*_describe_unlisted_keys(task, keys.other_items, reply))
     if not task.check_mode:
         warnings += _record_keys(task, keys.other_items, reply, relay.get("declared", []))  # 4
     if event_keys and task.params["letters"] and _is_complete(task, request_id, reply.results):
@@ -248,12 +249,12 @@ def _list_declared_locations(task: ControllerTask[protocol.Options]) -> tuple[li
         return [], [f"a key at a new location may not be expected there until it is archived: {error}"]
 
 
-def _warn_of_unlisted_keys(
+def _describe_unlisted_keys(
     task: ControllerTask[protocol.Options],
     items: Sequence[protocol.KeyItem],
     reply: _Reply,
-) -> list[str]:
-    """Return a warning if the role writes any of these keys to a file that has no item."""
+) -> list[Message]:
+    """Return a message if the role writes any of these keys to a file that has no item."""
     listed = task.params.get("_listed_keys")
     if listed is None:
         return []
@@ -262,7 +263,7 @@ def _warn_of_unlisted_keys(
     destinations = [KeyLocation.of_item(item).locate_key(item["key_id"]) for item in written]
     user = str(reply.relay["user"])
     unmatched = unlisted_keys.drop_matches(destinations, task.params.get("_listed_patterns") or ())
-    return unlisted_keys.list_warnings(task.host, user, unmatched, listed, unlisted_keys.AFTER_RECOVERY)
+    return unlisted_keys.describe(task.host, user, unmatched, listed, is_written=True)
 
 
 def _locate_present(items: Sequence[protocol.KeyItem], rows: Sequence[protocol.Row]) -> dict[str, str]:

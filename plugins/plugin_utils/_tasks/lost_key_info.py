@@ -20,6 +20,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import cast
 
+from ...module_utils._base import messages
 from ...module_utils._base.errors import ObjectNotFound, OptionError
 from ...module_utils._base.formats import age_locations, key_file_formats
 from ...module_utils._base.formats.names import MAX_LOCATION_LENGTH, is_valid_name, join_first
@@ -71,7 +72,7 @@ def find_requested(task: ControllerTask[protocol.Options]) -> TaskResult:
     request_ids = [request["request_id"] for request in listing.relay["requests"]]
     expected = location_notes.find_expected(task.vault, task.host) if request_ids else {}
     items = own_requests.Items(task.params["keys"])
-    keys, warnings = own_requests.list_requested(task.vault, request_ids, items, expected)
+    keys, unusable = own_requests.list_requested(task.vault, request_ids, items, expected)
 
     rows: dict[str, protocol.InspectRow] = {}
     if keys:
@@ -79,8 +80,8 @@ def find_requested(task: ControllerTask[protocol.Options]) -> TaskResult:
         inspected = [{**item, "key": location} for location, item in owning.items()]
         rows = dict(zip(owning, task.call(protocol.INSPECT, [], keys=inspected, selection=None).results))
     usable, obstacles = own_requests.drop_obstructed(keys, rows, expected)
-    named_warnings = [f"{task.host}: {warning}" for warning in (*warnings, *obstacles)]
-    return {"changed": False, "requested": usable, "warnings": [*listing.warnings, *named_warnings]}
+    messages.report(*unusable, *obstacles)
+    return {"changed": False, "requested": usable, "warnings": listing.warnings}
 
 
 def _compare(task: ControllerTask[protocol.Options]) -> TaskResult:

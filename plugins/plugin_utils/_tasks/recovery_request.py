@@ -117,7 +117,8 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
     policy_warnings, violations = _compare_with_policy(task.policy, items, requested)
     warnings = [*reply.warnings, *layer_warnings, *selection.warnings, *policy_warnings]
-    warnings += declaration_warnings + requested_destinations.list_warnings(forecast, reply.relay.get("problems", {}))
+    warnings += declaration_warnings
+    messages.report(*requested_destinations.describe(forecast, reply.relay.get("problems", {})))
     warnings += _warn_of_unextractable_keys(items, request)
     unlisted_warnings = _warn_of_unlisted_keys(task, items, disk_keys, reply.relay["user"])
     warnings += unlisted_warnings
@@ -200,7 +201,7 @@ def _read_declared_items(task: ControllerTask[protocol.Options]) -> tuple[own_re
         return None, []
     try:
         declared = task.list_declared_keys(key_schema.OPTIONS)
-        items = declared_keys.select(declared, "key_recovery", task.read_default_issuer(), False, task.warn)
+        items = declared_keys.select(declared, "key_recovery", task.read_default_issuer(), False)
     except KeyopsError as error:
         return None, [f"the destinations were checked without the options of their items: {error}"]
     return own_requests.Items([*items, *(item.options for item in declared if item.pattern)]), []
@@ -291,7 +292,8 @@ def _warn_of_unlisted_keys(
         unlisted = unlisted_keys.select(destinations, listed)
         return [unlisted_keys.explain_withheld(unlisted, unreadable)] if unlisted else []
     unmatched = unlisted_keys.drop_matches(destinations, task.params.get("_listed_patterns") or ())
-    return unlisted_keys.list_warnings(task.host, str(user), unmatched, listed, unlisted_keys.BEFORE_RECOVERY)
+    found = unlisted_keys.describe(task.host, str(user), unmatched, listed, is_written=False)
+    return [message.format() for message in found]
 
 
 def _compare_with_policy(

@@ -159,7 +159,7 @@ def _attempt(state: RotationState, work: Callable[[], None]) -> None:
 def _start(task: _Task, peers: Peers, declared: Sequence[Declaration]) -> RotationState:
     """Validate the options, and continue where the previous task of the run has stopped."""
     params = task.params
-    items = RotationItems(params, declared, task.host, task.warn)
+    items = RotationItems(params, declared, task.host)
     hsm_sharers.require_vault(task.vault, items.rotated.values())
     declared_disks.validate(params["disks"])
     service_reloads.check_settling_time(params["settling_time"])

@@ -96,7 +96,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
     if acceptances.ROLLBACK not in reasons:
         messages.report(*known_heads.list_doubts(task.vault))
-    return {name: value for name, value in result.items() if value or name != "remedies"}
+    return dict(result)
 
 
 def _report_incomplete_copy(vault: Vault, copy: Vault, result: protocol.Result) -> None:

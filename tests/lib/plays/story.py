@@ -146,11 +146,11 @@ class Machine:
             options.setdefault("state_dir", str(self.folder / "state"))
         if module == "provisioned_keys":
             declared = declarations.read_leniently(options.get("keys"))
-            options = declared_keys.expand(options, declared, lambda _warning: None, skips_refused=True)
+            options = declared_keys.expand(options, declared, skips_refused=True)
         vault_options = options.pop("vault", {"backend": "sqlite", "path": str(self.vault_path)})
         if isinstance(vault_options, dict):
             vault_options = {"create": True, **vault_options}  # a test's vault is temporary
-        values, warnings = typed.read(spec, {"vault": vault_options, **options})
+        values, advice = typed.read(spec, {"vault": vault_options, **options})
         validated = ArgumentSpecValidator(spec).validate(values)
         if validated.error_messages:
             raise OptionError("; ".join(validated.error_messages))
@@ -231,8 +231,8 @@ class Machine:
                 transport=transport,
             )
             with group_recording.record_when_needed(check_mode) if self.records_groups else contextlib.nullcontext():
-                result = process(task)
-            return {**result, "warnings": [*warnings, *(result.get("warnings") or [])]}
+                messages.report(*advice)
+                return process(task)
         except HostFailed as error:
             cause = error.__cause__
             if not isinstance(cause, KeyopsError):  # The controller raised it after part of the work was done.

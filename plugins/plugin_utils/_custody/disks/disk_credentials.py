@@ -30,7 +30,8 @@ def require(
         try:
             item = {**disk.item, "passphrase": None, **read(device)}
             given = {option: value for option, value in item.items() if value is not None}
-            validated, warnings = validation.read(option_specs.DISKS, {"disks": [given]})
+            validated, advice = validation.read(option_specs.DISKS, {"disks": [given]})
+            warnings = [message.format() for message in advice]
             declared_disks.validate(validated["disks"])
         except OptionError as error:
             remedy = offer(str(error), "set_credential", device=device)

@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 from ....module_utils._base.formats import paths
 from ....module_utils._base.formats.record import RecordedAgent
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import Remedy, offer
 from ..membership.roster import Roster
 from ..retention import unfinished_decisions
 from . import assessment
@@ -33,7 +33,7 @@ class Cause(NamedTuple):
     """
 
     text: str
-    remedy: str
+    remedy: Remedy
     handover_agents: tuple[str, ...] = ()
     is_final: bool = False
 
@@ -42,41 +42,41 @@ def explain_obstacle(assessed: Recoverability, roster: Roster) -> Cause:
     """Explain why an archived key is not recoverable, and what to do. Keys with the same problem get the same text."""
     key = assessed.key
     if assessed.obstacle == assessment.DESTROYED:
-        return Cause("destroyed by a decision of its agents", "")
+        return Cause("destroyed by a decision of its agents", Remedy())
     if assessed.obstacle == assessment.APPROVED_FOR_DESTRUCTION:
         remedy = unfinished_decisions.advise_completing(str(key.destruction_decision_id)).text
-        return Cause("marked as destroyed, but the ciphertext is still in the vault", remedy)
+        return Cause("marked as destroyed, but the ciphertext is still in the vault", Remedy() + remedy)
     if assessed.obstacle == assessment.DAMAGED:
         text = "the sealed key or too many shares are missing or damaged" if key.revisions else "no valid record"
         restore = "Restore the vault from a backup. On a vault server, first try the command bao kv undelete."
-        return Cause(text, f"{restore} {_advise_archiving(key)} {_advise_write_off()}", is_final=True)
+        return Cause(text, f"{restore} " + _advise_archiving(key) + " " + _advise_write_off(), is_final=True)
 
     if key.freeze and assessment.is_beyond_recovery(key, roster):
         write_off = offer("Write it off: run the playbook agents with keyops_write_off and keyops_reason.", "write_off")
-        remedy = f"Nobody can unfreeze it. {write_off}"
-        return Cause(f"frozen: {key.freeze.reason}; and too few of its agents remain", remedy)
+        text = f"frozen: {key.freeze.reason}; and too few of its agents remain"
+        return Cause(text, "Nobody can unfreeze it. " + write_off)
     if key.freeze:
         unfreeze = offer("If the evidence is wrong, run the playbook agents with keyops_unfreeze.", "investigate")
         destroy = offer("Otherwise destroy it (decide).", "request_decision", purpose="destroy")
-        return Cause(f"frozen: {key.freeze.reason}", f"{unfreeze} {destroy}")
+        return Cause(f"frozen: {key.freeze.reason}", unfreeze + " " + destroy)
 
     return _explain_missing_quorum(assessed.routes[0], key, roster)
 
 
-def _advise_archiving(key: ArchivedKey) -> str:
+def _advise_archiving(key: ArchivedKey) -> Remedy:
     if key.disk_record:
         enrol = offer("For disk keys in use, the playbook archive enrols new ones", "run", playbook="archive")
-        return f"{enrol}, if keyops_disks has a credential. That does not make the old ones recoverable."
+        return enrol + ", if keyops_disks has a credential. That does not make the old ones recoverable."
     archive = offer("For keys that are still on their hosts, run the playbook archive.", "run", playbook="archive")
-    return f"{archive} {advise_declaring()}"
+    return archive + " " + advise_declaring()
 
 
-def advise_declaring() -> str:
+def advise_declaring() -> Remedy:
     """Return the sentence that follows the advice to archive keys again."""
     return offer("It skips keys that keyops_keys no longer lists, so add those first.", "add_item")
 
 
-def _advise_write_off() -> str:
+def _advise_write_off() -> Remedy:
     return offer("Write off the others: run the playbook agents with keyops_write_off and keyops_reason.", "write_off")
 
 
@@ -94,17 +94,18 @@ def _explain_missing_quorum(route: Route, key: ArchivedKey, roster: Roster) -> C
         names = ", ".join(route.reachable)
         rescue = offer("Recover the others to a host, and archive them again", "archive_again")
         if key.disk_record:
-            rescue = "Without a credential, recover the old key, and use it as key_file"
+            rescue = Remedy("Without a credential, recover the old key, and use it as key_file")
         unavailable = offer("If they are unavailable, list them in the group's lost and successors.", "replace_agent")
         approvers = f"the playbook agents also asks {names} to approve that, because their old shares still exist"
-        return Cause(f"{text} ({reasons})", f"{_advise_archiving(key)} {rescue}: {approvers}. {unavailable}")
+        remedy = _advise_archiving(key) + " " + rescue + f": {approvers}. " + unavailable
+        return Cause(f"{text} ({reasons})", remedy)
     if route.can_reach_quorum:
-        remedy = f"{explain_handover(route.reachable)} {_advise_archiving(key)}"
+        remedy = explain_handover(route.reachable) + " " + _advise_archiving(key)
         return Cause(f"{text} ({reasons})", remedy, route.reachable)
 
     restore = "Have the missing agents restore their keys and prove them."
     replace = offer("enrol new agents, and replace any lost ones that the inventory still lists", "replace_agent")
-    remedy = f"{restore} If they cannot, {replace}. {_advise_archiving(key)} {_advise_write_off()}"
+    remedy = f"{restore} If they cannot, " + replace + ". " + _advise_archiving(key) + " " + _advise_write_off()
     return Cause(f"{text} ({reasons})", remedy, is_final=True)
 
 
@@ -125,10 +126,10 @@ def _explain_absence(group_name: str, recorded: RecordedAgent, key: ArchivedKey,
     return ""
 
 
-def explain_handover(former: Iterable[str]) -> str:
+def explain_handover(former: Iterable[str]) -> Remedy:
     """Return the instruction for transferring the key shares of these former recovery agents to the current ones."""
     text = f"Run the playbook agents, which asks {', '.join(former)} to hand over their shares"
-    return f"{offer(text, 'collect_replies')} (docs/reference/agents.md)."
+    return offer(text, "collect_replies") + " (docs/reference/agents.md)."
 
 
 def explain_risk(route: Route, risk: str) -> str:

@@ -10,15 +10,17 @@ misspelt one would otherwise be dropped silently.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from typing import Any
 
-from ....module_utils._base import option_specs
+from ....module_utils._base import messages, option_specs, remedies
 from ....module_utils._base.algorithms import NONSIGNING, SIGNING
 from ....module_utils._base.errors import OptionError
 from ....module_utils._base.formats import key_file_formats
 from ....module_utils._base.masking import format_option_name
+from ....module_utils._base.messages import Message
+from ....module_utils._base.remedies import Remedy
 from ....module_utils._pki.keys import key_patterns
 from ....module_utils._protocol.common import ArgumentSpec
 from ....module_utils._stores.age import item_options as age_options
@@ -30,7 +32,6 @@ from ..._items import declarations, key_schema, refused_items, typed
 from ..._items.declarations import Declaration
 from . import option_hints
 
-Warn = Callable[[str], None]
 #: An item of a module's option ``keys``, before that module validates it.
 ModuleItem = dict[str, Any]
 
@@ -66,9 +67,7 @@ def read(keys: Sequence[Any]) -> list[Declaration]:
         return declarations.read(keys)
 
 
-def expand(
-    options: Mapping[str, Any], declared: Sequence[Declaration], warn: Warn, skips_refused: bool = False
-) -> dict[str, Any]:
+def expand(options: Mapping[str, Any], declared: Sequence[Declaration], skips_refused: bool = False) -> dict[str, Any]:
     """Split the user's list of keys into one list for each step of provisioning, such as generating or archiving.
 
     ``options`` are those of the Ansible module provisioned_keys, which runs another module for each step.
@@ -90,20 +89,20 @@ def expand(
     if conflicting:
         raise OptionError(f"keys: it replaces {', '.join(conflicting)}; use one or the other")
 
-    validated, _warnings = validation.read(option_specs.DECLARED_KEYS, {"notifies": expanded.get("notifies") or False})
+    validated, _advice = validation.read(option_specs.DECLARED_KEYS, {"notifies": expanded.get("notifies") or False})
     with _name_variable_in_errors():
         declarations.require_list(keys)
     accepted = [item for item in declared if not (skips_refused and refused_items.explain(item))]
     for module, name in option_specs.KEYS_OPTION_BY_MODULE.items():
         if module == "key_archive" and not expanded.get("recovery_groups"):
             continue
-        expanded[name] = select(accepted, module, issuer, validated["notifies"], warn)
+        expanded[name] = select(accepted, module, issuer, validated["notifies"])
     if expanded.get("archive"):
         expanded.setdefault("other_keys", key_locations.list_locations(declared))
     return expanded
 
 
-def select(keys: Sequence[Declaration], module: str, issuer: object, notifies: bool, warn: Warn) -> list[ModuleItem]:
+def select(keys: Sequence[Declaration], module: str, issuer: object, notifies: bool) -> list[ModuleItem]:
     """Convert the user's list of keys (the variable ``keyops_keys``) into the option ``keys`` of one Ansible module.
 
     Only the keys that apply to the module are returned, each with only the options that the module accepts.
@@ -123,9 +122,9 @@ def select(keys: Sequence[Declaration], module: str, issuer: object, notifies: b
                 _require_accepted(item)
             return issuers.list_certificate_items(keys, issuer)
         try:
-            return _select_items(keys, module, issuer, notifies, warn)
+            return _select_items(keys, module, issuer, notifies)
         except OptionError as error:
-            raise OptionError(_add_other_mistakes(str(error), keys)) from None
+            raise _add_other_mistakes(error, keys) from None
 
 
 def require_valid(keys: Sequence[Declaration]) -> None:
@@ -137,7 +136,7 @@ def require_valid(keys: Sequence[Declaration]) -> None:
         for item in keys:
             _check_values(item)
     except OptionError as error:
-        raise OptionError(_add_other_mistakes(str(error), keys)) from None
+        raise _add_other_mistakes(error, keys) from None
 
 
 @contextmanager
@@ -147,29 +146,27 @@ def _name_variable_in_errors() -> Iterator[None]:
     except OptionError as error:
         if str(error).startswith("keyops_keys"):  # the error names one of the lists
             raise
-        raise OptionError(f"keyops_keys: {error}") from None
+        raise OptionError(f"keyops_keys: {error.cause}", error.remedy) from None
 
 
-def _add_other_mistakes(message: str, keys: Sequence[Declaration]) -> str:
-    """Return the message together with the first mistake of each item, so that one run shows what to correct."""
-    found = []
+def _add_other_mistakes(first: OptionError, keys: Sequence[Declaration]) -> OptionError:
+    """Return the error together with the first mistake of each item, so that one run shows what to correct."""
+    found = {}
     for item in keys:
         try:
             check_option_names(item.written)
             _check_values(item)
         except OptionError as error:
-            found.append(str(error))
-    if message not in found:
-        found.insert(0, message)
-    mistakes = list(dict.fromkeys(found))
-    omitted = len(mistakes) - _MAX_REPORTED_ITEMS
-    more = f"; and {omitted} more" if omitted > 0 else ""
-    return "; ".join(mistakes[:_MAX_REPORTED_ITEMS]) + more
+            found[str(error)] = error.remedy
+    if str(first) not in found:
+        found = {str(first): first.remedy, **found}
+    mistakes = list(found)[:_MAX_REPORTED_ITEMS]
+    more = f"; and {len(found) - len(mistakes)} more" if len(found) > len(mistakes) else ""
+    steps = remedies.list_steps(found[mistake] for mistake in mistakes)
+    return OptionError("; ".join(mistakes) + more, Remedy(steps=tuple(steps)))
 
 
-def _select_items(
-    keys: Sequence[Declaration], module: str, issuer: object, notifies: bool, warn: Warn
-) -> list[ModuleItem]:
+def _select_items(keys: Sequence[Declaration], module: str, issuer: object, notifies: bool) -> list[ModuleItem]:
     """Check the option names of the user's keys, and return the keys that apply to a module, in its format.
 
     Args:
@@ -190,16 +187,17 @@ def _select_items(
             _require_accepted(item)
         if _applies_to_module(item, module):
             options = _build_module_item(item, module, consumed, issuer)
-            selected.append(_quote_names(options, warn) if module in _RECOVERY_MODULES else options)
+            selected.append(_quote_names(options) if module in _RECOVERY_MODULES else options)
     return selected
 
 
-def _quote_names(options: ModuleItem, warn: Warn) -> ModuleItem:
+def _quote_names(options: ModuleItem) -> ModuleItem:
     """Return an item with its unquoted names as text. A module would refuse its whole list, and recover no key."""
     reasons = refused_items.explain_unquoted_names(options)
     if not reasons:
         return options
-    warn(f"keyops_keys: {options['key']}: {reasons}")
+    key = str(options["key"])
+    messages.report(Message("unquoted-name-in-recovery", f"keyops_keys: {key}: {reasons}", place=key))
     unquoted = [name for name in refused_items.NAMES_OF_KEY if isinstance(options.get(name), (int, float))]
     return {**options, **{name: str(options[name]) for name in unquoted}}
 
@@ -261,7 +259,7 @@ def _check_values(item: Declaration) -> None:
         key_file_formats.check_declared(item.options)
         _check_old_passphrase(item)
     except OptionError as error:
-        raise OptionError(f"{item.key}: {error}") from error
+        raise OptionError(f"{item.key}: {error.cause}", error.remedy) from error
 
 
 def _check_old_passphrase(item: Declaration) -> None:

@@ -16,7 +16,9 @@ from typing import Any, TypedDict
 from ....module_utils._base.errors import FormatError, RecoveryError
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.locations.location import KeyLocation
+from ....module_utils._base.messages import Message
 from ....module_utils._base.receipt_files import normalize_location
+from ....module_utils._base.remedies import Remedy
 from ....module_utils._pki.keys import key_patterns
 from ....module_utils._protocol.lost_key_info import InspectRow
 from ..._custody.approvals import stored_requests
@@ -78,8 +80,8 @@ class Items:
 
 def list_requested(
     vault: Vault, request_ids: Iterable[str], items: Items, expected: Mapping[str, str]
-) -> tuple[list[RequestedKey], list[str]]:
-    """Return the keys that these requests restore to the items' locations, and a warning for each unusable request.
+) -> tuple[list[RequestedKey], list[Message]]:
+    """Return the keys that these requests restore to the items' locations, and a message for each unusable request.
 
     Args:
         expected: By location, the IDs of the archived keys that the host should have. A key that is requested without
@@ -87,43 +89,47 @@ def list_requested(
     """
     locations = {key_id: location for location, key_id in expected.items()}
     keys = []
-    warnings = []
+    unusable = []
     for request_id in request_ids:
         skipped = f"the recovery request {request_id} is skipped"
         if not stored_requests.can_continue(vault, request_id):
-            warnings.append(f"{skipped}: the vault lacks it, or it is void. If a key is still lost, request it again")
+            cause = f"{skipped}: the vault lacks it, or it is void"
+            remedy = Remedy("If a key is still lost, request it again")
+            unusable.append(Message("void-request-skipped", cause, remedy, place=request_id))
             continue
         try:
             request = stored_requests.read_verified(vault, request_id)
         except (FormatError, RecoveryError) as error:
-            warnings.append(f"{skipped}: {error}")
+            cause = f"{skipped}: {error.cause}"
+            unusable.append(Message("invalid-request-skipped", cause, error.remedy, place=request_id))
             continue
         for key_id in request.key_ids:
             destination = request.get_destination(key_id) or locations.get(key_id)
             if destination and items.find_owning(destination):
                 keys.append(RequestedKey(request_id=request_id, key_id=key_id, key=destination))
-    return keys, warnings
+    return keys, unusable
 
 
 def drop_obstructed(
     keys: Sequence[RequestedKey], rows: Mapping[str, InspectRow], expected: Mapping[str, str]
-) -> tuple[list[InspectedKey], list[str]]:
-    """Return the keys whose destination is free or has them, and a warning for each other key.
+) -> tuple[list[InspectedKey], list[Message]]:
+    """Return the keys whose destination is free or has them, and a message for each other key.
 
     One obstructed key would stop the recovery of its whole request. ``rows`` has what the host found, by destination.
     """
     usable = []
-    warnings = []
+    obstructed = []
     for key in keys:
         row = rows[key["key"]]
         is_present = row["key_id"] == key["key_id"] and not row["problem"]
         obstacle = None if is_present else _find_obstacle(key, row, expected)
         if obstacle:
             problem = f"key {key['key_id'][:16]}... is requested, but is not recovered to {key['key']}: {obstacle}"
-            warnings.append(escape_controls(problem))
+            cause = escape_controls(problem)
+            obstructed.append(Message("requested-key-obstructed", cause, place=key["key"], key_id=key["key_id"]))
         else:
             usable.append(InspectedKey(**key, is_present=is_present))
-    return usable, warnings
+    return usable, obstructed
 
 
 def _find_obstacle(key: RequestedKey, row: InspectRow, expected: Mapping[str, str]) -> str | None:

@@ -12,7 +12,7 @@ The host receives no passphrase or PIN for these checks.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, cast
 
@@ -22,6 +22,7 @@ from ....module_utils._base.formats import canonical
 from ....module_utils._base.formats.names import escape_controls, join_first
 from ....module_utils._base.formats.record import Record
 from ....module_utils._base.locations.location import KeyLocation
+from ....module_utils._base.messages import Message
 from ....module_utils._custody.release import archived_certificates
 from ....module_utils._lifecycle.recovery import destinations, recovered_files
 from ....module_utils._pki.keys import reference
@@ -32,7 +33,7 @@ from ..._custody.approvals.disk_requests import DiskKey
 from . import derived_items
 from .own_requests import Items
 
-#: How many keys or certificates one warning names.
+#: How many keys or certificates one message names.
 _MAX_NAMED = 10
 
 
@@ -64,7 +65,7 @@ class Forecast:
 
     to_inspect: list[Destination] = field(default_factory=list)
     locations: dict[str, str] = field(default_factory=dict)
-    problems: dict[str, str] = field(default_factory=dict)
+    problems: dict[str, KeyopsError] = field(default_factory=dict)
     omitted: dict[str, tuple[bytes, ...]] = field(default_factory=dict, repr=False)
     unlisted: dict[str, tuple[bytes, ...]] = field(default_factory=dict, repr=False)
 
@@ -92,7 +93,7 @@ def predict(keys: Iterable[RequestedKey], host: str, declared: Items | None) -> 
         try:
             _check_item(item, key)
         except KeyopsError as error:
-            forecast.problems[key.key_id] = str(error)
+            forecast.problems[key.key_id] = error
             continue
         certificates = archived_certificates.list_for_key(key.revisions, key.key_id)
         forecast.to_inspect.append(_describe_for_host(item, key, certificates))
@@ -174,29 +175,28 @@ def _gets_certificate(item: KeyItem) -> bool:
     return KeyLocation.of_item(item).capabilities.holds_certificates or recovered_files.includes_certificate(item)
 
 
-def list_warnings(forecast: Forecast, host_problems: Mapping[str, str]) -> list[str]:
-    """Return a warning for each key that would not be written, and one for the certificates that would not be."""
-    problems = {**forecast.problems, **host_problems}
-    warnings = [
-        f"key {key_id[:16]}... cannot be recovered to {location} yet: {problems[key_id]}. If you correct this before "
-        "the recovery, this request and its approvals remain valid"
-        for key_id, location in forecast.locations.items()
-        if key_id in problems
-    ]
+def describe(forecast: Forecast, host_problems: Mapping[str, str]) -> Iterator[Message]:
+    """Yield a message for each key that would not be written, and one for the certificates that would not be."""
+    problems = {**forecast.problems, **{key_id: KeyopsError(text) for key_id, text in host_problems.items()}}
+    for key_id, location in forecast.locations.items():
+        if key_id in problems:
+            cause = (
+                f"key {key_id[:16]}... cannot be recovered to {location} yet: {problems[key_id].cause}. If you correct "
+                "this before the recovery, this request and its approvals remain valid"
+            )
+            yield Message(
+                "unusable-recovery-destination", escape_controls(cause), problems[key_id].remedy, location, key_id
+            )
     if forecast.omitted:
-        warnings.append(
-            f"the archived certificates of these keys will not be written: {_name_keys(forecast, forecast.omitted)}. "
-            "To get them, set certificate in the key's item, or format: combined in an item with match. Or give the "
-            "key with certificates_path in keyops_recover_keys. This request remains valid"
+        keys = escape_controls(_name_keys(forecast, forecast.omitted))
+        yield Message(
+            "item-omits-archived-certificates", f"the archived certificates of these keys will not be written: {keys}"
         )
     if forecast.unlisted:
-        warnings.append(
-            f"these keys have archived certificates, but no known item: {_name_keys(forecast, forecast.unlisted)}. A "
-            "play with keyops_apply_recover restores a key's certificate if its item in that play has certificate. "
-            "The playbook recover does so only if you declare the key with certificate, or give it with "
-            "certificates_path in keyops_recover_keys. This request remains valid"
+        keys = escape_controls(_name_keys(forecast, forecast.unlisted))
+        yield Message(
+            "archived-certificates-without-item", f"these keys have archived certificates, but no known item: {keys}"
         )
-    return [escape_controls(warning) for warning in warnings]
 
 
 def _name_keys(forecast: Forecast, certificates: Mapping[str, Sequence[bytes]]) -> str:

@@ -14,7 +14,7 @@ from typing import Any
 
 from ....module_utils._base.errors import KeyReferenceError, OptionError
 from ....module_utils._base.masking import has_pasted_secret
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import offer
 from ....module_utils._protocol.lost_key_info import LostRow, Selection
 from ....module_utils._protocol.recovery_request import KeyItem, PinItem
 from . import derived_items
@@ -30,14 +30,14 @@ def validate(selection: Selection, locations: Sequence[str] | None) -> None:
         rules = (
             "keyops_request_all cannot be combined with keyops_request_places, keyops_request_key_ids or "
             "keyops_request_keys, nor can keyops_request_email, and keyops_request_places must not be empty. "
-            "keyops_request_disk cannot be combined with any of them."
+            "keyops_request_disk cannot be combined with any of them"
         )
-        raise OptionError(offer(rules, "correct"))
+        raise OptionError(rules, offer("Select the keys in only one of these ways", "correct"))
     for item in selection["keys"] or ():
         if has_pasted_secret(item["key"] or ""):
             remedy = offer("give only a path or URI, and use the option pin, or pin-source=file:/path", "correct")
             raise KeyReferenceError(
-                f"key: a destination has a private key or a pin-value, which would show in logs; {remedy}"
+                "key: a destination has a private key or a pin-value, which would show in logs", remedy
             )
 
 

@@ -12,7 +12,7 @@ from __future__ import annotations
 from ....module_utils._base import messages
 from ....module_utils._base.errors import NotArchivedRefused
 from ....module_utils._base.messages import Message
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import Remedy, offer
 
 
 def explain_not_generated(key: str, is_successor: bool = False) -> NotArchivedRefused:
@@ -21,7 +21,7 @@ def explain_not_generated(key: str, is_successor: bool = False) -> NotArchivedRe
     cause = (
         f"{name} was not generated, because it is a decryption key, and the host has no recovery group to archive it"
     )
-    return NotArchivedRefused(Message("unarchivable-new-key", cause, _offer_remedy(), place=key).format())
+    return Message("unarchivable-new-key", cause, _offer_remedy(), place=key).build_error(NotArchivedRefused)
 
 
 def report_existing(key: str) -> None:
@@ -30,6 +30,6 @@ def report_existing(key: str) -> None:
     messages.report(Message("unarchivable-key", cause, _offer_remedy(), place=key))
 
 
-def _offer_remedy() -> str:
+def _offer_remedy() -> Remedy:
     remedy = offer("Set keyops_vault and keyops_recovery_groups for the host", "correct")
-    return f"{remedy}. If the data that is encrypted to the key may be lost with it, set archive: false in its item"
+    return remedy + ". If the data that is encrypted to the key may be lost with it, set archive: false in its item"

@@ -11,7 +11,9 @@ from collections.abc import Iterable, Sequence
 from ....module_utils._base.formats import age_locations
 from ....module_utils._base.formats.names import MAX_LOCATION_LENGTH, escape_controls, is_valid_name, join_first
 from ....module_utils._base.locations.location import KeyLocation
+from ....module_utils._base.messages import Message
 from ....module_utils._base.receipt_files import normalize_location
+from ....module_utils._base.remedies import Remedy
 from ....module_utils._pki.keys.key_patterns import KeyPattern
 from ....module_utils._protocol.lost_key_info import Row
 from ..._items.list_advice import RECOVER_IN_PLAY, advise_on_other_role
@@ -23,11 +25,11 @@ FINISH_IN_PLAY = (
     "If a play passes a key to the role apply, finish its recovery there: when the agents have approved, "
     f"{RECOVER_IN_PLAY}. The playbooks recover and restore_host do not know that key's passphrase and owner."
 )
-BEFORE_RECOVERY = (
+_BEFORE_RECOVERY = Remedy(
     f"If a play passes it to the role apply, do not run recover, but {RECOVER_IN_PLAY}. "
     "Otherwise, declare it before you run recover"
 )
-AFTER_RECOVERY = (
+_AFTER_RECOVERY = Remedy(
     "If a play passes it to the role apply, set old_passphrase: '' in its item and run that play, which encrypts the "
     f"key. Next time, do not run recover, but {RECOVER_IN_PLAY}. "
     "Otherwise, declare it, and add its passphrase as docs/how-to/change-a-key.md describes"
@@ -72,12 +74,15 @@ def explain_withheld(destinations: Sequence[str], unreadable_lists: str) -> str:
     )
 
 
-def list_warnings(host: str, user: str, destinations: Iterable[str], listed: Sequence[str], remedy: str) -> list[str]:
-    """Return a warning if a destination is a file without an item.
+def describe(
+    host: str, user: str, destinations: Iterable[str], listed: Sequence[str], *, is_written: bool
+) -> list[Message]:
+    """Return a message if a destination is a file without an item.
 
     Args:
         user: The account that writes the files, as the host has reported it.
         listed: The locations of the host's items.
+        is_written: Whether the keys have been recovered, and not only requested.
     """
     unlisted = select(destinations, listed)
     if not unlisted:
@@ -87,7 +92,10 @@ def list_warnings(host: str, user: str, destinations: Iterable[str], listed: Seq
     protection = f"unencrypted, with owner {escape_controls(user)} and mode 0600"
     if any(KeyLocation.parse(location).capabilities.holds_key_history for location in unlisted):
         protection += " (an existing age identity file keeps its own)"
-    return [
-        f"{host} has no item for {join_first(paths, _MAX_NAMED_FILES)}. A key without an item is written {protection}. "
-        f"{remedy}. {advise_on_other_role()}"
-    ]
+    cause = (
+        f"{host} has no item for {join_first(paths, _MAX_NAMED_FILES)}. A key without an item is written {protection}"
+    )
+    other_role = f". {advise_on_other_role()}"
+    if is_written:
+        return [Message("key-recovered-without-item", cause, _AFTER_RECOVERY + other_role, place=paths[0])]
+    return [Message("key-requested-without-item", cause, _BEFORE_RECOVERY + other_role, place=paths[0])]

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from functools import cached_property
 from typing import Any, cast
 
-from ....module_utils._base import option_specs
+from ....module_utils._base import messages, option_specs
 from ....module_utils._base.errors import FormatError, OptionError
 from ....module_utils._base.locations import spellings
 from ....module_utils._base.remedies import offer
@@ -28,7 +28,6 @@ from ..._custody.owners import declared_owners
 from ..._items import unknown_names
 from ..._items.declarations import Declaration
 from ..declaration import declared_keys, derived_items
-from ..declaration.declared_keys import Warn
 from .key_plans import NextStep
 from .planned_keys import PlannedKey
 
@@ -56,7 +55,7 @@ class RotationItems:
         owned: The owners of the keys in ``rotated``.
     """
 
-    def __init__(self, params: Options, declared: Sequence[Declaration], host: str, warn: Warn) -> None:
+    def __init__(self, params: Options, declared: Sequence[Declaration], host: str) -> None:
         """Validate the declared keys, and select those that the option ``only`` leaves.
 
         Raises:
@@ -64,7 +63,6 @@ class RotationItems:
         """
         self._params = params
         self._host = host
-        self._warn = warn
         self.declared = declared
         self.locations = [item.key for item in declared]
         keys = declared
@@ -85,15 +83,14 @@ class RotationItems:
     def _convert(self, keys: Sequence[Declaration], module: str) -> list[Any]:
         """Return the validated option ``keys`` of a module for those of these declared keys that it applies to."""
         notifies = self._params["notify_tasks"] is not None
-        selected = declared_keys.select(keys, module, self._params["issuer"], notifies, self._warn)
+        selected = declared_keys.select(keys, module, self._params["issuer"], notifies)
         return self._validate(module, selected)
 
     def _validate(self, module: str, items: list[dict[str, Any]]) -> list[Any]:
         if not items:
             return []
-        params, warnings = validation.read(_SPECS[module], {"keys": items})
-        for warning in warnings:
-            self._warn(warning)
+        params, advice = validation.read(_SPECS[module], {"keys": items})
+        messages.report(*advice)
         return list(params["keys"])
 
     @property
@@ -114,9 +111,8 @@ class RotationItems:
         spec = {**option_specs.RECOVERY_GROUPS, **option_specs.ARCHIVED_KEYS}
         other_keys = key_locations.list_locations(self.declared)
         given = {**self.given_archive_settings, "keys": [], "other_keys": other_keys}
-        settings, warnings = validation.read(spec, given)
-        for warning in warnings:
-            self._warn(warning)
+        settings, advice = validation.read(spec, given)
+        messages.report(*advice)
         del settings["keys"]
         return cast(ArchiveSettings, settings)
 

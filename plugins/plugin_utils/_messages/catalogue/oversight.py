@@ -55,4 +55,23 @@ ENTRIES: tuple[Entry, ...] = (
         "Correct the policy",
         is_about_host=False,
     ),
+    Entry(
+        "search-path-missing",
+        Kind.ADVICE,
+        "A directory that is to be searched for keys does not exist",
+        "Correct `keyops_audit_paths` for the host",
+    ),
+    Entry(
+        "rotation-would-change-file",
+        Kind.ADVICE,
+        "A rotation could not keep the access, format or links of a key that is proposed for adoption",
+        "Review the key's item in the proposal before you use it",
+    ),
+    Entry(
+        "edited-proposal-kept",
+        Kind.ADVICE,
+        "A proposal for adoption was edited, so the new one is written to another file",
+        "Compare the two files",
+        is_about_host=False,
+    ),
 )

@@ -288,4 +288,31 @@ ENTRIES: tuple[Entry, ...] = (
         "Copy them yourself if you need them",
         is_about_host=False,
     ),
+    Entry(
+        "event-index-not-stored",
+        Kind.ADVICE,
+        "The controller cannot keep its index of the event log, so the status is slower",
+        "Set `XDG_STATE_HOME` to a writable directory that persists",
+        is_about_host=False,
+    ),
+    Entry(
+        "keys-not-in-deposit",
+        Kind.ADVICE,
+        "A deposit lacks keys that were not archived to its group",
+        "Run archive on their hosts with this group in keyops_recovery_groups",
+        is_about_host=False,
+    ),
+    Entry(
+        "unused-disk-keys-not-deposited",
+        Kind.ADVICE,
+        "A deposit lacks replaced, retired or untested disk keys, which no host can archive again",
+        is_about_host=False,
+    ),
+    Entry(
+        "previous-deposit-kept",
+        Kind.ADVICE,
+        "The previous deposit is from a newer state of the vault, or from another vault, and was renamed",
+        "Tell the agency to keep its copy too. Each vault needs a deposit file of its own (docs/reference/escrow.md)",
+        is_about_host=False,
+    ),
 )

@@ -171,7 +171,7 @@ def _describe_finding(finding: Finding, match: AcceptanceMatch | None) -> protoc
         place=location,
         key_id=finding.key_id,
         detail=detail,
-        remedy=names.escape_controls(finding.remedy) if finding.remedy else finding.kind.remedy,
+        remedy=names.escape_controls(str(finding.remedy)) if finding.remedy else finding.kind.remedy,
         fingerprint=finding.fingerprint,
         accepted=applied,
     )

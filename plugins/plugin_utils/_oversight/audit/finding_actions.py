@@ -2,21 +2,22 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Give the remedies of the audit's findings their machine-readable form (``_base/remedy_rows.py``).
+"""Give the remedies of the audit's findings their machine-readable form (``_base/remedies.py``).
 
 The remedies of the kinds are constants, so they cannot be offered where they are worded. A remedy that is worded for
-one finding is offered there.
+one finding has its own steps.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import Remedy, offer
 from ....module_utils._protocol.fleet_audit import FindingRow
 from . import finding_kinds as kinds
+from .fleet_facts import Finding
 
 #: Every remedy that allows an acceptance has these words.
 _ACCEPT = "accept this finding"
@@ -83,20 +84,22 @@ PARTS = {
 }
 
 
-def offer_remedies(rows: Iterable[FindingRow]) -> None:
-    """Offer the actions in the remedies of these findings."""
+def list_remedies(rows: Iterable[FindingRow], findings: Iterable[Finding]) -> Iterator[Remedy]:
+    """Yield the remedies of the rows, which describe some of the ``findings``."""
+    own = {finding.fingerprint: finding.remedy for finding in findings if isinstance(finding.remedy, Remedy)}
     for row in rows:
+        yield own.get(row["fingerprint"], Remedy())
         kind = kinds.BY_ID[row["id"]]
         if kind not in PARTS and row["remedy"] == kind.remedy:
-            offer(kind.remedy, "investigate")
+            yield offer(kind.remedy, "investigate")
 
         for part in PARTS.get(kind, ()):
             if part.text in row["remedy"]:
                 details = {name: value.format_map(row) for name, value in part.details.items()}
-                offer(part.text, part.action, **details)
+                yield offer(part.text, part.action, **details)
 
         if _ACCEPT in row["remedy"]:
-            offer(_ACCEPT, "accept_finding", id=row["id"], fingerprint=row["fingerprint"])
+            yield offer(_ACCEPT, "accept_finding", id=row["id"], fingerprint=row["fingerprint"])
         if kind is kinds.LOG_WENT_BACK:
             for digest in _LOST_HEAD.findall(row["detail"]):
-                offer("list it in keyops_known_lost_heads", "accept_lost_head", digest=digest)
+                yield offer("list it in keyops_known_lost_heads", "accept_lost_head", digest=digest)

@@ -13,6 +13,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from ....module_utils._base.formats.record import Record
+from ....module_utils._base.remedies import Remedy
 from ....module_utils._pki.statements.event_statement import Event
 from ..._custody.recoverability.survey import Survey
 from ..._state.ledger.certificate_chains import Leaf
@@ -51,7 +52,7 @@ class Finding:
         subject: Distinguishes findings of one kind at one location, for example by rule or by certificate. It is part
             of the fingerprint.
         severity: Overrides the kind's severity, unless empty.
-        remedy: Overrides the kind's remedy, unless empty.
+        remedy: Overrides the kind's remedy, unless empty. finding_actions.py knows the steps of a plain text.
     """
 
     kind: Kind
@@ -61,7 +62,7 @@ class Finding:
     detail: str = ""
     subject: str = ""
     severity: str = ""
-    remedy: str = ""
+    remedy: Remedy | str = ""
 
     def __post_init__(self) -> None:
         """Capitalize the finding's ``detail``, and let equal texts share their memory."""

@@ -39,5 +39,5 @@ def _build_finding(step: Obligation, hosts: Collection[str], inventory: Sequence
         key_id=step.key_id,
         detail=f"unfinished: {incident_steps.describe(step)}",
         subject=" ".join((step.kind.value, step.host, step.person, digest)),
-        remedy=f"{remedy}. The command is: {command}",
+        remedy=remedy + f". The command is: {command}",
     )

@@ -241,10 +241,10 @@ def _report_differences(
             yield finding
         elif other_host:
             detail = f"{finding.detail}, but {other_host} declares and has it or its successor"
-            remedy = f"In a failover cluster, nothing is needed. Otherwise: {finding.remedy}"
+            remedy = "In a failover cluster, nothing is needed. Otherwise: " + finding.remedy
             yield replace(finding, detail=detail, severity=_MOVED_KEY_SEVERITY, remedy=remedy)
         elif (difference.host, difference.location) in absent_ca_keys:
-            yield replace(finding, remedy=f"{absent_cas.OPTION_HINT}. {finding.remedy}")
+            yield replace(finding, remedy=f"{absent_cas.OPTION_HINT}. " + finding.remedy)
         else:
             yield finding
 

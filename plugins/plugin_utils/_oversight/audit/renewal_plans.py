@@ -18,7 +18,7 @@ from typing import Any
 from ....module_utils._base.errors import FormatError, KeyopsError, OptionError
 from ....module_utils._base.formats import periods
 from ....module_utils._base.fs import safe_files
-from ....module_utils._base.remedies import offer
+from ....module_utils._base.remedies import Remedy, offer
 from ....module_utils._lifecycle.generation import key_file_warnings
 from ....module_utils._pki.ca.authority import CertificateAuthority
 from ....module_utils._pki.ca.ca_records import Records
@@ -124,7 +124,9 @@ class Planner:
             self._criteria_by_host[host] = Criteria(self._now, self._get_settings(host).ahead, policy=self._policy)
         return self._criteria_by_host[host]
 
-    def advise_on_certificate(self, key: ObservedKey, usage: str | None, installed: InstalledCertificate | None) -> str:
+    def advise_on_certificate(
+        self, key: ObservedKey, usage: str | None, installed: InstalledCertificate | None
+    ) -> Remedy | str:
         """Return the remedy for an overdue or expired certificate; ``installed`` is the one that the item names."""
         if self._vault and key.key_id in self._vault.departed:
             return _explain_departure(key)
@@ -138,10 +140,10 @@ class Planner:
         plan = self._plan(key, usage, options, installed, self.get_criteria(key.host))
         for reason in plan.reasons:
             if reason.is_overdue and reason.futility:
-                return f"{reason.futility}. {reason.remedy}." if reason.remedy else f"{reason.futility}."
+                return f"{reason.futility}. " + reason.remedy + "." if reason.remedy else f"{reason.futility}."
         return _explain_plan(plan, options) or _explain_manual_renewal(usage)
 
-    def advise_on_age(self, key: ObservedKey, usage: str | None) -> str:
+    def advise_on_age(self, key: ObservedKey, usage: str | None) -> Remedy | str:
         """Return the remedy for a key past its originator usage period, or "" if rotation does not manage the key."""
         if not kept_files.is_in_use(key) or not _is_rotatable(key):
             return ""
@@ -263,18 +265,18 @@ def _explain_departure(key: ObservedKey) -> str:
     return f"Its owner has left, so it is not renewed. {declared_owners.offer_removal(key.path)}."
 
 
-def _explain_manual_renewal(usage: str | None) -> str:
+def _explain_manual_renewal(usage: str | None) -> Remedy:
     """Return the remedy for a certificate that no rotation renews."""
     remedy = offer(_RENEW_MANUALLY, "investigate")
-    return f"{remedy} {_ACCEPT_OLD_KEY}" if usage in NONSIGNING else remedy
+    return remedy + f" {_ACCEPT_OLD_KEY}" if usage in NONSIGNING else remedy
 
 
-def _explain_plan(plan: KeyPlan, options: KeyOptions) -> str:
-    """Return what the operator must do so that the key is renewed, or "" if the plan has nothing to do."""
+def _explain_plan(plan: KeyPlan, options: KeyOptions) -> Remedy:
+    """Return what the operator must do so that the key is renewed, or nothing if the plan has nothing to do."""
     if plan.problem:
-        return f"{plan.problem}."
+        return Remedy(f"{plan.problem}.", plan.problem.remedy.steps)
     if plan.step is NextStep.NONE:
-        return ""
+        return Remedy()
     if options.certificate and not options.can_certify:
         return offer(_ROTATE_WITHOUT_ISSUER, "run", playbook="rotate")
     return offer(_ROTATE, "run", playbook="rotate")

@@ -63,14 +63,14 @@ class Proposal:
         lines: The item's lines of YAML, without the list's indentation.
         notes: Comments for the operator.
         obstacles: The reasons why the key cannot be adopted. If there are any, the item is commented out.
-        warnings: What a rotation cannot keep, although a service may rely on it.
+        caveats: What a rotation cannot keep, although a service may rely on it.
     """
 
     key: str
     lines: tuple[str, ...]
     notes: tuple[str, ...]
     obstacles: tuple[str, ...]
-    warnings: tuple[str, ...] = ()
+    caveats: tuple[str, ...] = ()
 
 
 def read_proposal(row: Any) -> Proposal:
@@ -98,8 +98,8 @@ def read_proposal(row: Any) -> Proposal:
 
     notes = read_sentences(row.get("notes"))
     obstacles = read_sentences(row.get("obstacles"))
-    warnings = read_sentences(row.get("warnings", ()))
-    return Proposal(_escape(item["key"]), tuple(lines), notes, obstacles, warnings)
+    caveats = read_sentences(row.get("warnings", ()))
+    return Proposal(_escape(item["key"]), tuple(lines), notes, obstacles, caveats)
 
 
 def read_sentences(value: object) -> tuple[str, ...]:
@@ -134,7 +134,7 @@ def format_keys(proposals: Sequence[Proposal], not_looked_at: Sequence[str]) -> 
 def _format_item(proposal: Proposal) -> str:
     """Format a discovered key as a YAML list item below its comments. A key that cannot be managed is commented out."""
     comments = [f"NOT ADOPTED: {text}" for text in proposal.obstacles]
-    comments += [f"WARNING: {text}" for text in proposal.warnings]
+    comments += [f"WARNING: {text}" for text in proposal.caveats]
     comments += proposal.notes
 
     item_lines = [f"- {proposal.lines[0]}"]

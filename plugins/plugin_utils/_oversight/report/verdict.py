@@ -18,7 +18,7 @@ from typing import Final
 
 from ....module_utils._base.errors import HostError
 from ....module_utils._base.formats.names import escape_controls, join_first
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import offer
 from ..._ansible.failures import Failure
 from . import unreachable_hosts
 from .key_outcomes import read_outcomes
@@ -66,7 +66,7 @@ def _explain(progress: Progress) -> Failure:
     remedy = offer(
         "Correct the cause above, such as a task of yours with 'meta: end_play', and run this again", "correct"
     )
-    return Failure.of_error(HostError(f"{causes[progress]}. {remedy}."))
+    return Failure.of_error(HostError(causes[progress], remedy + "."))
 
 
 def describe_unfinished(hosts: Sequence[Host]) -> str | None:

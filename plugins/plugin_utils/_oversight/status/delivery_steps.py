@@ -13,9 +13,9 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from ....module_utils._base.formats import times
 from ....module_utils._base.formats.names import join_first
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import Remedy, offer
 from ....module_utils._protocol._people_keys import WORK_DIRECTORY
-from ....module_utils._protocol.archive_status import NextStepRow, RequestRow
+from ....module_utils._protocol.archive_status import RequestRow
 from ..._custody.approvals import stored_requests
 from ..._state.ledger import owner_spellings, standing
 from ..._state.ledger.commands import format_command, format_variable
@@ -24,6 +24,7 @@ from ..._state.ledger.person import FOR_DEVICES, Cause, Delivery, Order, Person
 from ..._state.vault.contract import Vault
 from . import deliveries
 from .deliveries import Deliveries
+from .recommendation import Recommendation
 
 #: By the playbook that has delivered a certificate, how it gets a successor.
 REMEDIES = {
@@ -40,7 +41,7 @@ _MAX_NAMES = 3
 _BY_HAND = "If the issuer cannot revoke them, have the CA do it, and add -e keyops_revoked_by_hand=SERIAL"
 
 
-def recommend(delivered: Deliveries, inventory: Sequence[str]) -> list[NextStepRow]:
+def recommend(delivered: Deliveries, inventory: Sequence[str]) -> list[Recommendation]:
     """Return the status's next steps, most urgent first."""
     known = delivered.people
     everyone = sorted(known.by_id.values(), key=lambda person: person.id)
@@ -62,17 +63,17 @@ def recommend(delivered: Deliveries, inventory: Sequence[str]) -> list[NextStepR
 
     rows = []
     if texts:
-        text = offer(f"{'. '.join(texts)}.", "run", playbook="people")
-        rows.append(NextStepRow(text=text, command=format_command(inventory, "people")))
+        remedy = offer(f"{'. '.join(texts)}.", "run", playbook="people")
+        rows.append(Recommendation(remedy, format_command(inventory, "people")))
     rows += _recommend_for_histories(present, inventory)
     if delivered.former_ca:
         text = f"Once clients trust the present CA, move {_join(delivered.former_ca)} from the former CA."
-        rows.append(NextStepRow(text=text, command=format_move(inventory)))
+        rows.append(Recommendation(Remedy(text), format_move(inventory)))
 
     owners = _list_owners(delivered, deliveries.DELIVER)
     if owners:
         text = f"Deliver new keys to {_join(owners)}. {REMEDIES[deliveries.DELIVER]}."
-        rows.append(NextStepRow(text=text, command=None))
+        rows.append(Recommendation(Remedy(text), None))
     return rows
 
 
@@ -132,7 +133,7 @@ def _has_files_to_withdraw(person: Person, known: People) -> bool:
     return any(delivery.waiting and must_go(delivery) for delivery in person.deliveries)
 
 
-def _recommend_for_histories(present: Iterable[Person], inventory: Sequence[str]) -> Iterator[NextStepRow]:
+def _recommend_for_histories(present: Iterable[Person], inventory: Sequence[str]) -> Iterator[Recommendation]:
     """Yield the command of each order for a device whose old keys have yet to be delivered."""
     ids_by_order: dict[tuple[Cause, str], list[str]] = {}
     for person in present:
@@ -145,7 +146,7 @@ def _recommend_for_histories(present: Iterable[Person], inventory: Sequence[str]
         text += " If they have no letters yet, the same command writes them."
         names = _format_variable(f"keyops_people_{kind.value}", ",".join(ids), "ID")
         command = format_command(inventory, "people", names, _format_variable("keyops_reason", reason, "REASON"))
-        yield NextStepRow(text=text, command=command)
+        yield Recommendation(Remedy(text), command)
 
 
 def _find_waiting_order(person: Person) -> Order | None:

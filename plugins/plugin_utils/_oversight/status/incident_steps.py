@@ -10,14 +10,14 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from ....module_utils._base.formats.names import escape_controls, join_first
-from ....module_utils._base.remedy_rows import offer
-from ....module_utils._protocol.archive_status import NextStepRow
+from ....module_utils._base.remedies import Remedy, offer
 from ..._ansible.hsm_keys import ReadSharedKeys
 from ..._custody.recoverability.survey import Survey
 from ..._state.ledger import unfinished_incidents
 from ..._state.ledger.commands import format_command, format_variable, format_variables, is_plain
 from ..._state.ledger.obligations import Kind, Obligation
 from ..._state.vault.contract import Vault
+from .recommendation import Recommendation
 
 _MAX_NAMED_STEPS = 3
 _BY_HAND = "If no issuer of the inventory can, have the CA revoke it, and add -e keyops_revoked_by_hand=SERIAL"
@@ -96,7 +96,7 @@ def describe(step: Obligation) -> str:
     return _fill(problem, step)
 
 
-def recommend(steps: Iterable[Obligation], hosts: Collection[str], inventory: Sequence[str]) -> list[NextStepRow]:
+def recommend(steps: Iterable[Obligation], hosts: Collection[str], inventory: Sequence[str]) -> list[Recommendation]:
     """Return the status's next steps, most urgent first. Steps that one run can finish share a row."""
     order = list(_TEXTS)
     groups: dict[tuple[object, ...], list[Obligation]] = {}
@@ -109,26 +109,26 @@ def recommend(steps: Iterable[Obligation], hosts: Collection[str], inventory: Se
     for group in groups.values():
         problems = join_first([describe(step) for step in group], _MAX_NAMED_STEPS, "; ")
         remedy, command = advise(group, hosts, inventory)
-        rows.append(NextStepRow(text=f"Unfinished: {problems}. {remedy}.", command=command))
+        rows.append(Recommendation(f"Unfinished: {problems}. " + remedy + ".", command))
     return rows
 
 
-def advise(steps: Sequence[Obligation], hosts: Collection[str], inventory: Sequence[str]) -> tuple[str, str]:
+def advise(steps: Sequence[Obligation], hosts: Collection[str], inventory: Sequence[str]) -> tuple[Remedy, str]:
     """Return the remedy and the command for steps of one kind that a single run can finish."""
     first = steps[0]
     _problem, pattern = _TEXTS[first.kind]
     if first.is_from_list and len(steps) > 1:
         pattern = _REVOKE_ALL
-    remedy = _fill(pattern, first)
+    text = _fill(pattern, first)
     run = _choose_run(first, hosts)
     if first.kind is Kind.REPLACE_AGENT:
-        return offer(remedy, "replace_agent", agent=first.person), format_command(inventory, run.playbook)
+        return offer(text, "replace_agent", agent=first.person), format_command(inventory, run.playbook)
     if first.is_from_list:
-        return offer(remedy, "run", playbook=run.playbook), format_command(inventory, run.playbook)
+        return offer(text, "run", playbook=run.playbook), format_command(inventory, run.playbook)
 
     value = ",".join(dict.fromkeys(_choose_run(step, hosts).value for step in steps))
     options = {**run.options, "keyops_reason": "REASON"}
-    offer(remedy, "run", playbook=run.playbook, **{run.subject: value}, **options)
+    remedy = offer(text, "run", playbook=run.playbook, **{run.subject: value}, **options)
     variables = [format_variable(name, text) for name, text in options.items()]
     return remedy, format_command(inventory, run.playbook, _format_subject(run, value), *variables)
 

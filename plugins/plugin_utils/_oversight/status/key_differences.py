@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 
 from ....module_utils._base.locations import spellings
+from ....module_utils._base.remedies import Remedy
 from ....module_utils._pki.statements.event_statement import Event
 from ....module_utils._protocol.archive_status import DifferenceRow
 from ..._custody.archive import difference_texts
@@ -72,8 +73,8 @@ def explain(
 
 def describe(
     vault: Vault, found: Sequence[Difference], survey: Survey, inventory: Sequence[str], items: InventoryItems
-) -> list[DifferenceRow]:
-    """Return the status report's entry for each difference."""
+) -> list[tuple[DifferenceRow, Remedy]]:
+    """Return the status report's entry for each difference, with its remedy."""
     departed = standing.find_departed_keys(vault, [difference.key_id for difference in found])
     rows = []
     for difference in found:
@@ -89,8 +90,8 @@ def describe(
             key_id=difference.key_id,
             former_host=difference.former_host or None,
             text=text.detail,
-            remedy=text.advice,
+            remedy=str(text.advice),
             command=text.command,
         )
-        rows.append(row)
+        rows.append((row, Remedy() + text.advice))
     return rows

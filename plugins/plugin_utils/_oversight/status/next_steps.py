@@ -12,15 +12,16 @@ from typing import NamedTuple
 
 from ....module_utils._base.formats import times
 from ....module_utils._base.formats.names import escape_controls, join_first
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import Remedy, offer
 from ....module_utils._lifecycle.certification.held_requests import DENIED, PENDING
-from ....module_utils._protocol.archive_status import CertificateSummary, NextStepRow, OpenRow, Status
+from ....module_utils._protocol.archive_status import CertificateSummary, OpenRow, Status
 from ..._custody.recoverability import explanations
 from ..._custody.recoverability.survey import Survey
 from ..._items.list_advice import DECLARE_ROLE, RECOVER_IN_PLAY
 from ..._state.ledger.commands import format_command, format_variable
 from ..._state.ledger.held_request import UNWANTED
 from . import certificate_states, volume_states
+from .recommendation import Recommendation
 
 #: How long before an agent's certificate expires its renewal is due.
 _RENEWAL_PERIOD = datetime.timedelta(days=30)
@@ -33,7 +34,7 @@ _UNRENEWED = (
 class _Step(NamedTuple):
     """A recommended action, with the playbook and extra variables of its command if it has one."""
 
-    text: str
+    text: Remedy | str
     playbook: str | None = None
     variables: tuple[str, ...] = ()
 
@@ -43,14 +44,14 @@ def list_steps(
     survey: Survey,
     inventory: Sequence[str],
     waiting: Collection[str],
-    incidents: Sequence[NextStepRow],
-    for_owners: Sequence[NextStepRow],
+    incidents: Sequence[Recommendation],
+    for_owners: Sequence[Recommendation],
     history_requests: Collection[str],
     data_requests: Collection[str],
     requests_without_item: Collection[str],
     certificates: certificate_states.CertificateReport,
     undeclared: Mapping[str, tuple[str, str]],
-) -> list[NextStepRow]:
+) -> list[Recommendation]:
     """Return the actions that the operator of the key archive should take next, each with its text and any command.
 
     Upper-case values in the commands are placeholders.
@@ -68,7 +69,9 @@ def list_steps(
         undeclared: By key ID, the host and location of each unrecoverable key that no item declares.
     """
     if status["stale"]:  # any other advice would rest on data that may be incomplete
-        return [{"text": "Bring the vault up to date as described above, and run the status again.", "command": None}]
+        return [
+            Recommendation(Remedy("Bring the vault up to date as described above, and run the status again."), None)
+        ]
 
     steps = list(_recommend_declaring(list(undeclared.values()), "is not archived again."))
     steps += _recommend_for_keys(survey, undeclared)
@@ -94,13 +97,13 @@ def list_steps(
     return [*incidents, *urgent, *for_owners, *others]
 
 
-def _format_steps(steps: Iterable[_Step], inventory: Sequence[str]) -> list[NextStepRow]:
-    rows: list[NextStepRow] = []
+def _format_steps(steps: Iterable[_Step], inventory: Sequence[str]) -> list[Recommendation]:
+    rows: list[Recommendation] = []
     for step in dict.fromkeys(steps):  # without duplicates, in order
         command = None
         if step.playbook:
             command = format_command(inventory, step.playbook, *step.variables)
-        rows.append({"text": step.text, "command": command})
+        rows.append(Recommendation(Remedy() + step.text, command))
     return rows
 
 
@@ -114,7 +117,7 @@ def _recommend_declaring(keys: Sequence[tuple[str, str]], consequence: str) -> I
     if keys:
         names = escape_controls(join_first(sorted({f"{host}:{key}" for host, key in keys}), _MAX_NAMED_KEYS))
         add = offer(f"Add {names} to keyops_keys", "add_item")
-        yield _Step(f"{add}: without an item, a key {consequence} {DECLARE_ROLE}")
+        yield _Step(add + f": without an item, a key {consequence} {DECLARE_ROLE}")
 
 
 def _recommend_for_keys(survey: Survey, undeclared: Collection[str]) -> Iterator[_Step]:
@@ -157,13 +160,13 @@ def _recommend_for_volumes(counts: Mapping[str, int]) -> Iterator[_Step]:
     gone = "List a volume that no longer exists as UUID=... with retired: true"
     if any(counts[state] for state in volume_states.FAILING):
         text = offer("Enrol new disk keys for the unprotected volumes", "run", playbook="provision")
-        yield _Step(f"{text}. {credential}. {gone}.", "provision")
+        yield _Step(text + f". {credential}. {gone}.", "provision")
     if counts[volume_states.UNTESTED]:
         text = offer("Enrol the volumes that have no tested keyslot", "run", playbook="provision")
-        yield _Step(f"{text}. {credential}. If a volume no longer exists, destroy its keys (decide).", "provision")
+        yield _Step(text + f". {credential}. If a volume no longer exists, destroy its keys (decide).", "provision")
     if counts[volume_states.BANNED] or counts[volume_states.RELEASED]:
         text = offer("Replace the disk keys that are released or compromised", "run", playbook="rotate")
-        yield _Step(f"{text}. {credential}. {gone}.", "rotate")
+        yield _Step(text + f". {credential}. {gone}.", "rotate")
     if counts[volume_states.NOT_CHECKED]:
         yield _Step(f"Attach the volumes that were not checked, and run the audit as root. {gone}.", "audit")
 
@@ -200,8 +203,8 @@ def _recommend_for_certificates(summary: CertificateSummary) -> Iterator[_Step]:
     """Recommend actions for CAs, certificates and services. What is only due is left to the scheduled rotation."""
     for ca in summary["cas"]:
         if ca["state"] in ("due", "expired"):
-            text = offer(f"Renew the certificate of the CA {ca['name']}", "renew_ca")
-            yield _Step(f"{text}, and then rotate.", "rotate")
+            renew = offer(f"Renew the certificate of the CA {ca['name']}", "renew_ca")
+            yield _Step(renew + ", and then rotate.", "rotate")
         if ca["mount"] and ca["crl_state"] == "expired":
             commands = f"bao write {ca['mount']}/config/crl auto_rebuild=true; bao read {ca['mount']}/crl/rotate"
             yield _Step(f"Have an administrator renew the engine's CRL ({commands}), and check again.", "status")
@@ -233,10 +236,10 @@ def _recommend_for_certificates(summary: CertificateSummary) -> Iterator[_Step]:
     unrequested = [row for row in summary["uncertified"] if (row["host"], row["key"]) not in held]
     if unrequested or counts["uncertified"] > len(held):
         text = "Have a CA sign the CSR of each key that has no certificate, and install the certificate on the host"
-        yield _Step(f"{text}. {offer('Then provision', 'run', playbook='provision')}.", "provision")
+        yield _Step(f"{text}. " + offer("Then provision", "run", playbook="provision") + ".", "provision")
     if counts["unknown"] > counts["uncertified"] + counts["requested"]:
-        text = offer("Provision the keys whose certificates are unknown", "run", playbook="provision")
-        yield _Step(f"{text}. Without an issuer, install the certificate first.", "provision")
+        provision = offer("Provision the keys whose certificates are unknown", "run", playbook="provision")
+        yield _Step(provision + ". Without an issuer, install the certificate first.", "provision")
 
 
 def _recommend_for_former_quorums(status: Status, survey: Survey, waiting: Collection[str]) -> Iterator[_Step]:
@@ -249,7 +252,7 @@ def _recommend_for_former_quorums(status: Status, survey: Survey, waiting: Colle
         if row["not_before"]:
             names = ", ".join(row["former_agents"])
             text = f"After {row['not_before']}, run the playbook agents to retire {names}"
-            yield _Step(f"{offer(text, 'wait', until=row['not_before'])}. Keep them in lost until then.")
+            yield _Step(offer(text, "wait", until=row["not_before"]) + ". Keep them in lost until then.")
         else:
             yield _Step("Retire the former agents.", "agents")
 

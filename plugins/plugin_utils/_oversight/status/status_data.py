@@ -10,7 +10,9 @@ from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
+from ....module_utils._base.errors import KeyopsError, VaultError, VaultMoved
 from ....module_utils._base.formats import times
+from ....module_utils._base.remedies import Remedy
 from ....module_utils._pki.statements.event_statement import Event
 from ....module_utils._protocol.archive_status import (
     AgentRow,
@@ -24,7 +26,7 @@ from ....module_utils._protocol.archive_status import (
     Status,
     TallyRow,
     UnlistedHostRow,
-    VolumeSummary,
+    VolumeRow,
 )
 from ..._custody.approvals import mailbox
 from ..._custody.membership.roster import Agent, Roster
@@ -50,6 +52,7 @@ from . import (
 )
 from .activity import Activity, read_activity
 from .deliveries import Deliveries
+from .recommendation import Recommendation
 from .undeclared_items import InventoryItems
 
 FORMAT = "keyops-status/1"
@@ -62,7 +65,7 @@ class _AlreadyRead:
     """The facts that the caller of ``read_status`` has read. Each that is None must still be read."""
 
     certificates: certificate_states.CertificateReport | None
-    disks: VolumeSummary | None
+    volumes: Sequence[VolumeRow] | None
     differences: Sequence[Difference] | None
     open_steps: Sequence[Obligation] | None
     delivered: Deliveries | None
@@ -73,7 +76,7 @@ class _Facts:
     """What the status needs from the vault, in addition to the survey.
 
     Attributes:
-        stale: The warning that the vault may be out of date, or None.
+        stale: Why the vault may be out of date, or None.
         alarm_reasons: By key ID, the evidence that an archived key also signs.
         open_steps: What incidents still lack.
         history_requests: The IDs of the open recovery requests for people's own earlier keys.
@@ -84,15 +87,15 @@ class _Facts:
 
     time: str
     address: str
-    stale: str | None
+    stale: KeyopsError | None
     retirements: Sequence[RevisionRetirement]
     alarm_reasons: Mapping[str, str]
     open_steps: Sequence[Obligation]
     delivered: Deliveries
     activity: Activity
     certificates: certificate_states.CertificateReport
-    disks: VolumeSummary
-    differences: list[DifferenceRow]
+    volumes: Sequence[VolumeRow]
+    differences: list[tuple[DifferenceRow, Remedy]]
     unlisted_hosts: list[UnlistedHostRow]
     letters: list[LetterRow]
     history_requests: Collection[str]
@@ -121,12 +124,12 @@ def read_status(
     hosts: Collection[str],
     inventory: Sequence[str],
     certificates: certificate_states.CertificateReport | None = None,
-    disks: VolumeSummary | None = None,
+    volumes: Sequence[VolumeRow] | None = None,
     differences: Sequence[Difference] | None = None,
     open_steps: Sequence[Obligation] | None = None,
     delivered: Deliveries | None = None,
     items: InventoryItems | None = None,
-) -> Status:
+) -> tuple[Status, list[Remedy]]:
     """Return a vault's status: the recoverability of its keys, its agents, unfinished work and recommended actions.
 
     1. Read the facts that the caller has not read yet. No later step uses the vault.
@@ -139,17 +142,24 @@ def read_status(
         hosts: All hosts in the inventory.
         inventory: The inventory sources, as ``-i`` takes them, for the recommended commands.
         certificates: The report on the hosts' certificates, if the caller has already read it.
-        disks: Likewise, the summary of their LUKS volumes.
+        volumes: Likewise, their LUKS volumes.
         differences: The keys that the hosts lack, if the caller has inspected them.
         open_steps: What incidents still lack, if the caller has already read it.
         delivered: Likewise, the people and the delivered certificates.
         items: What the inventory declares. Without it, every key counts as declared.
+
+    Returns:
+        The status, and the remedies whose texts it has.
     """
-    known = _AlreadyRead(certificates, disks, differences, open_steps, delivered)
+    known = _AlreadyRead(certificates, volumes, differences, open_steps, delivered)
     facts = _read_facts(vault, survey, events, hosts, inventory, items or InventoryItems(), known)  # 1
     status = _describe_status(facts, survey, hosts)  # 2
-    status["next"] = _recommend_steps(status, facts, survey, hosts, inventory)  # 3
-    return status
+    recommended = _recommend_steps(status, facts, survey, hosts, inventory)  # 3
+    status["next"] = [NextStepRow(text=step.remedy.text, command=step.command) for step in recommended]
+    offered = [facts.stale.remedy] if facts.stale else []
+    offered += volume_states.list_remedies(facts.volumes, survey)
+    offered += (remedy for _row, remedy in facts.differences)
+    return status, [*offered, *(step.remedy for step in recommended)]
 
 
 def _read_facts(
@@ -178,14 +188,14 @@ def _read_facts(
     return _Facts(
         time=times.format_time(times.now()),
         address=vault.address,
-        stale=_explain_stale_vault(vault) or str(lost_bans.find_error(vault, events) or "") or None,
+        stale=_find_staleness(vault) or lost_bans.find_error(vault, events),
         retirements=retirements,
         alarm_reasons=alarm_reasons,
         open_steps=open_steps,
         delivered=delivered,
         activity=activity,
         certificates=certificates,
-        disks=known.disks or volume_states.summarize(volume_states.read_rows(vault, survey, hosts)),
+        volumes=known.volumes or volume_states.read_rows(vault, survey, hosts),
         differences=key_differences.describe(vault, differences, survey, inventory, items),
         unlisted_hosts=unlisted_hosts.read_rows(vault, survey, hosts),
         letters=_describe_letters(vault, _select_waiting(retirements), open_requests),
@@ -205,12 +215,12 @@ def _describe_status(facts: _Facts, survey: Survey, hosts: Collection[str]) -> S
         "format": FORMAT,
         "time": facts.time,
         "vault": facts.address,
-        "stale": facts.stale,
+        "stale": str(facts.stale) if facts.stale else None,
         "counts": _count_keys_by_state(archived, len(survey.keys)),
         "certificates": _omit_stations(facts.certificates.summary, facts.delivered),
         "delivered": deliveries.summarize(facts.delivered),
-        "disks": facts.disks,
-        "differences": facts.differences,
+        "disks": volume_states.summarize(facts.volumes),
+        "differences": [row for row, _remedy in facts.differences],
         "unfinished_departures": [step.person for step in facts.open_steps if step.kind is Kind.FINISH_DEPARTURE],
         "not_recoverable": tallies.not_recoverable,
         "written_off": tallies.written_off,
@@ -235,7 +245,7 @@ def _describe_status(facts: _Facts, survey: Survey, hosts: Collection[str]) -> S
 
 def _recommend_steps(
     status: Status, facts: _Facts, survey: Survey, hosts: Collection[str], inventory: Sequence[str]
-) -> list[NextStepRow]:
+) -> list[Recommendation]:
     """Return the actions that the operator should take next."""
     waiting_key_ids: set[str] = set()
     for retirement in _select_waiting(facts.retirements):
@@ -344,14 +354,14 @@ def list_causes(assessed: Recoverability, roster: Roster) -> list[str]:
     return [explanations.explain_risk(assessed.routes[0], risk) for risk in assessed.risks]
 
 
-def _explain_stale_vault(vault: Vault) -> str | None:
-    """Return a warning if the vault was migrated or rolled back, or if a rollback cannot be detected."""
+def _find_staleness(vault: Vault) -> KeyopsError | None:
+    """Return an error if the vault was migrated or rolled back, or if a rollback cannot be detected."""
     migration = event_log.find_migration(vault)
     if migration:
-        return migration.explain()
+        return VaultMoved(migration.explain())
 
     doubts = known_heads.list_doubts(vault)
-    return doubts[0].format() if doubts else None
+    return VaultError(doubts[0].cause, doubts[0].remedy) if doubts else None
 
 
 def _collect_holder_ids(assessed: Recoverability) -> set[str]:

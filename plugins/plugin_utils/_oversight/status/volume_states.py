@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
 
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import Remedy, offer
 from ....module_utils._pki.disks import locations
 from ....module_utils._protocol.archive_status import VolumeRow, VolumeSummary
 from ..._custody.recoverability.survey import Survey
@@ -35,6 +35,7 @@ STATES = (PROTECTED, RELEASED, BANNED, NOT_CHECKED, STALE, NOT_RECOVERABLE, UNTE
 FAILING = (STALE, NOT_RECOVERABLE)
 _NEEDS_NEW_KEY = (*FAILING, RELEASED, BANNED)
 _MAX_EXAMPLES = 3
+_ATTACH = "attach it before the next run"
 
 
 def read_rows(vault: Vault, survey: Survey, hosts: Collection[str]) -> list[VolumeRow]:
@@ -49,15 +50,13 @@ def read_rows(vault: Vault, survey: Survey, hosts: Collection[str]) -> list[Volu
 
     rows = {(row["host"], row["uuid"]): row for row in _list_archived(survey)}
     for host, notes in survey.slot_notes.items():
-        newest = {note.uuid: note for note in notes} | slot_notes.find_current(notes)
-        for uuid, note in newest.items():
+        for uuid, note in _find_newest(notes).items():
             opening_ids = [other.key_id for other in notes if other.uuid == uuid and other.state == slot_notes.VALID]
             state, detail = (
                 _find_loss(note, survey) or _find_exposure(opening_ids, banned, releases) or _read_check(note)
             )
             if state in _NEEDS_NEW_KEY and not note.is_checked:
-                remedy = offer("attach it before the next run", "attach_disk", host=host, device=note.device, uuid=uuid)
-                detail += f"; the volume {uuid} was absent or unreadable, so {remedy}"
+                detail += f"; the volume {uuid} was absent or unreadable, so {_ATTACH}"
             rows[host, uuid] = VolumeRow(
                 host=host, uuid=uuid, device=note.device, key_id=note.key_id, state=state, detail=detail
             )
@@ -69,6 +68,20 @@ def read_rows(vault: Vault, survey: Survey, hosts: Collection[str]) -> list[Volu
         elif host not in hosts:
             row.update({"state": WITHDRAWN, "detail": "its host is not in the inventory"})
     return [rows[name] for name in sorted(rows)]
+
+
+def _find_newest(notes: Sequence[slot_notes.SlotNote]) -> dict[str, slot_notes.SlotNote]:
+    """Return, by UUID, the note that describes each volume of a host."""
+    return {note.uuid: note for note in notes} | slot_notes.find_current(notes)
+
+
+def list_remedies(rows: Sequence[VolumeRow], survey: Survey) -> Iterator[Remedy]:
+    """Yield the remedy in the row of each volume that needs a new key, and was absent."""
+    for row in rows:
+        if row["state"] in _NEEDS_NEW_KEY:
+            note = _find_newest(survey.slot_notes.get(row["host"], ())).get(row["uuid"])
+            if note and not note.is_checked:
+                yield offer(_ATTACH, "attach_disk", host=row["host"], device=row["device"], uuid=row["uuid"])
 
 
 def summarize(rows: Sequence[VolumeRow]) -> VolumeSummary:

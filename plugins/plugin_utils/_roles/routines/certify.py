@@ -47,7 +47,7 @@ class Certify(Routine[Inputs]):
         for role in dict.fromkeys(item.role for item in declared if item.role and item.has_request):
             cause = f"the keys of the role {role} are skipped; its own call certifies them"
             run.report(Message("role-keys-not-certified", cause))
-        items = declared_keys.select(own, "key_certificate", self.inputs["issuer"], False, run.warn)
+        items = declared_keys.select(own, "key_certificate", self.inputs["issuer"], False)
         if not items:
             return
         options = calls.CertifyOptions(keys=items, presume_requests=run.play.check_mode)

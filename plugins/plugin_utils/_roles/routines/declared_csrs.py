@@ -34,7 +34,6 @@ def describe_records(
     settings: calls.RecordOptions,
     declared: Sequence[Declaration],
     certified: Sequence[Declaration],
-    warn: declared_keys.Warn,
 ) -> calls.ProvisionOptions:
     """Return the options of provisioned_keys that update the archive records of the ``certified`` keys."""
     options = calls.ProvisionOptions(other_keys=key_locations.list_locations(declared), archive=[])
@@ -42,5 +41,5 @@ def describe_records(
         if name in settings:
             options[name] = settings[name]
     if settings["recovery_groups"]:
-        options["archive"] = declared_keys.select(certified, "key_archive", None, False, warn)
+        options["archive"] = declared_keys.select(certified, "key_archive", None, False)
     return options

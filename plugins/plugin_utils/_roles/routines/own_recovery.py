@@ -89,14 +89,14 @@ def complete(run: Run, declared: Sequence[Declaration], issuer: object, groups: 
     archivable = [item for item in declared if not item.is_absent and item.usage in (None, *NONSIGNING)]
     if not archivable:
         return Recovery()
-    inspected = calls.KeysOptions(keys=declared_keys.select(archivable, "lost_key_info", None, False, run.warn))
+    inspected = calls.KeysOptions(keys=declared_keys.select(archivable, "lost_key_info", None, False))
     found = require_success(run.call(calls.FIND_REQUESTED, inspected, _DUTY, entry=find_requested))  # 1
 
     keys_by_request: dict[str, list[InspectedKey]] = {}
     for key in found["requested"]:
         keys_by_request.setdefault(key["request_id"], []).append(key)
     patterns = [item.options for item in archivable if item.pattern]
-    items = own_requests.Items([*declared_keys.select(archivable, "key_recovery", issuer, False, run.warn), *patterns])
+    items = own_requests.Items([*declared_keys.select(archivable, "key_recovery", issuer, False), *patterns])
     # Only a key that enters a token through memory is sealed again. No other recovery may depend on the groups.
     current_groups = groups if any(item.allows_memory for item in archivable) else None
     attempts = [_recover(run, keys, items, current_groups or []) for keys in keys_by_request.values()]  # 2

@@ -137,7 +137,7 @@ class Provision(Routine[Inputs]):
             self.run.report(Message("tokens-skipped", cause))
             return
         declared = declared_keys.read(self._options["keys"])
-        items = declared_keys.select(declared, "private_key_info", None, False, self.run.warn)
+        items = declared_keys.select(declared, "private_key_info", None, False)
         options = calls.TokenOptions(tokens=self.inputs["tokens"], protected_keys=[item["key"] for item in items])
         result = self.run.call(calls.CREATE_TOKENS, options, duty="archiver")
         if not result.is_complete:
@@ -194,7 +194,7 @@ class Provision(Routine[Inputs]):
     def _describe_records(self, csrs: Sequence[WaitingCsr]) -> calls.ProvisionOptions:
         keys = {csr.key for csr in csrs}
         certified = [item for item in self._declared if item.key in keys]
-        return declared_csrs.describe_records(self._options, self._declared, certified, self.run.warn)
+        return declared_csrs.describe_records(self._options, self._declared, certified)
 
     def _mark_certified(self, keys: set[str], is_certified: bool) -> None:
         for row in self._certificate_rows:

@@ -226,7 +226,7 @@ class Rotate(Routine[Inputs]):
         # These two are options of key_certificate alone.
         rows: list[WaitingRow] = [{**csr.row, "renew": False, "replaces": None} for csr in csrs]
         certified = declarations.read([csr.item for csr in declared_csrs.describe(self._declared, rows)])
-        return declared_csrs.describe_records(self._options, self._declared, certified, self.run.warn)
+        return declared_csrs.describe_records(self._options, self._declared, certified)
 
     def _notify(self, requests: Requests) -> Notification:
         """Notify the requested services, and return what key_services has observed."""

@@ -136,7 +136,7 @@ class Services:
         from ..._lifecycle.trust import members
 
         run = self._run
-        items = declared_keys.select(self._list_declared(), "key_services", self._settings.issuer, True, run.warn)
+        items = declared_keys.select(self._list_declared(), "key_services", self._settings.issuer, True)
         membership = members.Membership(run.play, caller, f"{run.scope} {caller}", predicted_keys)
 
         def call(step: members.TrustStep) -> CallResult[members.TrustValues]:
@@ -208,12 +208,10 @@ class Services:
     def _select_items(self, keys: Sequence[str] | None) -> list[declared_keys.ModuleItem]:
         settings = self._settings
         if keys is None:
-            return declared_keys.select(
-                self._list_declared(), "key_services", settings.issuer, settings.has_tasks, self._run.warn
-            )
+            return declared_keys.select(self._list_declared(), "key_services", settings.issuer, settings.has_tasks)
         wanted = set(keys)
         selected = [item for item in self._list_declared() if item.key in wanted]
-        return declared_keys.select(selected, "key_services", settings.issuer, True, self._run.warn)
+        return declared_keys.select(selected, "key_services", settings.issuer, True)
 
     def _run_user_tasks(self, switched: Sequence[Mapping[str, Any]], runs_handlers: bool) -> str | None:
         """Run the user's notify tasks and handlers, if there are any. Return why they have failed, or None."""

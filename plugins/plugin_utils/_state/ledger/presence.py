@@ -92,9 +92,9 @@ def find_unknown_with_certificates(vault: Vault, run: RunHosts) -> frozenset[str
 
 
 def explain_unknown(hosts: Collection[str], consequence: str) -> tuple[str, Remedy]:
-    """Return the cause and the remedy of a message about unknown hosts, with their ``consequence``.
+    """Return the cause and the remedy of a message that names the ``consequence`` of unknown hosts.
 
-    The remedy has no complete command, because retiring a host of another slice would revoke certificates that are in use.
+    The remedy has no whole command: retiring a host of another slice would revoke certificates that are in use.
     """
     names = sorted(hosts)
     listed = escape_controls(join_first(names, _MAX_NAMED_HOSTS))

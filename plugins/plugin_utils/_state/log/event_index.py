@@ -22,6 +22,7 @@ from ....module_utils._base.errors import FileError, FormatError, ObjectNameErro
 from ....module_utils._base.formats import canonical, paths
 from ....module_utils._base.fs import safe_files
 from ....module_utils._base.fs.draft_files import NewFile
+from ....module_utils._base.remedies import Remedy
 from ....module_utils._pki.statements import event_statement
 from ....module_utils._pki.statements.codec import Head
 from ....module_utils._pki.statements.event_statement import ZEROS, Event
@@ -118,7 +119,8 @@ def store(vault: Vault, index: EventIndex) -> None:
     except (OSError, FileError) as error:
         raise StateError(
             f"the controller cannot keep an index of the event log ({error}), so the status reads the whole log each "
-            "time; set XDG_STATE_HOME to a writable directory that persists"
+            "time",
+            Remedy("set XDG_STATE_HOME to a writable directory that persists"),
         ) from error
 
 

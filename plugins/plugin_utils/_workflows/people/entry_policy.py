@@ -10,6 +10,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 
 from ....module_utils._base.algorithms import SIGNING
+from ....module_utils._base.messages import Message
 from ....module_utils._pki.usage import usages
 from ....module_utils._protocol import csr, private_key
 from ..._policy import policy_enforcement, policy_evaluation, policy_loading
@@ -24,8 +25,8 @@ class Sample:
     request: csr.KeyItem
 
 
-def check(option: object, samples: Mapping[str, Sample]) -> list[str]:
-    """Return warnings, or raise PolicyRefused with all violations of enforced rules.
+def check(option: object, samples: Mapping[str, Sample]) -> list[Message]:
+    """Return messages, or raise PolicyRefused with all violations of enforced rules.
 
     Args:
         option: The value of ``keyops_policy``; empty if no policy applies.
@@ -37,7 +38,7 @@ def check(option: object, samples: Mapping[str, Sample]) -> list[str]:
     violations: policy_enforcement.LocatedViolations = []
     for label, sample in samples.items():
         violations += [(label, violation) for violation in _evaluate(policy, sample)]
-    return [message.format() for message in policy_enforcement.refuse_violations(violations)]
+    return policy_enforcement.refuse_violations(violations)
 
 
 def _evaluate(policy: Policy, sample: Sample) -> Iterator[Violation]:

@@ -13,7 +13,7 @@ from __future__ import annotations
 import copy
 import json
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from ....module_utils._base import algorithms, option_specs, remedies
@@ -21,6 +21,7 @@ from ....module_utils._base.algorithms import SIGNING
 from ....module_utils._base.errors import OptionError, PolicyRefused
 from ....module_utils._base.formats import canonical
 from ....module_utils._base.masking import format_option_name
+from ....module_utils._base.messages import Message
 from ....module_utils._base.remedies import Remedy
 from ....module_utils._pki.usage import subjects, usages
 from ....module_utils._pki.usage.purpose_profiles import PROFILES
@@ -100,8 +101,8 @@ class KeyEntry:
         return _build_item(self.options, row, paths, upn=row.upn if self.is_for_login else "")
 
 
-def read(entries: object, issuer: object, policy: object) -> tuple[list[KeyEntry], list[str]]:
-    """Return the entries in the value of ``keyops_people_keys``, and warnings.
+def read(entries: object, issuer: object, policy: object) -> tuple[list[KeyEntry], list[Message]]:
+    """Return the entries in the value of ``keyops_people_keys``, and messages.
 
     Args:
         entries: None stands for the default, an S/MIME encryption key.
@@ -121,7 +122,7 @@ def read(entries: object, issuer: object, policy: object) -> tuple[list[KeyEntry
     valid: list[KeyEntry] = []
     samples: dict[str, Sample] = {}
     mistakes: list[OptionError] = []
-    warnings: list[str] = []
+    advice: list[Message] = []
     for position, written in enumerate(entries):
         label = f"{_VARIABLE}[{position}]"
         check = _EntryCheck(written)
@@ -135,10 +136,10 @@ def read(entries: object, issuer: object, policy: object) -> tuple[list[KeyEntry
         mistakes += [
             OptionError(_relabel(str(error), label), Remedy(steps=error.remedy.steps)) for error in check.mistakes
         ]
-        warnings += [_relabel(warning, label) for warning in check.warnings]
+        advice += [replace(message, cause=_relabel(message.cause, label)) for message in check.advice]
 
     try:
-        warnings += entry_policy.check(policy, samples)
+        advice += entry_policy.check(policy, samples)
     except (OptionError, PolicyRefused) as error:
         if not mistakes:
             raise
@@ -146,7 +147,7 @@ def read(entries: object, issuer: object, policy: object) -> tuple[list[KeyEntry
     if mistakes:
         steps = remedies.list_steps(mistake.remedy for mistake in mistakes)
         raise OptionError(". ".join(map(str, mistakes)), Remedy(steps=tuple(steps)))
-    return valid, warnings
+    return valid, advice
 
 
 class _EntryCheck:
@@ -155,7 +156,7 @@ class _EntryCheck:
     def __init__(self, written: object) -> None:
         self._written = written
         self.mistakes: list[OptionError] = []
-        self.warnings: list[str] = []
+        self.advice: list[Message] = []
 
     def run(self, position: int, default_issuer: object) -> tuple[KeyEntry, Sample] | None:
         """Record the entry's mistakes, and return it with its sample unless one of them leaves its key unknown."""
@@ -207,10 +208,10 @@ class _EntryCheck:
         items = {}
         for module in ("private_key", "csr"):
             spec = option_specs.PROVISIONED_KEYS[option_specs.KEYS_OPTION_BY_MODULE[module]]
-            selected = declared_keys.select([declaration], module, None, False, self.warnings.append)
-            params, warnings = validation.read({_VARIABLE: spec}, {_VARIABLE: selected})
+            selected = declared_keys.select([declaration], module, None, False)
+            params, advice = validation.read({_VARIABLE: spec}, {_VARIABLE: selected})
             items[module] = params[_VARIABLE]
-            self.warnings += warnings
+            self.advice += advice
 
         sample = Sample(key=items["private_key"][0], request=items["csr"][0])
         usage = str(sample.key["usage"])

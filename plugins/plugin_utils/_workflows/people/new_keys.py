@@ -153,10 +153,10 @@ def _build_lists(run: PeopleRun, jobs: Sequence[Job]) -> dict[str, list[Any]]:
         "issuer": run.settings.issuer,
         "recovery_groups": run.settings.archiving["recovery_groups"],
     }
-    expanded = declared_keys.expand(options, declarations.read(items), run.warnings.append)
+    expanded = declared_keys.expand(options, declarations.read(items))
     given = {name: expanded.get(name, []) for name in option_specs.KEYS_OPTION_BY_MODULE.values()}
-    params, warnings = validation.read(option_specs.PROVISIONED_KEYS, {**given, "key_owner": run.host.name})
-    run.warnings += warnings
+    params, advice = validation.read(option_specs.PROVISIONED_KEYS, {**given, "key_owner": run.host.name})
+    messages.report(*advice)
     return {module: params[name] for module, name in option_specs.KEYS_OPTION_BY_MODULE.items()}
 
 

@@ -68,7 +68,7 @@ class CaChecks:
             return None
         settings = declared_cas.read_settings(issuer) or {}
         if isinstance(settings.get("host"), str):
-            findings.warnings += [message.format() for message in registry.load(issuer).check_host(self._hosts)]
+            findings.advice += registry.load(issuer).check_host(self._hosts)
         obstacle = self._find_obstacle(address)
         if obstacle:
             findings.mistakes.append(f"the CA {address.key}: {obstacle}")

@@ -11,7 +11,9 @@ from collections import defaultdict
 from collections.abc import Iterable, Mapping
 from typing import Any
 
+from ....module_utils._base.messages import Message
 from ....module_utils._base.playbook_names import choose
+from ....module_utils._base.remedies import Remedy
 from ..._ansible import ansible_internals, key_lists, role_files, role_lists, written_values
 from ..._ansible.ansible_internals import InventoryGroup
 from ..._ansible.variable_names import KEY_LIST_PREFIX, KEYS, list_key_lists
@@ -26,8 +28,8 @@ class GroupLists:
     def __init__(self) -> None:
         self._groups: dict[str, InventoryGroup] = {}
 
-    def list_warnings(self, variables: Mapping[str, Any]) -> list[str]:
-        """Return a warning for each list of a host's group that an unrelated group's list replaces."""
+    def describe_hidden(self, variables: Mapping[str, Any]) -> list[Message]:
+        """Return a message for each list of a host's group that an unrelated group's list replaces."""
         group_names = variables.get("group_names", ())
         if len(group_names) < 2:
             return []
@@ -36,16 +38,18 @@ class GroupLists:
             for name in group.variables:
                 definers[name].append(group)
 
-        warnings = []
+        found = []
         for name, groups in definers.items():
             winner = next((group for group in groups if group.variables[name] is variables.get(name)), None)
             for group in groups:
                 if winner and _is_hidden_by_accident(name, group, winner, groups):
-                    warnings.append(
+                    cause = (
                         f"{name} of the group {winner.name} hides that of the group {group.name}, whose keys are not "
-                        f"managed. Give each list a name of its own, such as {KEY_LIST_PREFIX}{group.name}"
+                        "managed"
                     )
-        return warnings
+                    remedy = Remedy(f"Give each list a name of its own, such as {KEY_LIST_PREFIX}{group.name}")
+                    found.append(Message("group-hides-key-list", cause, remedy, place=group.name))
+        return found
 
     def _read_group(self, name: str, variables: Mapping[str, Any]) -> InventoryGroup:
         if name not in self._groups:
@@ -53,16 +57,18 @@ class GroupLists:
         return self._groups[name]
 
 
-def warn_of_unadded_lists(variables: Mapping[str, Any]) -> list[str]:
-    """Return a warning if ``keyops_keys`` is built from variables that would otherwise be added to it."""
+def describe_unadded_lists(variables: Mapping[str, Any]) -> list[Message]:
+    """Return a message if ``keyops_keys`` is built from variables that would otherwise be added to it."""
     added = key_lists.list_added(variables)
     names = [name for name in list_key_lists(variables) if name not in added]
     if not names:
         return []
-    return [
+    cause = (
         f"{KEYS} uses a variable whose name begins with {KEY_LIST_PREFIX}, so these are not added to it: "
-        f"{', '.join(names)}. Give your own variables another prefix, and do not repeat lists in {KEYS}"
-    ]
+        f"{', '.join(names)}"
+    )
+    remedy = Remedy(f"Give your own variables another prefix, and do not repeat lists in {KEYS}")
+    return [Message("key-lists-not-added", cause, remedy, place=names[0])]
 
 
 def _is_hidden_by_accident(
@@ -75,8 +81,8 @@ def _is_hidden_by_accident(
     return group.priority >= winner.priority and not any(group.name in other.ancestors for other in definers)
 
 
-def warn_of_unpassed_list(task_variables: Mapping[str, Any]) -> list[str]:
-    """Return a warning if the calling role has a list of its own, and has not passed it."""
+def describe_unpassed_list(task_variables: Mapping[str, Any]) -> list[Message]:
+    """Return a message if the calling role has a list of its own, and has not passed it."""
     callers = role_files.list_callers(task_variables)
     if not callers or _KEYS_OF_ROLE not in task_variables:
         return []
@@ -85,15 +91,14 @@ def warn_of_unpassed_list(task_variables: Mapping[str, Any]) -> list[str]:
         return []
     if name in written_values.list_reached([task_variables.get(KEYS)], task_variables):
         return []
-    return [
-        f"The role {os.path.basename(callers[0])} has {name}, but does not pass it to "
-        f"{task_variables.get('ansible_role_name')}. Add this to its include_role: "
-        f'vars: {{{KEYS}: "{{{{ {name} }}}}"}}'
-    ]
+    role_name = os.path.basename(callers[0])
+    cause = f"The role {role_name} has {name}, but does not pass it to {task_variables.get('ansible_role_name')}"
+    remedy = Remedy(f'Add this to its include_role: vars: {{{KEYS}: "{{{{ {name} }}}}"}}')
+    return [Message("key-list-not-passed", cause, remedy, place=role_name)]
 
 
-def warn_of_role(task_variables: Mapping[str, Any], hosts: Iterable[str]) -> list[str]:
-    """Return a warning if the task got its keys from a role that has not called it, in place of the inventory's."""
+def describe_hiding_role(task_variables: Mapping[str, Any], hosts: Iterable[str]) -> list[Message]:
+    """Return a message if the task got its keys from a role that has not called it, in place of the inventory's."""
     if _KEYS_OF_ROLE not in task_variables:
         return []
     source = ansible_internals.find_source_file(task_variables.get(KEYS))
@@ -111,9 +116,10 @@ def warn_of_role(task_variables: Mapping[str, Any], hosts: Iterable[str]) -> lis
             line = choose(
                 f". Then add this line to the inventory: {KEY_LIST_PREFIX}{role_name}: {{role: {role_name}}}", ""
             )
-            return [
+            cause = (
                 f"{KEYS} in vars/ of the role {role_name} applies to the whole play, and hides the inventory's "
-                f"{hidden} ({host}) from {task_variables.get('ansible_role_name')}. In that role, rename it to "
-                f"{role_lists.name_list(role)} and pass it in the vars of include_role{line}"
-            ]
+                f"{hidden} ({host}) from {task_variables.get('ansible_role_name')}"
+            )
+            remedy = f"In that role, rename it to {role_lists.name_list(role)} and pass it in the vars of include_role"
+            return [Message("role-hides-key-list", cause, Remedy(remedy + line), place=role_name)]
     return []

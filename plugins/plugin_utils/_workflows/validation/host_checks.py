@@ -197,9 +197,9 @@ class HostChecks:
         host.people_issuers = checked.issuers
 
         # Without keyops_strict, a play or -e may define them.
-        messages = host.findings.mistakes if typed.is_true(values["keyops_strict"]) else host.findings.warnings
         needed = ("keyops_vault", "keyops_recovery_groups") if host.people_usages else ("keyops_vault",)
-        messages += [f"{people_checks.LIST}: it needs {name}; set that" for name in needed if not values[name]]
+        missing = [f"{people_checks.LIST}: it needs {name}; set that" for name in needed if not values[name]]
+        host.findings.add_doubts(missing, typed.is_true(values["keyops_strict"]))
 
     def _check_list(self, source: object, columns: object, domains: object) -> Findings:
         return people_checks.check_list(source, columns, self._host_names, domains)
@@ -249,12 +249,13 @@ def _check_groups(groups: object, minimum: object, policy: object, usages: list[
     if minimum is not None:
         options["minimum_threshold"] = minimum
     with findings.collect("recovery_groups"):
-        params, findings.warnings = validation.read(option_specs.RECOVERY_GROUPS, options)
-        # Its warnings concern this machine's libraries, which need not be the controller's.
-        parsed, _recipients, _warnings = archiving.read_groups(cast(RecoveryGroupOptions, params))
+        params, findings.advice = validation.read(option_specs.RECOVERY_GROUPS, options)
+        # Its messages concern this machine's libraries, which need not be the controller's.
+        parsed, _recipients, _missing_layers = archiving.read_groups(cast(RecoveryGroupOptions, params))
         if policy is not None:
-            advice = policy_enforcement.check_recovery_groups(policy, params["recovery_groups"], usages, parsed)
-            findings.warnings += [message.format() for message in advice]
+            findings.advice += policy_enforcement.check_recovery_groups(
+                policy, params["recovery_groups"], usages, parsed
+            )
     return findings
 
 
@@ -263,7 +264,7 @@ def _check_vouched_certificates(entries: object) -> Findings:
     if entries is not None:
         with findings.collect(vouched_certificates.VARIABLE):
             options = {"vouched_certificates": entries}
-            params, findings.warnings = validation.read(option_specs.VOUCHED_CERTIFICATES, options)
+            params, findings.advice = validation.read(option_specs.VOUCHED_CERTIFICATES, options)
             vouched_certificates.parse(params["vouched_certificates"])
     return findings
 
@@ -272,7 +273,7 @@ def _check_disks(disks: object) -> Findings:
     findings = Findings()
     if disks:
         with findings.collect("keyops_disks"):
-            params, findings.warnings = validation.read(option_specs.DISKS, {"disks": disks})
+            params, findings.advice = validation.read(option_specs.DISKS, {"disks": disks})
             declared_disks.validate(params["disks"])
     return findings
 

@@ -54,31 +54,29 @@ class InventoryAction(LifecycleAction):
 
     def _require_hosts(
         self, runs_on: str, variables: Sequence[str], inventory_hosts: Sequence[str], needs_policy: bool = False
-    ) -> list[str]:
-        """Raise InventoryMistake unless the later plays have the hosts that they need; return the warnings."""
+    ) -> None:
+        """Raise InventoryMistake unless the later plays have the hosts that they need."""
         play_variables = self._read_play_variables()
         if runs_on == "hosts" and batch_sizes.VARIABLE in play_variables:
             batch_sizes.require_valid(evaluate(self._templar, play_variables, batch_sizes.VARIABLE))
         run = self._describe_run(variables)
         self._check_wrapper(lambda: required_hosts.list_targets(runs_on, run), needs_policy)
-        warnings = []
         if run.variables:
             is_partial = runs_on == "hosts" and required_hosts.excludes_targets(run)
             included = set(run.included)
             # The first host with work ends the search.
             names = sorted(inventory_hosts, key=lambda name: name not in included)
-            warnings += inventory_mistakes.require_variables(run.variables, self._read_hosts(names), is_partial)
+            inventory_mistakes.require_variables(run.variables, self._read_hosts(names), is_partial)
         required_hosts.require(runs_on, run)
         if station_lists.VARIABLE in variables:
             targets = iterate_host_variables(required_hosts.list_targets(runs_on, run), self._variables)
-            warnings += station_lists.require_any(self._templar, (written for _name, written, _own in targets))
+            station_lists.require_any(self._templar, (written for _name, written, _own in targets))
         if "keyops_exports" in variables:
             for host in self._read_hosts(run.included):
                 inventory_mistakes.check_card_algorithms(host)
-        return warnings
 
     def _check_wrapper(self, list_hosts: Callable[[], list[str]], needs_policy: bool = False) -> None:
-        """Report ignored variables next to the user's playbook at once, since they may explain a later error."""
+        """Report ignored variables next to the user's playbook, which may explain a later error."""
         inventories = self._variables.get("ansible_inventory_sources") or ()
         directories = wrapper_variables.list_directories(list_command_playbooks(), inventories)
         if not directories:
@@ -90,7 +88,7 @@ class InventoryAction(LifecycleAction):
         def read_host(name: str) -> Host:
             return self._read_host(name, {**read_host_variables(name, self._variables), **of_play}, set())
 
-        inventory_mistakes.check_wrapper_variables(files, read_host, needs_policy, self._warn)
+        inventory_mistakes.check_wrapper_variables(files, read_host, needs_policy)
 
     def _read_play_hosts(self) -> list[Host]:
         """Return all hosts of the play, of all its batches."""

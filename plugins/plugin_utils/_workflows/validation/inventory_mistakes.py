@@ -14,12 +14,15 @@ Only the variables that decide whether a key is archived or fits its card are ev
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from typing import Any
 
+from ....module_utils._base import messages
 from ....module_utils._base.algorithms import is_post_quantum
 from ....module_utils._base.errors import InventoryMistake
+from ....module_utils._base.messages import Message
 from ....module_utils._base.playbook_names import choose
+from ....module_utils._base.remedies import Remedy
 from ....module_utils._pki.keys import post_quantum
 from ....module_utils._protocol.common import TaskResult
 from ..._ansible import variable_names
@@ -33,14 +36,11 @@ _MAX_LISTED_NAMES = 3
 _OWNER = "keyops_key_owner"
 #: Where Ansible puts the words of ``-e`` that belong to no variable. They are not shown: they may be part of a secret.
 _STRAY_WORDS = "_raw_params"
-_CUT_VALUE_WARNING = (
-    """A value of -e was cut at its first space. Quote it twice, as in -e "keyops_reason='disk failed'"."""
-)
 #: The result that the roles register when they create a recovery request.
 _REQUEST_RESULT = "keyops_request"
-_CUT_REQUEST_WARNING = (
+_EFFECT_ON_REQUEST = (
     "The recovery request is valid even with a shortened reason. A run with another reason creates a second request, "
-    "and the first stays open."
+    "and the first stays open"
 )
 
 
@@ -87,37 +87,38 @@ def check(hosts: Sequence[Host], strict: bool = False, only_if_strict: bool = Fa
         return {"changed": False, "results": []}
 
     unknown, unquoted = _find_mistakes(hosts)
-    messages = [variable_names.describe_unknown(mistake.name, _join_first_names(mistake.hosts)) for mistake in unknown]
-    for message, host_names in unquoted.items():
-        messages.append(f"{message} ({_join_first_names(host_names)}).")
-    if messages and is_strict:
-        raise InventoryMistake(f"{' '.join(messages)} With keyops_strict this is an error.")
+    found = []
+    for mistake in unknown:
+        text = variable_names.describe_unknown(mistake.name, _join_first_names(mistake.hosts))
+        found.append(Message("unknown-variable", text, place=mistake.name))
+    for text, host_names in unquoted.items():
+        found.append(Message("unquoted-key-owner", f"{text} ({_join_first_names(host_names)}).", place=_OWNER))
+    if found and is_strict:
+        raise InventoryMistake(f"{' '.join(message.cause for message in found)} With keyops_strict this is an error.")
 
-    messages += _report_hidden_lists(hosts)
+    messages.report(*found, *_describe_hidden_lists(hosts))
     if any(_STRAY_WORDS in host.variables for host in hosts):
-        messages.append(_report_cut_value(hosts))
-    rows = [asdict(mistake) for mistake in unknown]
-    return {"changed": False, "results": rows, "warnings": messages}
+        messages.report(_describe_cut_value(hosts))
+    return {"changed": False, "results": [asdict(mistake) for mistake in unknown]}
 
 
-def list_closing_warnings(hosts: Sequence[Host]) -> list[str]:
-    """Return the warnings for the end of a playbook. With ``keyops_strict``, its first check has reported them all."""
-    if any(map(_is_strict, hosts)):
-        return []
-    return list(check(hosts)["warnings"])
+def report_at_end(hosts: Sequence[Host]) -> None:
+    """Report the mistakes at the end of a playbook. With ``keyops_strict``, its first check has reported them all."""
+    if not any(map(_is_strict, hosts)):
+        check(hosts)
 
 
-def require_variables(names: Sequence[str], hosts: Iterable[Host], is_partial: bool = False) -> list[str]:
+def require_variables(names: Sequence[str], hosts: Iterable[Host], is_partial: bool = False) -> None:
     """Raise InventoryMistake unless some host has all these variables. The error lists any mistyped names.
 
     Args:
         is_partial: Whether ``--limit`` excludes hosts, for which an earlier play would perhaps have set the variables.
-            Unless a name is mistyped, a warning is then returned instead.
+            Unless a name is mistyped, that is then only a warning.
     """
     unknown: dict[str, list[str]] = {}
     for host in hosts:
         if variable_names.has_all(names, host.variables):
-            return []
+            return
         for name in variable_names.find_unknown(host.variables, host.given):
             unknown.setdefault(name, []).append(host.name)
     missing = (
@@ -129,14 +130,13 @@ def require_variables(names: Sequence[str], hosts: Iterable[Host], is_partial: b
             f" For the keys of a role, add the line {ROLE_LINE}.", " For the keys of a role, run its play."
         )
     if is_partial and not unknown:
-        return [f"This playbook has no work within the limit. {missing}"]
+        messages.report(Message("no-variables-within-limit", f"This playbook has no work within the limit. {missing}"))
+        return
     mistyped = [variable_names.describe_unknown(name, _join_first_names(on)) for name, on in unknown.items()]
     raise InventoryMistake(" ".join([missing, *mistyped]))
 
 
-def check_wrapper_variables(
-    files: Sequence[VarsFile], read_host: Callable[[str], Host], needs_policy: bool, warn: Callable[[str], None]
-) -> None:
+def check_wrapper_variables(files: Sequence[VarsFile], read_host: Callable[[str], Host], needs_policy: bool) -> None:
     """Warn of each variable next to the user's playbook that a host lacks in this collection's plays.
 
     Raises:
@@ -150,22 +150,29 @@ def check_wrapper_variables(
                     ignored.setdefault(name, []).append((str(file.path), host))
 
     for name, definitions in ignored.items():
-        warn(_report_ignored(name, definitions))
+        messages.report(_describe_ignored(name, definitions))
     unread = [str(file.path) for file in files if file.names is None]
     if ignored and unread:  # alone, such a file probably has the secrets of the user's other plays
-        warn(f"Also ignored, and encrypted or unreadable, so not searched for variables: {_join_first_names(unread)}.")
+        cause = (
+            f"Also ignored, and encrypted or unreadable, so not searched for variables: {_join_first_names(unread)}."
+        )
+        messages.report(Message("ignored-file-not-searched", cause, place=unread[0]))
 
     policies = ignored.get("keyops_policy", []) if needs_policy else []
     if any(variable_names.has_all(["keyops_keys"], host.variables) and _is_strict(host) for _path, host in policies):
-        raise InventoryMistake(f"{_report_ignored('keyops_policy', policies)} With keyops_strict this is an error.")
+        message = _describe_ignored("keyops_policy", policies)
+        raise InventoryMistake(f"{message.cause}. With keyops_strict this is an error", message.remedy)
 
 
-def _report_ignored(name: str, definitions: Sequence[tuple[str, Host]]) -> str:
+def _describe_ignored(name: str, definitions: Sequence[tuple[str, Host]]) -> Message:
     paths = _join_first_names(sorted({path for path, _host in definitions}))
     hosts = _join_first_names(sorted({host.name for _path, host in definitions}))
-    return (
+    return Message(
+        "playbook-variable-ignored",
         f"{name} in {paths} is ignored for {hosts}: a collection's playbook does not read group_vars or host_vars next "
-        "to yours. Move it to the inventory, or to the vars of import_playbook."
+        "to yours",
+        Remedy("Move it to the inventory, or to the vars of import_playbook."),
+        place=name,
     )
 
 
@@ -222,21 +229,22 @@ def _find_mistakes(hosts: Iterable[Host]) -> tuple[list[Mistake], dict[str, list
     )
 
 
-def _report_hidden_lists(hosts: Iterable[Host]) -> list[str]:
-    """Return a warning for each list of keys that another list hides, with the affected hosts."""
+def _describe_hidden_lists(hosts: Iterable[Host]) -> list[Message]:
+    """Return a message for each list of keys that another list hides, with the affected hosts."""
     groups = hidden_lists.GroupLists()
-    affected: dict[str, list[str]] = {}
+    affected: dict[Message, list[str]] = {}
     for host in hosts:
-        for warning in (*groups.list_warnings(host.variables), *hidden_lists.warn_of_unadded_lists(host.variables)):
-            affected.setdefault(warning, []).append(host.name)
-    return [f"{_join_first_names(names)}: {warning}" for warning, names in affected.items()]
+        for message in (*groups.describe_hidden(host.variables), *hidden_lists.describe_unadded_lists(host.variables)):
+            affected.setdefault(message, []).append(host.name)
+    return [replace(found, cause=f"{_join_first_names(names)}: {found.cause}") for found, names in affected.items()]
 
 
-def _report_cut_value(hosts: Iterable[Host]) -> str:
-    """Return the warning about a value of ``-e`` that lacks quotes, with the effect of repeating a recovery request."""
+def _describe_cut_value(hosts: Iterable[Host]) -> Message:
+    """Return the message about a value of ``-e`` that lacks quotes, with the effect of repeating a recovery request."""
+    cause = "A value of -e was cut at its first space"
     if any(_REQUEST_RESULT in host.variables for host in hosts):
-        return f"{_CUT_VALUE_WARNING} {_CUT_REQUEST_WARNING}"
-    return _CUT_VALUE_WARNING
+        cause += f". {_EFFECT_ON_REQUEST}"
+    return Message("extra-variable-cut", cause, Remedy("""Quote it twice, as in -e "keyops_reason='disk failed'"."""))
 
 
 def report_unquoted(host: Host) -> list[str]:

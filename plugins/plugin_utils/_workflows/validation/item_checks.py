@@ -7,7 +7,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from ....module_utils._base import masking, option_specs
@@ -124,11 +124,11 @@ def _read_items(declaration: Declaration, issuer: object, label: str, findings: 
     items: dict[str, list[Any]] = {module: [] for module in specs}
     for module, spec in specs.items():
         with findings.collect(label):
-            selected = declared_keys.select([declaration], module, issuer, False, findings.warnings.append)
+            selected = declared_keys.select([declaration], module, issuer, False)
             if selected:
-                params, warnings = validation.read({"keyops_keys": spec}, {"keyops_keys": selected})
+                params, advice = validation.read({"keyops_keys": spec}, {"keyops_keys": selected})
                 items[module] = params["keyops_keys"]
-                findings.warnings += [f"{label}: {warning}" for warning in warnings]
+                findings.advice += [replace(message, cause=f"{label}: {message.cause}") for message in advice]
         if not items["private_key"]:  # the other modules would repeat its mistake
             break
     if declaration.has_unknown_names:
@@ -139,9 +139,8 @@ def _read_items(declaration: Declaration, issuer: object, label: str, findings: 
 
 def _check_generation(item: Any, policy: object, label: str, findings: Findings) -> None:
     if item["state"] == "present" and not item["usage"]:
-        findings.warnings.append(
-            f"{label}: without usage or purpose, {choose('provision', 'apply')} refuses it; other playbooks do not"
-        )
+        text = f"{label}: without usage or purpose, {choose('provision', 'apply')} refuses it; other playbooks do not"
+        findings.add_doubts([text], is_strict=False)
         return
     location = KeyLocation.of_item(item)
     with findings.collect(label):
@@ -151,7 +150,7 @@ def _check_generation(item: Any, policy: object, label: str, findings: Findings)
     if policy is None:
         return
     with findings.collect(label):
-        findings.warnings += [message.format() for message in policy_enforcement.check_private_key(policy, [item])]
+        findings.advice += policy_enforcement.check_private_key(policy, [item])
     if item["state"] == "present" and not item["algorithm"]:
         default = DEFAULT_BY_USAGE[item["usage"]]
         findings.unchecked.append(f"{label}: the policy's algorithms, because an existing key need not be {default}")

@@ -112,7 +112,7 @@ class JobInputs:
             self._check_roles(findings)
         return {
             "obstacles": format_lines({host: found.mistakes for host, found in findings.items()}),
-            "warnings": format_lines({host: found.warnings for host, found in findings.items()}),
+            "warnings": format_lines({host: found.unchecked for host, found in findings.items()}),
         }
 
     def _check_variable(self, name: str, findings: Mapping[str, Findings]) -> None:
@@ -134,7 +134,7 @@ class JobInputs:
         may_be_deployed = any(failure.may_be_deployed for failure in failures.values())
         is_obstacle = stops_job and not may_be_deployed
         for host, failure in failures.items():
-            messages = findings[host].mistakes if is_obstacle else findings[host].warnings
+            messages = findings[host].mistakes if is_obstacle else findings[host].unchecked
             messages.append(failure.message)
 
     def _check_roles(self, findings: Mapping[str, Findings]) -> None:
@@ -150,7 +150,9 @@ class JobInputs:
         serves_others = any(key_lists.has_keys(self.hosts[host]) for host in others)
         for (host, name), failure in failures.items():
             is_own_mistake = serves_others and ansible_internals.is_set_for_host(name, self.hosts[host])
-            messages = findings[host].warnings if is_own_mistake or failure.may_be_deployed else findings[host].mistakes
+            messages = (
+                findings[host].unchecked if is_own_mistake or failure.may_be_deployed else findings[host].mistakes
+            )
             messages.append(failure.message)
 
     def _try_once(self, attempt: Callable[[Variables, str], _Failure | None], host: str, name: str) -> _Failure | None:

@@ -10,7 +10,6 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from ....module_utils._base import messages
 from ....module_utils._base.formats import times
 from ....module_utils._base.option_specs import SELF_SIGNED
 from ..._ansible import validation
@@ -55,7 +54,7 @@ def check_list(source: object, columns: object, hosts: Collection[str], domains:
             return findings
         staff = staff_list.read(source, columns, own_domains)
         findings.mistakes += [mistake.message for mistake in staff.mistakes]
-        messages.report(*staff.advice)
+        findings.advice += staff.advice
         conflicts = identities.find_conflicts(staff.rows, People({}), hosts, times.now().date())
         for row in staff.rows:
             if row.normalized_id in conflicts:
@@ -71,7 +70,7 @@ def check_pages(passwords_to: object, plaintext_pages: object) -> Findings:
     options = {PASSWORDS_TO: passwords_to, PLAINTEXT_PAGES: plaintext_pages}
     given = {name: value for name, value in options.items() if value is not None}
     with findings.collect(LIST):
-        params, findings.warnings = validation.read(_PAGE_OPTIONS, given)
+        params, findings.advice = validation.read(_PAGE_OPTIONS, given)
         help_desk.read_recipient(params[PASSWORDS_TO], params[PLAINTEXT_PAGES])
     return findings
 
@@ -97,7 +96,7 @@ def check_entries(written: object, default_issuer: object, policy: object, playb
 
     known_issuer = SELF_SIGNED if has_gaps(default_issuer) else default_issuer
     with checked.findings.collect(KEYS):
-        checked.entries, checked.findings.warnings = key_entries.read(known, known_issuer, policy)
+        checked.entries, checked.findings.advice = key_entries.read(known, known_issuer, policy)
     for entry in checked.entries:
         issuer = entry.options.get("issuer", known_issuer)
         if issuer == SELF_SIGNED:  # it has no settings, and may stand for an unknown issuer

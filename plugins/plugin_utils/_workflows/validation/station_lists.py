@@ -9,20 +9,21 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
+from ....module_utils._base import messages
 from ....module_utils._base.errors import InventoryMistake
+from ....module_utils._base.messages import Message
+from ....module_utils._base.remedies import Remedy
 from ..._ansible.ansible_internals import evaluate
 from ..._ansible.variable_scope import VariableScope
 
 VARIABLE = "keyops_people"
 _ORDERS = ("keyops_people_resend", "keyops_people_new_device", "keyops_people_add_device", "keyops_people_lost_device")
-_MESSAGE = (
-    f"Nothing was done, because {VARIABLE} uses an undefined value on every host that has it. Define that value in the "
-    "inventory or with -e, or run the play of your own that defines it."
-)
+_CAUSE = f"Nothing was done, because {VARIABLE} uses an undefined value on every host that has it"
+_REMEDY = Remedy("Define that value in the inventory or with -e, or run the play of your own that defines it.")
 
 
-def require_any(templar: Any, hosts: Iterable[Mapping[str, Any]]) -> list[str]:
-    """Return a warning if no host's list is defined; raise InventoryMistake if an order would then be dropped.
+def require_any(templar: Any, hosts: Iterable[Mapping[str, Any]]) -> None:
+    """Warn if no host's list is defined; raise InventoryMistake if an order would then be dropped.
 
     ``hosts`` has each host's unevaluated variables. A template may leave a list undefined on some hosts on purpose.
     """
@@ -31,10 +32,10 @@ def require_any(templar: Any, hosts: Iterable[Mapping[str, Any]]) -> list[str]:
         if VARIABLE not in variables:
             continue
         if not VariableScope(templar, variables).uses_undefined(VARIABLE):
-            return []
+            return
         skipped = variables
     if skipped is None:
-        return []
+        return
     if any(evaluate(templar, skipped, order) for order in _ORDERS):
-        raise InventoryMistake(_MESSAGE)
-    return [_MESSAGE]
+        raise InventoryMistake(_CAUSE, _REMEDY)
+    messages.report(Message("staff-list-undefined", _CAUSE, _REMEDY, place=VARIABLE))

@@ -50,7 +50,7 @@ def read_suboptions(module):
 
 
 def select(item, module):
-    return declared_keys.select([Declaration(item)], module, ISSUER, True, lambda _warning: None)
+    return declared_keys.select([Declaration(item)], module, ISSUER, True)
 
 
 @pytest.mark.parametrize(("name", "module"), OPTIONS_AND_CONSUMERS)

@@ -43,7 +43,7 @@ LABEL = "a" * 60
 
 
 def select(item, module):
-    return declared_keys.select([Declaration(item)], module, ISSUER, False, pytest.fail)
+    return declared_keys.select([Declaration(item)], module, ISSUER, False)
 
 
 def describe_csr(item, algorithm="ec-p256"):

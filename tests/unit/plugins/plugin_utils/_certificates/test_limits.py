@@ -105,8 +105,8 @@ def test_acme_gets_no_address_as_common_name_and_keeps_its_certificate(bench, ot
 
     item["issuer"] = {"acme": {"directory": "https://ca.invalid/", "account_key": "/unused", "webroot": "/unused"}}
     declared = declared_keys.read([item])
-    (csr,) = declared_keys.select(declared, "csr", None, False, pytest.fail)
-    (order,) = declared_keys.select(declared, "key_certificate", None, False, pytest.fail)
+    (csr,) = declared_keys.select(declared, "csr", None, False)
+    (order,) = declared_keys.select(declared, "key_certificate", None, False)
     assert csr.get("subject") == order.get("subject") == subject
     del order["issuer"], order["replace_placeholder"]
     assert not bench.succeed("key_certificate", keys=[order])["changed"]

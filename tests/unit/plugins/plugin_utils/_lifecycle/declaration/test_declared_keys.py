@@ -20,7 +20,7 @@ GROUPS = [{"name": "admins"}]
 
 
 def expand(options, warn):
-    return declared_keys.expand(options, declarations.read_leniently(options.get("keys")), warn)
+    return declared_keys.expand(options, declarations.read_leniently(options.get("keys")))
 
 
 def list_paths(**options):
@@ -83,8 +83,8 @@ def test_a_refused_item_is_left_out_only_for_a_caller_that_reports_it(options, m
     declared = declared_keys.read(keys)
 
     with pytest.raises(OptionError, match=r"^keyops_keys: /a\.key: ") as raised:
-        declared_keys.expand({"keys": keys}, declared, pytest.fail)
-    expanded = declared_keys.expand({"keys": keys}, declared, pytest.fail, skips_refused=True)
+        declared_keys.expand({"keys": keys}, declared)
+    expanded = declared_keys.expand({"keys": keys}, declared, skips_refused=True)
 
     assert message in str(raised.value)
     assert "secret" not in str(raised.value)

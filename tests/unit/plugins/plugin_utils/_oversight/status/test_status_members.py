@@ -70,7 +70,7 @@ def build_survey(*keys, roster=None, **members):
 
 
 def read_status(vault, survey=None, **known):
-    return status_data.read_status(vault, survey or build_survey(), [], HOSTS, [], **known)
+    return status_data.read_status(vault, survey or build_survey(), [], HOSTS, [], **known)[0]
 
 
 def tally(text, *examples):

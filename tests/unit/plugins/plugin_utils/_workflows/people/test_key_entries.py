@@ -85,7 +85,7 @@ def test_a_name_stays_text_in_the_csr(scene: story.Scene, name: str, common_name
     [entry] = read({**SIGNING, "algorithm": "ec-p256", "request": {"subject": {"O": "Example"}}})
     item = entry.build_item(Row("007", name, ADDRESSES), KeyPaths.from_stem(f"{host.folder}/{entry.name}"))
     for module in ("private_key", "csr"):
-        host.run(module, keys=declared_keys.select([Declaration(item)], module, None, False, pytest.fail))
+        host.run(module, keys=declared_keys.select([Declaration(item)], module, None, False))
 
     csr = x509.load_pem_x509_csr((host.folder / "smime_signing.csr").read_bytes())
     assert [attribute.value for attribute in csr.subject] == ["Example", common_name]
