@@ -16,9 +16,11 @@ from ..modules.key_archive import ARGUMENT_SPEC
 from ..plugin_utils._ansible import guards, role_drift
 from ..plugin_utils._ansible.controller_task import ControllerTask
 from ..plugin_utils._ansible.failures import Failure
+from ..plugin_utils._ansible.host_reply import HostFailed
 from ..plugin_utils._ansible.lifecycle_action import LifecycleAction
 from ..plugin_utils._ansible.variable_scope import VariableScope
 from ..plugin_utils._custody.archive.vault_guard import VaultGuard
+from ..plugin_utils._lifecycle.operations import undeclared_warnings
 from ..plugin_utils._tasks.key_archive import run
 
 if TYPE_CHECKING:
@@ -78,8 +80,8 @@ class ActionModule(LifecycleAction):
         result = super()._run_and_catch_errors()
         if not result.get("failed"):
             return result
-        warning = f"{self._get_target_host()}: the keys that are not in keyops_keys were not checked: {result['msg']}"
-        return {"changed": False, "results": [], "warnings": [warning]}
+        undeclared_warnings.report_failure(HostFailed(result))
+        return {"changed": False, "results": []}
 
     def _run_entry_file(self, task: ControllerTask[Any]) -> TaskResult:
         if not task.params["_registers_declared"]:

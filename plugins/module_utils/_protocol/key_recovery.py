@@ -92,7 +92,7 @@ class _OptionalRequest(TypedDict, total=False):
     #: For the keys on tokens whose archives have other recovery groups.
     presealing: Presealing
     #: By key ID, why the controller has found the options of its item invalid.
-    invalid: dict[str, str]
+    invalid: dict[str, ErrorRow]
 
 
 class RecoverRequest(KeysRequest, DiskKeys, _OptionalRequest):

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from typing import TypedDict
 
+from .._base.remedies import RemedyRow
 from .common import ExistingKeyItem, FormatOption, PatternOption, StateDirOptions
 from .descriptions import SubjectAndExpiry
 from .step import Step
@@ -87,6 +88,8 @@ class InspectRow(TypedDict):
     key_id: str | None
     problem: str | None
     #: The problem is the host's library, not the key.
+    #: The steps that ``problem`` offers.
+    remedies: list[RemedyRow]
     needs_library: bool
 
 

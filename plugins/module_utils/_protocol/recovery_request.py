@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import TypedDict
 
-from .common import PolicyOptions, StateDirOptions
+from .common import ErrorRow, PolicyOptions, StateDirOptions
 from .key_recovery import KeyItem as RecoveredItem
 from .step import Step
 
@@ -89,7 +89,7 @@ class CreateRequest(TypedDict):
 
 class _OptionalReply(TypedDict, total=False):
     #: By key ID, why a destination cannot take its key now.
-    problems: dict[str, str]
+    problems: dict[str, ErrorRow]
 
 
 class CreateReply(_OptionalReply):

@@ -70,7 +70,7 @@ def _change_volumes(task: _Task, work: _Work) -> FlowResult[list[Outcome], None]
         try:
             outcomes.append(work(task, item, change))
         except KeyopsError as error:
-            outcomes.append(Outcome(error={"class": type(error).__name__, "message": str(error)}))
+            outcomes.append(Outcome(error=error.build_row()))
     return FlowResult(any(outcome.get("volume") for outcome in outcomes), [], relay=outcomes)
 
 

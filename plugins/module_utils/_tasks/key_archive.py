@@ -19,13 +19,13 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
-from .._base import receipt_files
+from .._base import messages, receipt_files
 from .._base.errors import KeyopsError, OptionError, SigningAttributeRefused
 from .._base.formats import age_locations, canonical
 from .._base.fs import presence
 from .._base.host_task import AnyFlowResult, FlowResult, HostTask
 from .._base.locations.location import KeyLocation
-from .._base.remedy_rows import offer
+from .._base.remedies import offer
 from .._lifecycle.archiving import new_receipts
 from .._lifecycle.archiving.examined_keys import (
     ExaminedKey,
@@ -56,17 +56,16 @@ class _DeclaredKeys:
     Attributes:
         keys: One key for each item, and then the further keys.
         further: For each item, the keys that it covers in addition to its key in use.
-        predecessors: The old keys, which are not examined yet; None unless the task asks for them.
+        predecessors: The old keys, which are not examined yet; none unless the task asks for them.
         receipted: By location, the ID of each key that a receipt expects, and that may be missing.
         opened: The digests of the PKCS#12 files that were decrypted.
     """
 
     keys: list[ExaminedKey] = field(repr=False)
     further: Sequence[FurtherKeys]
-    predecessors: Predecessors | None
+    predecessors: Predecessors = field(repr=False)
     receipted: dict[str, str]
     opened: frozenset[str]
-    warnings: Sequence[str]
 
 
 @dataclass(frozen=True)
@@ -76,7 +75,6 @@ class _Matches:
     keys: list[ExaminedKey] = field(default_factory=list, repr=False)
     reports: list[protocol.PatternFacts] = field(default_factory=list)
     opened: frozenset[str] = frozenset()
-    warnings: Sequence[str] = ()
 
 
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
@@ -118,11 +116,9 @@ def _gather_facts(task: HostTask[protocol.Options]) -> FlowResult[protocol.Facts
     declared = _examine_declared(task, request, state_dir)  # 1
     _refuse_copies(state_dir, declared.keys, request.get("reserved", {}))
 
-    predecessors, predecessor_warnings = _examine_predecessors(task, declared)  # 2
+    predecessors = _examine_predecessors(task, declared)  # 2
     old_keys = [key for _index, key in predecessors]
     declared, matches = _examine_matches(task, patterns, declared, old_keys)
-    warnings = [*declared.warnings, *predecessor_warnings, *matches.warnings]
-
     if not task.check_mode:
         _relocate_receipts(state_dir, declared.keys + matches.keys)  # 3
 
@@ -133,15 +129,14 @@ def _gather_facts(task: HostTask[protocol.Options]) -> FlowResult[protocol.Facts
         # Imported here: only the role archive asks for these.
         from .._lifecycle.archiving import other_signing_keys
 
-        relay["signing_keys"], unread = other_signing_keys.describe(request["other_files"], task.params["other_keys"])
-        warnings += unread
+        relay["signing_keys"] = other_signing_keys.describe(request["other_files"], task.params["other_keys"])
     relay["opened"] = sorted(declared.opened | matches.opened)
     relay["receipted"] = declared.receipted
     relay["not_in_use"] = [item["key"] for item, keys in zip(items, declared.further) if keys.uses_unsupported_key]
     rows = [build_facts_row(key) for key in declared.keys]
     relay["identities"], replaced = classify_further_keys(rows[len(items) :], declared.further)
     relay["predecessors"] = _describe_predecessors(predecessors) + replaced
-    return FlowResult(False, rows[: len(items)], relay=relay, warnings=warnings)
+    return FlowResult(False, rows[: len(items)], relay=relay)
 
 
 def _examine_declared(
@@ -154,7 +149,7 @@ def _examine_declared(
     receipted = receipt_files.read_expected_keys(state_dir, may_be_lost)
     expected = [*request.get("belongs", ()), *receipted]
 
-    predecessors = None
+    predecessors: Predecessors = []
     with open_stores(task, open_store) as stores:
         further = [stores.get(item).examine_further_keys(item, expected) for item in items]
         expected += [item["key"] for item, keys in zip(items, further) if keys.is_incomplete]
@@ -162,7 +157,8 @@ def _examine_declared(
         further_items: list[protocol.KeyItem] = [{**items[index], "key": key} for key, index in indexes.items()]
 
         extended_task = replace(task, params={**task.params, "keys": [*items, *further_items]})
-        examined, warnings = examine_keys(extended_task, stores, expected, optional=request.get("optional", ()))
+        examined, unexamined = examine_keys(extended_task, stores, expected, optional=request.get("optional", ()))
+        messages.report(*unexamined)
         opened = stores.collect_certificates().opened
         if task.params["predecessors"]:
             # Imported here: few tasks ask for predecessors.
@@ -171,21 +167,18 @@ def _examine_declared(
             predecessors = rotated_keys.find_predecessors(items, stores, _collect_key_ids(examined))
     own_locations = {item["key"] for item in items}
     housed_ids = [key_id for location, key_id in request.get("reserved", {}).items() if location not in own_locations]
-    return _DeclaredKeys(mark_homes(examined, housed_ids), further, predecessors, receipted, opened, warnings)
+    return _DeclaredKeys(mark_homes(examined, housed_ids), further, predecessors, receipted, opened)
 
 
-def _examine_predecessors(
-    task: HostTask[protocol.Options], declared: _DeclaredKeys
-) -> tuple[list[tuple[int, ExaminedKey]], list[str]]:
-    """Return the old keys, each with the index of its item, and the warnings about them and about the further keys."""
-    predecessors: list[tuple[int, ExaminedKey]] = []
-    warnings: list[str] = []
-    if declared.predecessors is not None:
-        # Imported here: few tasks ask for predecessors.
-        from .._lifecycle.archiving import rotated_keys
+def _examine_predecessors(task: HostTask[protocol.Options], declared: _DeclaredKeys) -> list[tuple[int, ExaminedKey]]:
+    """Return the old keys, each with the index of its item."""
+    if not declared.predecessors:
+        return []
 
-        predecessors, warnings = rotated_keys.examine_predecessors(task, declared.predecessors, open_store)
-    return predecessors, warnings
+    # Imported here: few tasks ask for predecessors.
+    from .._lifecycle.archiving import rotated_keys
+
+    return rotated_keys.examine_predecessors(task, declared.predecessors, open_store)
 
 
 def _examine_matches(
@@ -209,7 +202,7 @@ def _examine_matches(
     declared_ids.update(request.get("reserved", {}).values(), declared.receipted.values())
     matched = matched_keys.drop_copies(all_copies[len(declared.keys) :], declared_ids)
     matched = mark_homes(matched, ())
-    return declared, _Matches(matched, _describe_patterns(found, matched), found.opened, found.warnings)
+    return declared, _Matches(matched, _describe_patterns(found, matched), found.opened)
 
 
 def _collect_key_ids(keys: Iterable[ExaminedKey]) -> set[str]:
@@ -248,7 +241,7 @@ def _describe_patterns(found: MatchedKeys, keys: list[ExaminedKey]) -> list[prot
     """Return the report on each pattern, with those of these keys that it was the first to match."""
     reports = []
     for matches in found.by_pattern:
-        errors = {path: _build_error_row(error) for path, error in matches.errors.items()}
+        errors = {path: error.build_row() for path, error in matches.errors.items()}
         reports.append(
             protocol.PatternFacts(
                 rows=[], paths=matches.paths, others=matches.others, errors=errors, deeper=matches.deeper
@@ -274,7 +267,8 @@ def _refuse_copies(state_dir: str, examined: list[ExaminedKey], reserved: Mappin
             remedy = offer("name it once", "remove_item", key=location)
             raise OptionError(
                 f"keys: {location} has the same key that was archived from {homes[facts.key_id]}, which is also "
-                f"declared; {remedy}"
+                "declared",
+                remedy,
             )
 
 
@@ -355,8 +349,4 @@ def build_facts_row(key: ExaminedKey) -> protocol.FactsRow:
 
 def describe_error(error: KeyopsError | None) -> ErrorRow | None:
     """Return the class and message of an error, or None if there is no error."""
-    return None if error is None else _build_error_row(error)
-
-
-def _build_error_row(error: KeyopsError) -> ErrorRow:
-    return {"class": type(error).__name__, "message": str(error)}
+    return None if error is None else error.build_row()

@@ -15,10 +15,11 @@ from collections.abc import Callable, Iterator
 from functools import partial
 from typing import TypeVar
 
-from .._base import process_pool, receipt_files
+from .._base import messages, process_pool, receipt_files
 from .._base.errors import KeyopsError, StateError
 from .._base.formats import times
 from .._base.host_task import AnyFlowResult, FlowResult, HostTask
+from .._base.messages import Message
 from .._custody.sealing.groups import parse_groups
 from .._lifecycle.archiving import (
     import_files,
@@ -78,7 +79,8 @@ def _plan_file_groups(source: ImportSource, vouched: frozenset[str]) -> FlowResu
     unlisted = [untrusted_files.format_path(name) for name in source.unlisted]
     unopened = [_build_file_row(source, line, problem) for line, problem in plan.problems.items()]
     relay = protocol.PlanReply(state=source.state, groups=plan.groups, unlisted=unlisted, unopened=unopened)
-    return FlowResult(False, [], relay=relay, warnings=[*source.warnings, *plan.warnings])
+    messages.report(*source.advice, *plan.unexamined)
+    return FlowResult(False, [], relay=relay)
 
 
 def _gather_facts(task: HostTask[protocol.Options], source: ImportSource) -> FlowResult[FactsReply, protocol.FactsRow]:
@@ -89,29 +91,30 @@ def _gather_facts(task: HostTask[protocol.Options], source: ImportSource) -> Flo
     rows: list[protocol.FactsRow] = []
     certificates: dict[str, list[str]] = {}
     heads: set[tuple[int, str]] = set()
-    warnings: set[str] = set()
+    unexamined: dict[Message, None] = {}  # an ordered set
     examine_chunk = partial(_examine_groups, source, state_dir, _read_vouched(task))
-    for chunk_rows, evidence, chunk_warnings in _process_in_parallel(examine_chunk, request["groups"]):
+    for chunk_rows, evidence, chunk_unexamined in _process_in_parallel(examine_chunk, request["groups"]):
         rows.extend(chunk_rows)
         certificates.update(evidence["certificates"])
         heads.update(evidence["heads"])
-        warnings.update(chunk_warnings)
+        unexamined.update(dict.fromkeys(chunk_unexamined))
 
     rows.sort(key=lambda row: row["line"])
     relay: FactsReply = {"certificates": certificates, "heads": sorted(heads)}
-    return FlowResult(False, rows, relay=relay, warnings=sorted(warnings))
+    messages.report(*unexamined)
+    return FlowResult(False, rows, relay=relay)
 
 
 def _examine_groups(
     source: ImportSource, state_dir: str, vouched: frozenset[str], groups: list[protocol.FileGroup]
-) -> tuple[list[protocol.FactsRow], FactsReply, list[str]]:
+) -> tuple[list[protocol.FactsRow], FactsReply, list[Message]]:
     """Evaluate whether the keys in PKCS#12 files may be archived. Each of ``groups`` has files that share a key.
 
     Returns:
         A description of each key and of each file without a key; the keys' certificates, with the number and digest of
-        each log event that recorded an earlier archiving; and warnings.
+        each log event that recorded an earlier archiving; and the evidence that was not examined.
     """
-    keys, files_without_keys, warnings = imported_keys.examine_groups(source, groups, state_dir, vouched)
+    keys, files_without_keys, unexamined = imported_keys.examine_groups(source, groups, state_dir, vouched)
     rows: list[protocol.FactsRow] = []
     for key in keys:
         rows.append(_build_key_row(source, imported_keys.validate_private_key(key)))
@@ -119,7 +122,7 @@ def _examine_groups(
         rows.append(_build_file_row(source, file.line, file.problem))
 
     evidence = key_archive.describe_evidence([key.examined for key in keys])
-    return rows, evidence, warnings
+    return rows, evidence, unexamined
 
 
 def _seal_keys(task: HostTask[protocol.Options], source: ImportSource) -> FlowResult[SealReply, None]:
@@ -135,7 +138,7 @@ def _seal_keys(task: HostTask[protocol.Options], source: ImportSource) -> FlowRe
     vouched = _read_vouched(task)
 
     def seal_chunk(groups: list[protocol.FileGroup]) -> dict[str, RelayedKey]:
-        keys, _files_without_keys, _warnings = imported_keys.examine_groups(source, groups, state_dir, vouched)
+        keys, _files_without_keys, _unexamined = imported_keys.examine_groups(source, groups, state_dir, vouched)
         sealed = {}
         for key in keys:
             key_id = key.key.facts.key_id

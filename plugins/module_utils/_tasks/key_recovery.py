@@ -27,7 +27,7 @@ import os
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
-from .._base import portability, receipt_files
+from .._base import messages, portability, receipt_files, remedies
 from .._base.errors import (
     FormatError,
     FrozenRefused,
@@ -43,6 +43,7 @@ from .._base.fs import safe_directories, safe_files
 from .._base.host_task import AnyFlowResult, FlowResult, HostTask
 from .._base.locations.batches import StoreContext, group_by_kind
 from .._base.locations.location import KINDS, KeyLocation
+from .._base.messages import Message
 from .._base.model import Receipt
 from .._custody.release import approved_keys, archived_certificates, pending_requests
 from .._lifecycle.certification import certificate_files
@@ -161,7 +162,8 @@ def _inspect_targets(
     for item in items:
         with destinations.refuse_on_error([item], refused):
             if item["key_id"] in invalid:
-                raise OptionError(invalid[item["key_id"]])
+                error = invalid[item["key_id"]]
+                raise OptionError(error["message"], remedies.read(error))
             destinations.check_options(item)
             if not task.check_mode:
                 _create_directories(task.params, item)
@@ -245,20 +247,20 @@ def _recover(
     refused.update(undecrypted)
     plan = plan_recovery(targets, recovered, refused, certificates)
 
-    warnings: list[str] = []
     if not task.check_mode:
-        warnings, written = _write(task, state_dir, plan, new_directory, refused)  # 5
+        written = _write(task, state_dir, plan, new_directory, refused)  # 5
         plan = plan_recovery(targets, written, refused, certificates)
         written_keys = {target.key_id: target.options["key"] for target in plan.to_write}
-        warnings += recovered_certificates.list_warnings(plan.certificates, written_keys, chains)
+        recovered_certificates.report_omissions(plan.certificates, written_keys, chains)
     unclosed = in_memory_recovery.list_unrecorded_keys(state_dir, task.params["request_id"], plan.present_ids)
     stores = {target.key_id: target.store for target in targets}
-    rows = [_finish_key(item, stores, plan, warnings) for item in items]
+    rows = [_finish_key(item, stores, plan) for item in items]
 
     changed = any(row["changed"] for row in rows)
     diff = _build_diff(plan.to_write) + recovered_certificates.build_diff(plan.certificates)
     reply = _build_reply(task, state_dir, targets, plan.present_ids, unclosed)
-    return FlowResult(changed, rows, diff=diff, relay=reply, warnings=warnings + chains.warnings)
+    messages.report(*chains.unreadable)
+    return FlowResult(changed, rows, diff=diff, relay=reply)
 
 
 def _plan_certificates(
@@ -310,11 +312,11 @@ def _write(
     plan: RecoveryPlan,
     new_directory: str,
     refused: dict[str, KeyopsError],
-) -> tuple[list[str], dict[str, approved_keys.RecoveredKey]]:
+) -> dict[str, approved_keys.RecoveredKey]:
     """Write the receipts, then the keys, and then the certificate files. Add the keys that fail to ``refused``.
 
     Returns:
-        The warnings, and the written keys by key ID.
+        The written keys by key ID.
     """
     relay = task.read_relay(protocol.RECOVER)
     expected = [target for target in plan.to_write if target.key_id not in relay["disk_key_ids"]]
@@ -330,23 +332,20 @@ def _write(
             with destinations.refuse_on_error([target.options], refused):
                 destinations.create_match_directories(target.options, patterns, [os.path.dirname(target.path)])
 
-    warnings: list[str] = []
     _install([target for target in plan.to_write if target.key_id not in refused], plan, relay, refused)
     written = {key_id: key for key_id, key in plan.recovered.items() if key_id not in refused}
     for item in _list_items(task):
         if item["key_id"] not in refused:
             with destinations.refuse_on_error([item], refused):
                 recovered_certificates.write(plan.certificates[item["key_id"]])
-    return warnings, written
+    return written
 
 
-def _finish_key(
-    item: protocol.KeyItem, stores: Mapping[str, InstallingStore], plan: RecoveryPlan, warnings: list[str]
-) -> protocol.Row:
-    """Give the store of a present key its certificate, and return the key's row. This may add to ``warnings``."""
+def _finish_key(item: protocol.KeyItem, stores: Mapping[str, InstallingStore], plan: RecoveryPlan) -> protocol.Row:
+    """Give the store of a present key its certificate, and return the key's row."""
     key_id = item["key_id"]
     row = _build_row(item, plan.recovered.get(key_id), plan.certificates[key_id], plan.refused.get(key_id))
-    if key_id in plan.present_ids and _store_certificate(item, stores[key_id], plan.certificates[key_id], warnings):
+    if key_id in plan.present_ids and _store_certificate(item, stores[key_id], plan.certificates[key_id]):
         row["changed"] = True
     return row
 
@@ -406,7 +405,7 @@ def _install(
 
 
 def _store_certificate(
-    item: protocol.KeyItem, store: InstallingStore, plan: recovered_certificates.CertificatePlan, warnings: list[str]
+    item: protocol.KeyItem, store: InstallingStore, plan: recovered_certificates.CertificatePlan
 ) -> bool:
     """Give a store that holds certificates the one in the key's file, or else the newest archived one."""
     location = KeyLocation.of_item(item)
@@ -417,7 +416,8 @@ def _store_certificate(
     is_required = bool(item.get("certificate_on_token"))
     if not ders:
         if is_required:
-            warnings.append(f"{item['key']}: certificate_on_token: there is no certificate of this key to store")
+            cause = f"{item['key']}: certificate_on_token: there is no certificate of this key to store"
+            messages.report(Message("recovered-key-without-certificate", cause, place=item["key"].partition("?")[0]))
         return False
     return store.install_certificate(item["key_id"], WantedCertificate(ders[0], is_required))
 
@@ -538,7 +538,7 @@ def _build_row(
         "problems": [],
     }
     if error is not None:
-        row["refusal"] = {"class": type(error).__name__, "message": str(error)}
+        row["refusal"] = error.build_row()
     if recovered is not None:
         row["group"] = recovered.group
         row["agents"] = list(recovered.agents)

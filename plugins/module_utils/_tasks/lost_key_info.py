@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import contextlib
 
-from .._base import receipt_files
+from .._base import messages, receipt_files
 from .._base.errors import AlgorithmUnavailable, KeyopsError
 from .._base.formats import times
 from .._base.host_task import FlowResult, HostTask
@@ -35,7 +35,8 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.InspectReply, p
     rows = [_build_row(item, row) for item, row in zip(task.params["keys"], inspected.results)]
 
     state_dir = receipt_files.choose_state_dir(task.params["state_dir"])
-    stored_requests, warnings = pending_requests.load_all(state_dir)
+    stored_requests, unreadable = pending_requests.load_all(state_dir)
+    messages.report(*unreadable)
     now = times.now()
     unexpired: list[protocol.PendingRequest] = []
     purposes = {}
@@ -58,7 +59,7 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.InspectReply, p
     relay = protocol.InspectReply(
         requests=unexpired, purposes=purposes, unusable_request_ids=unusable_ids, receipted=receipted
     )
-    return FlowResult(False, rows, relay=relay, warnings=warnings)
+    return FlowResult(False, rows, relay=relay)
 
 
 def _is_for_former_token(
@@ -123,17 +124,18 @@ def _build_row(item: protocol.KeyItem, row: inspection.Row) -> protocol.InspectR
 
     ``row`` is the result of private_key_info for it. The private key in a file is also loaded, to detect damage.
     """
-    problem = row["error"]["message"] if row["error"] else None
+    problem = row["error"]
     if row["key_id"] and not problem and KeyLocation.parse(item["key"]).file:
         try:
             KeyReader().load_validated(item["key"], item["passphrase"])
         except KeyopsError as error:
-            problem = str(error)
+            problem = error.build_row()
     needs_library = row["error"] is not None and row["error"]["class"] == AlgorithmUnavailable.__name__
     return {
         "key": item["key"],
         "exists": row["exists"],
         "key_id": row["key_id"],
-        "problem": problem,
+        "problem": problem["message"] if problem else None,
+        "remedies": problem.get("remedies", []) if problem else [],
         "needs_library": needs_library,
     }

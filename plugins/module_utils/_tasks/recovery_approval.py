@@ -22,6 +22,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field, replace
 
+from .._base import messages, remedies
 from .._base.errors import (
     AgentUnknown,
     FormatError,
@@ -35,6 +36,8 @@ from .._base.errors import (
 from .._base.formats import canonical, names, record, times
 from .._base.formats.owners import suggest_similar_name
 from .._base.host_task import FlowResult, HostTask
+from .._base.messages import Message
+from .._base.remedies import Remedy
 from .._custody.release import release, revisions
 from .._custody.sealing import layer_requirement
 from .._lifecycle.key_access import keys_of_agent
@@ -78,7 +81,7 @@ def _approve(
     relay = task.read_relay(protocol.APPROVE)
     request = _verify_request(task.params, relay, keys)
     released_keys, refused = _release_requested_keys(relay["keys"], keys, request)
-    request, warnings = _drop_unsupported_post_quantum_key(request)
+    request = _drop_unsupported_post_quantum_key(request)
 
     signed: dict[str, protocol.SignedApproval] = {}
     rows: list[protocol.Row] = []
@@ -95,9 +98,12 @@ def _approve(
     for key_id, error in refused.items():
         facts = _describe_approval(key_id, keys, [], [error], changed=False)
         rows.append({**facts, **_describe_key([], request, key_id)})
-        warnings.append(f"not approved: {error}")
+        cause = f"not approved: {error.cause}"
         if _is_agent_of_key(relay["keys"], key_id, keys):
             unreleased.append(str(error))
+            messages.report(Message("share-not-released", cause, error.remedy, key_id=key_id))
+        else:
+            messages.report(Message("key-has-other-agents", cause, error.remedy, key_id=key_id))
     rows.sort(key=lambda row: str(row["key_id"]))
 
     extra: protocol.ReturnValues = {
@@ -108,21 +114,23 @@ def _approve(
         "requester": requests.describe_requester(request.requester_certificate),
         "unreleased": unreleased,
     }
-    return FlowResult(bool(signed), rows, relay=protocol.ApproveReply(approvals=signed), warnings=warnings, extra=extra)
+    return FlowResult(bool(signed), rows, relay=protocol.ApproveReply(approvals=signed), extra=extra)
 
 
-def _drop_unsupported_post_quantum_key(request: RecoveryRequest) -> tuple[RecoveryRequest, list[str]]:
-    """Return the recovery request and warnings. Its ML-KEM key is removed if this machine does not support ML-KEM."""
+def _drop_unsupported_post_quantum_key(request: RecoveryRequest) -> RecoveryRequest:
+    """Return the recovery request, without its ML-KEM key if this machine does not support ML-KEM."""
     if not request.post_quantum_key:
-        return request, []
+        return request
     # Imported here, because many recovery requests have no such key.
     from .._custody.sealing import post_quantum_keys
 
     try:
         post_quantum_keys.import_library()
     except MissingLibrary as error:
-        return replace(request, post_quantum_key=b""), [f"approved without the post-quantum layer: {error}"]
-    return request, []
+        cause = f"approved without the post-quantum layer: {error.cause}"
+        messages.report(Message("approval-without-layer", cause, error.remedy))
+        return replace(request, post_quantum_key=b"")
+    return request
 
 
 def _verify_request(
@@ -182,8 +190,8 @@ def _release_key(
     records, parse_problems = _parse_records(relayed["records"], key_id)
     if records and layer_requirement.applies_to(records[0]):  # all revisions have the same public key
         layer_requirement.check_approval(records[0], request.post_quantum_key)
-    messages = {digest: canonical.decode_base64(text) for digest, text in relayed["shares"].items()}
-    shares, valid_records, release_problems = release.release_all(records, messages, keys, request)  # 6
+    encrypted = {digest: canonical.decode_base64(text) for digest, text in relayed["shares"].items()}
+    shares, valid_records, release_problems = release.release_all(records, encrypted, keys, request)  # 6
     problems = parse_problems + release_problems
     if not shares:
         raise _combine_errors(problems, key_id)
@@ -221,7 +229,8 @@ def _combine_errors(problems: list[KeyopsError], key_id: str) -> KeyopsError:
     """
     reasons = "; ".join(str(error) for error in problems)
     error_class = type(_choose_most_serious_error(problems))
-    return error_class(f"no share of key {key_id[:16]}... can be released: {reasons}")
+    steps = Remedy(steps=tuple(remedies.list_steps(error.remedy for error in problems)))
+    return error_class(f"no share of key {key_id[:16]}... can be released: {reasons}", steps)
 
 
 def _choose_most_serious_error(problems: list[KeyopsError]) -> KeyopsError:

@@ -20,7 +20,7 @@ import secrets
 from collections.abc import Iterator
 from dataclasses import replace
 
-from .._base import portability, predictions, receipt_files
+from .._base import messages, portability, predictions, receipt_files
 from .._base.errors import (
     AlgorithmUnavailable,
     FormatError,
@@ -37,6 +37,8 @@ from .._base.fs import safe_directories, safe_files
 from .._base.host_task import FlowResult, HostTask
 from .._base.locations.batches import StoreContext, group_by_kind
 from .._base.locations.location import KeyLocation
+from .._base.messages import Message
+from .._base.remedies import Remedy
 from .._custody.release import pending_requests
 from .._custody.sealing.agent_certificate import check_can_sign, read_certificate
 from .._lifecycle.key_access import personal_keys
@@ -50,6 +52,7 @@ from .._pki.keys.identity import key_id_of_certificate, key_id_of_private_key
 from .._pki.statements import request_statement as requests
 from .._pki.statements.request_statement import RecoveryRequest
 from .._protocol import recovery_request as protocol
+from .._protocol.common import ErrorRow
 from .._stores.openers.installation import open_destination, open_store
 
 try:
@@ -68,14 +71,14 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.CreateReply, pr
     except KeyNotFound as error:  # in check mode, an earlier task may only have predicted the requester's key
         predictions.raise_unless_check_mode(error)
         _build_unsigned_request(task.params, task.read_relay(protocol.CREATE)["host"], b"")  # validates the options
-        result = _build_result(None, "", True, state_dir, [])
+        result = _build_result(None, "", True, state_dir)
     problems = _find_destination_problems(task, state_dir)  # 4
     if problems and result.relay is not None:
         result.relay["problems"] = problems
     return result
 
 
-def _find_destination_problems(task: HostTask[protocol.Options], state_dir: str) -> dict[str, str]:
+def _find_destination_problems(task: HostTask[protocol.Options], state_dir: str) -> dict[str, ErrorRow]:
     """Return, by key ID, the error with which key_recovery would refuse each destination now."""
     chains = ChainFinder(None, state_dir)
     problems = {}
@@ -86,7 +89,7 @@ def _find_destination_problems(task: HostTask[protocol.Options], state_dir: str)
             certificates = tuple(map(canonical.decode_base64, destination["certificates"]))
             recovered_certificates.plan_files(destination["item"], certificates, new_directory, chains)
         except KeyopsError as error:
-            problems[destination["item"]["key_id"]] = str(error)
+            problems[destination["item"]["key_id"]] = error.build_row()
     return problems
 
 
@@ -134,7 +137,8 @@ def _check_algorithms(task: HostTask[protocol.Options]) -> None:
         except AlgorithmUnavailable as error:
             raise AlgorithmUnavailable(
                 f"{error}. The request was not created. To recover only the other keys, run the playbook request with "
-                "keyops_request_places, or with keyops_request_key_ids and keyops_key_owner"
+                "keyops_request_places, or with keyops_request_key_ids and keyops_key_owner",
+                Remedy(steps=error.remedy.steps),
             ) from error
 
 
@@ -162,9 +166,9 @@ def _create_or_reuse_request(
 
     signer_id = key_id_of_certificate(certificate)
     if existing is None:
-        return _build_result(created, signer_id, True, state_dir, [])
-    expiry_warnings = _list_expiry_warnings(existing.request, desired, params["expires_in"])
-    return _build_result(existing, signer_id, False, state_dir, expiry_warnings)
+        return _build_result(created, signer_id, True, state_dir)
+    _report_other_expiry(existing.request, desired, params["expires_in"])
+    return _build_result(existing, signer_id, False, state_dir)
 
 
 def _get_location(item: protocol.KeyItem) -> KeyLocation:
@@ -257,17 +261,16 @@ def _is_equivalent(first: RecoveryRequest, second: RecoveryRequest) -> bool:
     )
 
 
-def _list_expiry_warnings(reused: RecoveryRequest, desired: RecoveryRequest, expires_in: str) -> list[str]:
-    """Return a warning if a reused recovery request has a different lifetime than ``expires_in``."""
+def _report_other_expiry(reused: RecoveryRequest, desired: RecoveryRequest, expires_in: str) -> None:
+    """Report a reused recovery request that has a different lifetime than ``expires_in``."""
     reused_lifetime = times.parse(reused.expires) - times.parse(reused.created)
     desired_lifetime = times.parse(desired.expires) - times.parse(desired.created)
-    if reused_lifetime == desired_lifetime:
-        return []
-    return [
-        f"expires_in: the recovery request that is already open is reused; it expires at {reused.expires}, not in "
-        f"{expires_in}. For another expiry, give another reason: that creates a new request, which the agents must "
-        "approve again"
-    ]
+    if reused_lifetime != desired_lifetime:
+        cause = (
+            f"expires_in: the recovery request that is already open is reused; it expires at {reused.expires}, not in "
+            f"{expires_in}"
+        )
+        messages.report(Message("request-keeps-its-expiry", cause))
 
 
 def _create_request(
@@ -316,21 +319,17 @@ def _read_requester_certificate(pem_or_path: str, signing_key: object) -> bytes:
 
 
 def _build_result(
-    pending: pending_requests.PendingRecovery | None,
-    signer_id: str,
-    changed: bool,
-    state_dir: str,
-    expiry_warnings: list[str],
+    pending: pending_requests.PendingRecovery | None, signer_id: str, changed: bool, state_dir: str
 ) -> FlowResult[protocol.CreateReply, protocol.Row]:
     """Return the module's result; ``pending`` is None if check mode only predicts the recovery request."""
-    _stored, file_problems = pending_requests.load_all(state_dir)
-    warnings = file_problems + expiry_warnings
+    _stored, unreadable = pending_requests.load_all(state_dir)
+    messages.report(*unreadable)
     user = portability.get_user_name(os.geteuid())
     if pending is None:
         relay = protocol.CreateReply(envelope="", signer_id=signer_id, user=user)
-        return FlowResult(changed, [], relay=relay, warnings=warnings, extra={"request_id": None, "expires": None})
+        return FlowResult(changed, [], relay=relay, extra={"request_id": None, "expires": None})
 
     rows = [protocol.Row(key_id=key_id) for key_id in pending.request.key_ids]
     extra = protocol.ReturnValues(request_id=pending.request_id, expires=pending.request.expires)
     relay = protocol.CreateReply(envelope=canonical.encode_base64(pending.envelope), signer_id=signer_id, user=user)
-    return FlowResult(changed, rows, relay=relay, warnings=warnings, extra=extra)
+    return FlowResult(changed, rows, relay=relay, extra=extra)

@@ -15,7 +15,8 @@ import atexit
 import json
 from collections.abc import Callable, Iterable
 
-from ...module_utils._base import playbook_names
+from ...module_utils._base import messages, playbook_names
+from ...module_utils._base.messages import Message
 from .._items.declarations import Declaration
 from .._state.ledger import undeclared_keys
 from . import run_logins, run_notes
@@ -29,11 +30,16 @@ _LOST_NOTES = (
 )
 
 
-def report_undeclared(host: str, location: str, subject: str, warning: str) -> list[str]:
+def report_undeclared(host: str, location: str, subject: str, warning: str | Message) -> list[str]:
     """Return the warning of a key or disk that the task does not declare. Under apply, hold it back instead.
 
     Of the warnings for one location and ``subject``, only one is displayed.
     """
+    if isinstance(warning, Message):
+        if not playbook_names.is_apply():
+            messages.report(warning)
+            return []
+        warning = f"{host}: {warning.format()}"
     if not playbook_names.is_apply():
         return [warning]
     run_notes.add(_name_warnings(host), json.dumps([location, subject, warning]))

@@ -28,7 +28,6 @@ from ...module_utils._protocol import data_recovery as protocol
 from ...module_utils._protocol.approvals import CLOSE, KeysRequest
 from ...module_utils._protocol.common import TaskResult
 from .._ansible.controller_task import ControllerTask
-from .._ansible.host_reply import add_warnings
 from .._custody.approvals import approving_agents, disk_requests, other_owners, stored_requests, vault_contents
 from .._state.log import event_log, known_heads
 from .._state.vault.contract import Vault
@@ -118,7 +117,7 @@ def _decrypt_with_recovery_request(task: ControllerTask[protocol.Options], reque
         if outcome["unclosed"]:
             event_keys = approving_agents.list_event_keys(outcome["keys"], contents)
         validated_rows = outcome["keys"] if event_keys else []
-        warnings = approving_agents.list_former_quorum_warnings(task.vault, validated_rows, contents)
+        approving_agents.report_former_quorum(task.vault, validated_rows, contents)
 
         recovered_ids = {key_id for key_id, _text in event_keys}
         for key_id in key_ids:
@@ -133,7 +132,9 @@ def _decrypt_with_recovery_request(task: ControllerTask[protocol.Options], reque
         key_recovery.withdraw_letters(task, request_id)
 
     messages.report(*known_heads.list_doubts(task.vault))
-    return add_warnings(reply.raw, [*warnings, *contents.problems, *unreadable_files])
+    vault_contents.report_invalid_records(contents.revisions.values())
+    messages.report(*unreadable_files)
+    return reply.raw
 
 
 def _compare_with_log(vault: Vault, request_id: str, outcome: protocol.DecryptReply) -> None:

@@ -46,7 +46,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """
     params = task.params
     purpose = params["purpose"]
-    key_ids, warnings = _choose_keys(task)
+    key_ids = _choose_keys(task)
     targets = _build_targets(task.vault, key_ids, purpose)
     if not any(target.sealed_keys for target in targets):
         raise OptionError(
@@ -79,7 +79,6 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         "key_count": len(targets),
         "key_owners": owners,
         "summary": key_summary.summarize(task.vault, dict.fromkeys(key_ids, purpose)),
-        "warnings": warnings,
     }
 
 
@@ -109,8 +108,8 @@ def _build_targets(vault: Vault, key_ids: Sequence[str], purpose: str) -> list[T
     return targets
 
 
-def _choose_keys(task: ControllerTask[protocol.Options]) -> tuple[list[str], list[str]]:
-    """Return the IDs of the archived keys that the recovery agents are asked to vote on, and warnings.
+def _choose_keys(task: ControllerTask[protocol.Options]) -> list[str]:
+    """Return the IDs of the archived keys that the recovery agents are asked to vote on.
 
     The options ``keys`` and ``key_owner`` select the keys. Keys of the owner to which the vote cannot apply are left
     out, with a warning.
@@ -121,9 +120,9 @@ def _choose_keys(task: ControllerTask[protocol.Options]) -> tuple[list[str], lis
     listed_ids = task.params["keys"]
     owner = task.params["key_owner"]
     if task.params["purpose"] == "protect" and not listed_ids and not owner:
-        return _list_keys_to_protect(task.vault), []
+        return _list_keys_to_protect(task.vault)
 
-    selected, warnings = key_history.read_selected_keys(task.vault, listed_ids, owner)
+    selected = key_history.read_selected_keys(task.vault, listed_ids, owner)
     key_ids = sorted(selected)
     reasons = _find_exclusion_reasons(task, key_ids)
     if not listed_ids:
@@ -133,7 +132,7 @@ def _choose_keys(task: ControllerTask[protocol.Options]) -> tuple[list[str], lis
     chosen = [key_id for key_id in key_ids if key_id not in reasons]
     left_out = [f"{key_id} ({reason})" for key_id, reason in reasons.items()]
     if not left_out:
-        return chosen, warnings
+        return chosen
     if listed_ids or not chosen:
         text = f"keys: the decision cannot include {len(left_out)} of these keys: {join_first(left_out, 5)}"
         remedy = offer("Leave them out", "correct")
@@ -144,7 +143,7 @@ def _choose_keys(task: ControllerTask[protocol.Options]) -> tuple[list[str], lis
         raise OptionError(text, remedy)
     cause = f"{len(left_out)} keys are left out: {join_first(left_out, 20)}"
     messages.report(Message("keys-left-out-of-decision", cause))
-    return chosen, warnings
+    return chosen
 
 
 def _find_exclusion_reasons(task: ControllerTask[protocol.Options], key_ids: Sequence[str]) -> dict[str, str]:

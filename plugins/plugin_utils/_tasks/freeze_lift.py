@@ -14,8 +14,7 @@ from ...module_utils._base.formats.record import Record, check_id
 from ...module_utils._protocol import freeze_lift as protocol
 from ...module_utils._protocol.common import TaskResult
 from .._ansible.controller_task import ControllerTask
-from .._ansible.host_reply import add_warnings
-from .._custody.approvals.vault_contents import describe_problems
+from .._custody.approvals.vault_contents import report_invalid_records
 from .._custody.membership.recorded_members import require_agent
 from .._state.ledger import records
 from .._state.ledger.entries import freezes
@@ -63,7 +62,8 @@ def _approve_unfreezing(task: ControllerTask[protocol.Options]) -> TaskResult:
         detail = f"freezes {freeze_id}: {task.params['reason']}"
         task.log.write("lift", "success", [(key_id, f"agent {task.params['agent']}")], detail)
         _store_approvals(task.vault, key_id, freeze_id, reply.relay["lifts"])
-    return add_warnings({"changed": reply.changed}, describe_problems([revisions]))
+    report_invalid_records([revisions])
+    return {"changed": reply.changed}
 
 
 def _read_approvals(vault: Vault, key_id: str, freeze_id: str, valid: Sequence[Record]) -> _UnfreezeApprovals:

@@ -67,8 +67,7 @@ def run(
     if declared is not None:
         found_ids = {row["key_id"] for row in outcome.rows if row["state"] != "lost"}
         groups = task.params["recovery_groups"] or []
-        warnings = undeclared_warnings.list_warnings(host, declared, found_ids, groups, task.expected)
-        outcome = outcome.add_warnings(warnings)
+        undeclared_warnings.report(host, declared, found_ids, groups, task.expected)
     if outcome.lost_keys:
         return outcome.report()
     return outcome.build_result()

@@ -23,13 +23,12 @@ from .._state.ledger import current_revisions, decisions, destroyed_archives, ow
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Add or release legal holds on archived keys."""
-    warnings: list[str] = []
     if task.params["state"] == "absent":
         result = _release_holds(task)
         changed_state = "released"
         unchanged_state = "has no hold"
     else:
-        result, warnings = _add_holds(task)
+        result = _add_holds(task)
         changed_state = "held"
         unchanged_state = "already held"
     if task.check_mode:
@@ -38,11 +37,11 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     states = {}
     for row in result["results"]:
         states[row["key_id"]] = changed_state if row["changed"] else unchanged_state
-    return {**result, "summary": key_summary.summarize(task.vault, states), "warnings": warnings}
+    return {**result, "summary": key_summary.summarize(task.vault, states)}
 
 
-def _add_holds(task: ControllerTask[protocol.Options]) -> tuple[protocol.Result, list[str]]:
-    """Add a legal hold to each selected key that has none with the same reason. Return the result, and warnings."""
+def _add_holds(task: ControllerTask[protocol.Options]) -> protocol.Result:
+    """Add a legal hold to each selected key that has none with the same reason."""
     params = task.params
     if not params["reason"]:
         raise OptionError("reason: is required to place a hold")
@@ -50,7 +49,7 @@ def _add_holds(task: ControllerTask[protocol.Options]) -> tuple[protocol.Result,
     key_owner = params["key_owner"]
     if key_owner:
         key_owner = owner_names.replace_former_owner(task.vault, key_owner)
-    chosen, warnings = key_history.read_selected_keys(task.vault, params["keys"], key_owner)
+    chosen = key_history.read_selected_keys(task.vault, params["keys"], key_owner)
     destroyed = destroyed_archives.find(task.vault, chosen)
     if params["keys"] and destroyed:
         remedy = offer("Leave such keys out", "correct")
@@ -73,7 +72,7 @@ def _add_holds(task: ControllerTask[protocol.Options]) -> tuple[protocol.Result,
 
     added = set(keys_to_hold)
     rows = [protocol.Row(key_id=key_id, changed=key_id in added) for key_id in key_ids]
-    return {"changed": bool(keys_to_hold), "results": rows}, warnings
+    return {"changed": bool(keys_to_hold), "results": rows}
 
 
 def _require_not_being_destroyed(task: ControllerTask[protocol.Options], key_ids: Sequence[str]) -> None:

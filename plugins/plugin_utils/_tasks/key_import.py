@@ -19,9 +19,10 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import cast
 
 from ...module_utils._base import messages
-from ...module_utils._base.errors import EvidenceNotReadable, ImportIncomplete, RecoveryGroupError
+from ...module_utils._base.errors import EvidenceNotReadable, RecoveryGroupError
 from ...module_utils._base.formats.names import escape_controls
-from ...module_utils._base.remedy_rows import offer
+from ...module_utils._base.messages import Message
+from ...module_utils._base.remedies import Remedy, offer
 from ...module_utils._custody.sealing.post_quantum_layer import KemRecipient
 from ...module_utils._custody.sealing.sealed_keys import RecoveryGroup
 from ...module_utils._lifecycle.archiving import keys_to_archive
@@ -30,7 +31,7 @@ from ...module_utils._protocol import key_import as protocol
 from ...module_utils._protocol.common import TaskResult
 from .._ansible.controller_task import ControllerTask
 from .._ansible.host_connection import HostConnection
-from .._ansible.host_reply import HostFailed, HostReply
+from .._ansible.host_reply import HostFailed, HostReply, hold_messages
 from .._ansible.managed_host import Placement
 from .._custody.archive import import_report
 from .._custody.archive.import_report import ReportRow
@@ -82,53 +83,50 @@ class _FileSealer(Sealer):
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Archive the keys in a directory of PKCS#12 files, write the CSV report, and return the task's result."""
-    recovery_groups, recipients, warnings = archiving.read_groups(task.params)
+    recovery_groups, recipients, missing_layers = archiving.read_groups(task.params)
+    messages.report(*missing_layers)
     with import_report.open_report(task.params["report"], task.check_mode) as report:
         task.show(f"{task.host}: reading the files in {task.params['path']}")
         with task.log.refusals_recorded("archive", []):
             plan = task.call(protocol.PLAN, None)  # 1
             _refuse_unopened_files(plan.relay["unopened"], task.params)
         report.accept_lines(row["line"] for row in plan.relay["unopened"])
-        warnings += plan.warnings
-
         total = _count_files(plan.relay["groups"])
         done = 0
         for groups in _split_into_batches(plan.relay["groups"]):  # 2
-            rows, batch_warnings = _import_batch(task, plan.relay["state"], groups, recovery_groups, recipients)
+            rows = _import_batch(task, plan.relay["state"], groups, recovery_groups, recipients)
             report.add(rows)
             task.vault.release_memory()
-            warnings = list(dict.fromkeys([*warnings, *batch_warnings]))  # each warning once, in order
             done += _count_files(groups)
             task.show(f"{task.host}: {done} of {total} files")
 
         report.add(ReportRow(file=name, line=None, error=None) for name in plan.relay["unlisted"])
         result = report.finish(total)  # 3
 
-    result["warnings"] = [*warnings, *report.list_warnings()]
-    failure = report.explain_failure()
-    if failure:
-        return {**result, "failed": True, "msg": failure, "error_class": ImportIncomplete.__name__}
-    return result
+    report.report_unarchived()
+    failure = report.find_failure()
+    return {**result, **failure.build_result()} if failure else result
 
 
 def _refuse_unopened_files(rows: Sequence[protocol.FileRow], params: protocol.Options) -> None:
     """Raise one error for all listed files that do not open and are not accepted."""
+    correct = offer("Correct the row or the file, and run this again", "correct")
     refusals = []
     for row in rows:
         # The host withholds a name that may be a password.
         place = posixpath.join(params["path"], row["file"]) if row["file"] else f"{params['list']}:{row['line']}"
         reason = row["error"]["message"] if row["error"] else ""
-        message = messages.Message(
+        message = Message(
             "import-file-does-not-open",
             escape_controls(f"{place} (line {row['line']} of the list): {reason}"),
-            offer("Correct the row or the file, and run this again", "correct"),
+            correct,
             place=place,
         )
         if not messages.is_accepted(message):
             refusals.append(f"{message.format()}\n{messages.explain_acceptance(message)}")
     if refusals:
         cause = f"nothing was archived: {len(refusals)} listed file(s) do not open, and may show that another key signs"
-        raise EvidenceNotReadable(f"{cause}.\n" + "\n".join(refusals))
+        raise EvidenceNotReadable(f"{cause}.\n" + "\n".join(refusals), Remedy(steps=correct.steps))
 
 
 def _count_files(groups: list[protocol.FileGroup]) -> int:
@@ -156,19 +154,21 @@ def _import_batch(
     groups: list[protocol.FileGroup],
     recovery_groups: tuple[RecoveryGroup, ...],
     recipients: Mapping[str, KemRecipient],
-) -> tuple[list[ReportRow], list[str]]:
-    """Archive the keys in one batch of PKCS#12 files, and return the rows for the CSV report, and warnings.
+) -> list[ReportRow]:
+    """Archive the keys in one batch of PKCS#12 files, and return the rows for the CSV report.
 
     Args:
         state: The files' digest at the start, with which the host detects changes during the import.
         groups: The files, grouped so that those with the same key are together.
     """
-    facts = task.call(protocol.FACTS, protocol.BatchRequest(state=state, groups=groups))
+    # Archiving reports the messages, and summarizes them in its events.
+    facts = hold_messages(lambda: task.call(protocol.FACTS, protocol.BatchRequest(state=state, groups=groups)))
     rows: list[protocol.FactsRow] = [_reject_agent_key(row, recovery_groups, recipients) for row in facts.results]
     report_rows = [_build_report_row(row) for row in rows]
     keys = [row for row in rows if "key_id" in row and not row["error"]]
     if not keys:
-        return report_rows, facts.warnings
+        messages.report(*facts.messages)
+        return report_rows
 
     host = task.describe_host()
     settings = archive_protocol.ArchiveSettings(
@@ -183,7 +183,7 @@ def _import_batch(
     owners = {str(key["key_id"]): key["owner"] for key in keys}
     key_facts: list[archive_protocol.FactsRow] = list(keys)
     job = archiving.Archiving(host, items, settings, Placement(task.expected), sealer, owners)
-    archived = archiving.archive(job, HostReply(facts.changed, key_facts, facts.relay, facts.raw))
+    archived = archiving.archive(job, HostReply(facts.changed, key_facts, facts.relay, facts.raw, facts.messages))
     if archived.failure:
         raise HostFailed(archived.build_result())
 
@@ -194,7 +194,7 @@ def _import_batch(
             report_row["refusal"] = outcome["refusal"]
             report_row["alarm"] = outcome["alarm"]
             report_row["changed"] = outcome["changed"]
-    return report_rows, list(archived.warnings)
+    return report_rows
 
 
 def _build_key_item(row: protocol.KeyRow) -> _ListedItem:

@@ -14,27 +14,28 @@ import contextlib
 import os
 import posixpath
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import TypeVar
 
-from ...module_utils._base import messages
+from ...module_utils._base import messages, remedies
 from ...module_utils._base.errors import KeyopsError, OptionError, QuorumNotReached
 from ...module_utils._base.formats import canonical, key_file_formats
 from ...module_utils._base.locations.location import KeyLocation
 from ...module_utils._base.messages import Message
-from ...module_utils._base.remedies import COLLECT_REPLIES
+from ...module_utils._base.remedies import COLLECT_REPLIES, Remedy
 from ...module_utils._lifecycle.certification import certificate_files
+from ...module_utils._lifecycle.recovery.recovered_chains import describe_unreadable_source
 from ...module_utils._protocol import data_recovery
 from ...module_utils._protocol import key_recovery as protocol
 from ...module_utils._protocol.approvals import LAYER_KEY, LayerKeyRequest, RelayedKey
-from ...module_utils._protocol.common import LogHead, Presealing, TaskResult
+from ...module_utils._protocol.common import ErrorRow, LogHead, Presealing, TaskResult
 from ...module_utils._protocol.key_storage import UNKNOWN_FILE, KeyFileFacts
 from .._ansible import controller_paths
 from .._ansible.controller_task import ControllerTask
 from .._ansible.failures import Failure
-from .._ansible.host_reply import HostFailed, HostReply, add_warnings
+from .._ansible.host_reply import HostFailed, HostReply
 from .._certificates import observed_certificates
 from .._custody.approvals import (
     approval_files,
@@ -78,7 +79,7 @@ class _RequestedKeys:
     head: LogHead
     contents: VaultContents = field(repr=False)
     disk_keys: Mapping[str, disk_requests.DiskKey]
-    invalid: Mapping[str, str]
+    invalid: Mapping[str, ErrorRow]
 
     @property
     def disk_items(self) -> list[protocol.KeyItem]:
@@ -108,24 +109,23 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
     with task.log.refusals_recorded("recover", key_ids), explain_missing_approvals(task, request_id, file_problems):
         keys = _read_requested_keys(task, request_id, items)
-        relay, relay_warnings = _build_relay(task, keys)  # 2
+        relay = _build_relay(task, keys)  # 2
         with other_owners.suggest_on_failure(task.vault, request_id, keys.contents.revisions):
             reply = task.call(protocol.RECOVER, relay, keys=items)
-        policy_warnings, violated_rules = _compare_with_policy(task.policy, keys.other_items, reply, keys.contents)
+        violated_rules = _compare_with_policy(task.policy, keys.other_items, reply, keys.contents)
         event_keys = [] if task.check_mode else _list_event_keys(reply.results, reply.relay["unclosed"], keys.contents)
     if event_keys:
         _log_recovery(task, request_id, event_keys, violated_rules)  # 3
         _close_request(task, keys, reply)
 
-    warnings = [*_warn_of_keys(task, keys, reply), *policy_warnings, *relay_warnings]
-    messages.report(*_describe_unlisted_keys(task, keys.other_items, reply))
+    _report_doubts(task, keys, reply)
+    _report_unlisted_keys(task, keys.other_items, reply)
     if not task.check_mode:
-        warnings += _record_keys(task, keys.other_items, reply, relay.get("declared", []))  # 4
+        _record_keys(task, keys.other_items, reply, relay.get("declared", []))  # 4
     if event_keys and task.params["letters"] and _is_complete(task, request_id, reply.results):
         withdraw_letters(task, request_id)
-    warnings += [*keys.contents.problems, *file_problems]
-    messages.report(*known_heads.list_doubts(task.vault))
-    result = add_warnings(reply.raw, warnings)
+    messages.report(*file_problems, *known_heads.list_doubts(task.vault))
+    result = reply.raw
 
     with (
         explain_missing_approvals(task, request_id, file_problems),
@@ -172,37 +172,40 @@ def _read_requested_keys(
         try:
             recovery_destinations.prepare(item, records.list_valid(contents.revisions[key_id]), disk_keys.get(key_id))
         except OptionError as error:
-            invalid[key_id] = str(error)
+            invalid[key_id] = error.build_row()
     if invalid and len(invalid) == len(items):
-        raise OptionError("; ".join(invalid.values()))
+        raise OptionError(*_join_rows(invalid.values()))
     log_head = LogHead(number=head.number, digest=head.digest)
     return _RequestedKeys(request_id, items, log_head, contents, disk_keys, invalid)
 
 
-def _build_relay(
-    task: ControllerTask[protocol.Options], keys: _RequestedKeys
-) -> tuple[protocol.RecoverRequest, list[str]]:
-    """Return all that the host needs to recover the keys, and warnings about the optional parts that are missing."""
+def _join_rows(errors: Collection[ErrorRow]) -> tuple[str, Remedy]:
+    """Return the distinct messages of these errors, and their steps. The keys of one store may have the same."""
+    text = "; ".join(dict.fromkeys(str(error["message"]) for error in errors))
+    return text, Remedy(steps=tuple(remedies.list_steps(map(remedies.read, errors))))
+
+
+def _build_relay(task: ControllerTask[protocol.Options], keys: _RequestedKeys) -> protocol.RecoverRequest:
+    """Return all that the host needs to recover the keys, and report the optional parts that are missing."""
     items = keys.other_items
     relayed_keys = remove_post_quantum_layers(task, keys.contents.keys)
     in_use = _list_identities_in_use(task, items, keys.contents)
     relay = protocol.RecoverRequest(head=keys.head, keys=relayed_keys, in_use=in_use, disk_key_ids=list(keys.disk_keys))
     if keys.invalid:
         relay["invalid"] = dict(keys.invalid)
-    chain_warnings: list[str] = []
     if any(item["certificate"] or item["format"] in key_file_formats.WITH_CERTIFICATE for item in items):
-        relay["chain_sources"] = _list_chain_sources(task, chain_warnings)
-    declared, declaration_warnings = _list_declared_locations(task)
+        relay["chain_sources"] = _list_chain_sources(task)
+    declared = _list_declared_locations(task)
     if declared:
         relay["declared"] = declared
     identities = [item for item in items if item["format"] == "age"]
     relay["predecessors"] = age_identities.find_predecessors(task.vault, task.host, identities)
-    sealing, sealing_warnings = _plan_presealing(task, items, keys.contents)
+    sealing = _plan_presealing(task, items, keys.contents)
     if sealing:
         relay["presealing"] = sealing
     if task.policy is not None:
         relay["describe_files"] = True
-    return relay, chain_warnings + sealing_warnings + declaration_warnings
+    return relay
 
 
 def _close_request(task: ControllerTask[protocol.Options], keys: _RequestedKeys, reply: _Reply) -> None:
@@ -215,23 +218,22 @@ def _close_request(task: ControllerTask[protocol.Options], keys: _RequestedKeys,
     task.call(protocol.CLOSE, relay, keys=keys.items)
 
 
-def _warn_of_keys(task: ControllerTask[protocol.Options], keys: _RequestedKeys, reply: _Reply) -> list[str]:
-    """Return the warnings about a quorum of former agents, banned keys, and disk keys that may not unlock."""
-    warnings = approving_agents.list_former_quorum_warnings(task.vault, reply.results, keys.contents)
+def _report_doubts(task: ControllerTask[protocol.Options], keys: _RequestedKeys, reply: _Reply) -> None:
+    """Report a quorum of former agents, banned keys, disk keys that may not unlock, and invalid records."""
+    approving_agents.report_former_quorum(task.vault, reply.results, keys.contents)
     for key_id in sorted(standing.find_banned(task.vault, [item["key_id"] for item in keys.items])):
-        warnings.append(
-            f"key {key_id[:16]}... is banned as compromised: use it only to decrypt old data, then remove it"
-        )
-    return warnings + disk_requests.list_doubts(task.vault, list(keys.disk_keys.values()))
+        cause = f"key {key_id[:16]}... is banned as compromised"
+        messages.report(Message("banned-key-recovered", cause, key_id=key_id))
+    disk_requests.report_doubts(task.vault, list(keys.disk_keys.values()))
+    vault_contents.report_invalid_records(keys.contents.revisions.values())
 
 
 def _record_keys(
     task: ControllerTask[protocol.Options], items: Sequence[protocol.KeyItem], reply: _Reply, declared: list[str]
-) -> list[str]:
-    """Record in the vault where the host has these keys now, and with which certificates; return warnings."""
+) -> None:
+    """Record in the vault where the host has these keys now, and with which certificates."""
     recovered_locations.record_moves(task.vault, task.host, _locate_present(items, reply.results), declared)
     observed_keys.record_recovered(task.vault, task.host, _list_installed(items, reply))
-    return []
 
 
 def _list_next_steps(keys: _RequestedKeys) -> list[str]:
@@ -239,31 +241,33 @@ def _list_next_steps(keys: _RequestedKeys) -> list[str]:
     return [disk_requests.describe_next_steps(keys.disk_keys[item["key_id"]], item["key"]) for item in keys.disk_items]
 
 
-def _list_declared_locations(task: ControllerTask[protocol.Options]) -> tuple[list[str], list[str]]:
-    """Return where the inventory declares the host's keys, and warnings: an invalid item blocks no recovery."""
+def _list_declared_locations(task: ControllerTask[protocol.Options]) -> list[str]:
+    """Return where the inventory declares the host's keys. An invalid item blocks no recovery."""
     if task.explain_unreadable_lists():  # a key's earlier location may still be declared
-        return [], []
+        return []
     try:
-        return [item.key for item in task.list_declared_keys(())], []
+        return [item.key for item in task.list_declared_keys(())]
     except KeyopsError as error:
-        return [], [f"a key at a new location may not be expected there until it is archived: {error}"]
+        cause = f"a key at a new location may not be expected there until it is archived: {error.cause}"
+        messages.report(Message("items-unreadable-in-recovery", cause, error.remedy))
+        return []
 
 
-def _describe_unlisted_keys(
+def _report_unlisted_keys(
     task: ControllerTask[protocol.Options],
     items: Sequence[protocol.KeyItem],
     reply: _Reply,
-) -> list[Message]:
-    """Return a message if the role writes any of these keys to a file that has no item."""
+) -> None:
+    """Report if the role writes any of these keys to a file that has no item."""
     listed = task.params.get("_listed_keys")
     if listed is None:
-        return []
+        return
     written_ids = {row.get("key_id") for row in reply.results if row.get("group")}
     written = [item for item in items if item["key_id"] in written_ids]
     destinations = [KeyLocation.of_item(item).locate_key(item["key_id"]) for item in written]
     user = str(reply.relay["user"])
     unmatched = unlisted_keys.drop_matches(destinations, task.params.get("_listed_patterns") or ())
-    return unlisted_keys.describe(task.host, user, unmatched, listed, is_written=True)
+    messages.report(*unlisted_keys.describe(task.host, user, unmatched, listed, is_written=True))
 
 
 def _locate_present(items: Sequence[protocol.KeyItem], rows: Sequence[protocol.Row]) -> dict[str, str]:
@@ -275,11 +279,11 @@ def _locate_present(items: Sequence[protocol.KeyItem], rows: Sequence[protocol.R
 
 def _plan_presealing(
     task: ControllerTask[protocol.Options], items: Sequence[protocol.KeyItem], contents: VaultContents
-) -> tuple[Presealing | None, list[str]]:
-    """Return how to seal the imported keys that need other groups, and warnings: invalid groups block no recovery."""
+) -> Presealing | None:
+    """Return how to seal the imported keys that need other groups. Invalid groups block no recovery."""
     groups = task.params["recovery_groups"]
     if not groups:
-        return None, []
+        return None
     try:
         request = stored_requests.read_verified(task.vault, task.params["request_id"])
         owners = {}
@@ -288,12 +292,14 @@ def _plan_presealing(
             is_imported = request.is_for_import(item["key_id"])
             if is_imported and revisions and presealing.has_other_groups(revisions, task.host, groups):
                 owners[item["key"]] = request.key_owner
-        return presealing.build(groups, owners), []
+        return presealing.build(groups, owners)
     except KeyopsError as error:
-        return None, [f"no key is sealed to the current groups: {error}"]
+        cause = f"no key is sealed to the current groups: {error.cause}"
+        messages.report(Message("recovered-keys-not-sealed", cause, error.remedy))
+        return None
 
 
-def _list_chain_sources(task: ControllerTask[protocol.Options], warnings: list[str]) -> protocol.ChainSources:
+def _list_chain_sources(task: ControllerTask[protocol.Options]) -> protocol.ChainSources:
     """Return the certificates of the host's issuers, and its own certificate files. A problem is only a warning."""
     sources = protocol.ChainSources(texts=[], paths=[])
     if task.find_chain_files is None:
@@ -301,7 +307,7 @@ def _list_chain_sources(task: ControllerTask[protocol.Options], warnings: list[s
     try:
         files = task.find_chain_files()
     except KeyopsError as error:
-        warnings.append(f"a restored certificate may lack its chain: {error}")
+        messages.report(describe_unreadable_source(error))
         return sources
 
     sources["paths"] = list(dict.fromkeys(files.on_host))
@@ -309,7 +315,7 @@ def _list_chain_sources(task: ControllerTask[protocol.Options], warnings: list[s
         try:
             file = certificate_files.read(controller_paths.resolve_near_playbook(path, task.playbook_dir))
         except KeyopsError as error:
-            warnings.append(f"a restored certificate may lack its chain: {error}")
+            messages.report(describe_unreadable_source(error, path))
             continue
         if file:
             sources["texts"].append(file.text)
@@ -356,10 +362,10 @@ def _compare_with_policy(
     items: Sequence[protocol.KeyItem],
     reply: _Reply,
     contents: VaultContents,
-) -> tuple[list[str], Mapping[str, Sequence[str]]]:
-    """Return the warnings and, by key ID, the violated rules of those of these keys that are recovered."""
+) -> Mapping[str, Sequence[str]]:
+    """Report the violations of those of these keys that are recovered, and return the rules by key ID."""
     if policy is None:
-        return [], {}
+        return {}
     # Not at the top: it costs about 50 ms per run, and a play without a policy does not need it.
     from .._policy import key_storage, recovery_policy
 
@@ -377,7 +383,8 @@ def _compare_with_policy(
         through_memory = key_id in reply.relay.get("imported", ())
         destinations.append(recovery_policy.Destination(key_id, revisions[-1].usage, item["key"], file, through_memory))
     outcome = recovery_policy.check_destinations(policy, destinations)
-    return [message.format() for message in outcome.messages], outcome.rules
+    messages.report(*outcome.messages)
+    return outcome.rules
 
 
 def _complete_file_facts(file: KeyFileFacts, item: protocol.KeyItem) -> KeyFileFacts:
@@ -413,7 +420,9 @@ def expand_request_id(task: ControllerTask[_OptionsT], given: str) -> tuple[Cont
     return replace(task, params=params, send=partial(task.send, request_id=request_id)), request_id
 
 
-def import_approvals(task: ControllerTask[_OptionsT], request_id: str) -> tuple[ControllerTask[_OptionsT], list[str]]:
+def import_approvals(
+    task: ControllerTask[_OptionsT], request_id: str
+) -> tuple[ControllerTask[_OptionsT], list[Message]]:
     """Store the approvals that have arrived as replies to letters, or in ``agent_files``.
 
     Returns:
@@ -423,7 +432,7 @@ def import_approvals(task: ControllerTask[_OptionsT], request_id: str) -> tuple[
     if not task.params["letters"]:
         return task, problems
     letters = RequestLetters.open(task.vault, request_id, task.params["letters_dir"], task.check_mode)
-    problems += letters.store_replies(task.log)
+    problems += [Message("approval-file-unusable", problem) for problem in letters.store_replies(task.log)]
     return replace(task, vault=letters.vault), problems
 
 
@@ -435,7 +444,7 @@ def withdraw_letters(task: ControllerTask[_OptionsT], request_id: str) -> None:
 
 def _import_approval_files(
     task: ControllerTask[_OptionsT], request_id: str
-) -> tuple[ControllerTask[_OptionsT], list[str]]:
+) -> tuple[ControllerTask[_OptionsT], list[Message]]:
     """Store the approvals of a recovery request that recovery agents sent as files (the option ``agent_files``).
 
     Returns:
@@ -483,7 +492,7 @@ def remove_post_quantum_layers(task: ControllerTask[object], keys: dict[str, Rel
 
 @contextlib.contextmanager
 def explain_missing_approvals(
-    task: ControllerTask[_OptionsT], request_id: str, problems: Sequence[str]
+    task: ControllerTask[_OptionsT], request_id: str, problems: Sequence[Message]
 ) -> Iterator[None]:
     """If the ``with`` block fails for lack of agents' approvals, add to its error where their replies belong.
 
@@ -496,9 +505,11 @@ def explain_missing_approvals(
             raise
         message = str(error).replace(COLLECT_REPLIES, f"{COLLECT_REPLIES}. {_locate_replies(task, request_id)}", 1)
         if problems:
-            damage = f"{len(problems)} approval file(s) are damaged or unreadable: {'; '.join(problems)}"
+            details = "; ".join(problem.format() for problem in problems)
+            damage = f"{len(problems)} approval file(s) are damaged or unreadable: {details}"
             message = f"{damage}. Without them, {message}"
-        raise HostFailed({**error.result, "msg": message}) from None
+        steps = remedies.list_steps([*(problem.remedy for problem in problems), error.remedy])
+        raise HostFailed({**error.result, "msg": message, "remedies": steps}) from None
 
 
 def _locate_replies(task: ControllerTask[_OptionsT], request_id: str) -> str:
@@ -591,11 +602,10 @@ def _require_all_recovered(
     if not refusals:
         return
 
-    # The keys of one store that cannot be opened have the same message.
-    reasons = "; ".join(dict.fromkeys(str(refusal["message"]) for refusal in refusals))
+    reasons, remedy = _join_rows(refusals)
     message = f"{len(refusals)} of {len(rows)} keys were not recovered (any others were): {reasons}"
     with task.log.refusals_recorded("recover", key_ids):
-        raise HostFailed({**result, "failed": True, "msg": message, "error_class": refusals[0]["class"]})
+        raise HostFailed({**result, **Failure(message, refusals[0]["class"], remedies=remedy.steps).build_result()})
 
 
 def withdraw_history_letters(needed: Needed, task: ControllerTask[protocol.Options]) -> TaskResult:

@@ -16,6 +16,7 @@ from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING
 
 from ...module_utils._base import messages, remedies
+from ...module_utils._base.errors import KeyopsError
 from ...module_utils._base.formats import age_locations, times
 from ...module_utils._base.locations.location import KeyLocation
 from ...module_utils._protocol import key_rotation_info as protocol
@@ -64,8 +65,11 @@ def run(task: ControllerTask[protocol.Options, Vault | None]) -> TaskResult:
     )
 
     result = {**reply.raw, "changed": False, "results": [key.build_result_row() for key in planned]}
-    result["lost"] = describe_lost(task, find_lost(task, reply, planned))
+    loss = explain_lost(task, find_lost(task, reply, planned))
+    result["lost"] = str(loss) if loss else None
     offered = [key.reported_problem.remedy for key in planned if key.reported_problem]
+    if loss:
+        offered.append(loss.remedy)
     if steps := remedies.list_steps(offered):
         result["remedies"] = steps
     result["key_ids"] = find_known_key_ids(task, reply, sorted(criteria.key_ids))
@@ -128,11 +132,12 @@ def _find_lost_identities(task: _Task, key: PlannedKey, receipted: dict[str, str
     return {location: key_id for location, key_id in identities.items() if key_id not in present}
 
 
-def describe_lost(task: _Task, lost: dict[str, str]) -> str | None:
-    """Return the message that names the lost keys and the command to recover them, or None if there is none."""
+def explain_lost(task: _Task, lost: dict[str, str]) -> KeyopsError | None:
+    """Return the error that names the lost keys and the command to recover them, or None if there is none."""
     if not lost:
         return None
-    return lost_keys.advise_merge(task.vault) + lost_keys.format_message(task.vault, task.host, task.inventory, lost)
+    error = lost_keys.explain_loss(task.vault, task.host, task.inventory, lost)
+    return lost_keys.prepend_advice(lost_keys.advise_merge(task.vault), error)
 
 
 def read_criteria(task: _Task) -> Criteria:

@@ -20,13 +20,13 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import cast
 
-from ...module_utils._base import messages
-from ...module_utils._base.errors import ObjectNotFound, OptionError
+from ...module_utils._base import messages, remedies
+from ...module_utils._base.errors import KeyopsError, ObjectNotFound, OptionError
 from ...module_utils._base.formats import age_locations, key_file_formats
 from ...module_utils._base.formats.names import MAX_LOCATION_LENGTH, is_valid_name, join_first
 from ...module_utils._base.locations import spellings
 from ...module_utils._base.locations.location import KeyLocation
-from ...module_utils._base.remedy_rows import offer
+from ...module_utils._base.remedies import Remedy, offer
 from ...module_utils._custody.release import archived_certificates
 from ...module_utils._pki.discovery import describe
 from ...module_utils._pki.keys import key_patterns
@@ -81,7 +81,7 @@ def find_requested(task: ControllerTask[protocol.Options]) -> TaskResult:
         rows = dict(zip(owning, task.call(protocol.INSPECT, [], keys=inspected, selection=None).results))
     usable, obstacles = own_requests.drop_obstructed(keys, rows, expected)
     messages.report(*unusable, *obstacles)
-    return {"changed": False, "requested": usable, "warnings": listing.warnings}
+    return {"changed": False, "requested": usable}
 
 
 def _compare(task: ControllerTask[protocol.Options]) -> TaskResult:
@@ -148,7 +148,15 @@ def _compare(task: ControllerTask[protocol.Options]) -> TaskResult:
     unlisted_request = _offer_unlisted_request(task, rows, pruned)
     advice = []
     if unlisted_request:
-        advice = [unlisted_keys.FINISH_IN_PLAY, f"For each lost key without an item, first {unlisted_request}"]
+        advice = [unlisted_keys.FINISH_IN_PLAY, f"For each lost key without an item, first {unlisted_request.text}"]
+    request_problem = _explain_request_problem(task, rows, lost, unknown_host, unlisted_request)
+    restore_problem = _explain_restore_problem(task.host, rows, bool(plan.request_ids))
+    offered = [
+        *map(remedies.read, inspected.values()),
+        *(_offer_move(row["key"]) for row in rows if _is_obstructed(row)),
+        *(problem.remedy for problem in (unknown_host, request_problem, restore_problem) if problem),
+        unlisted_request or remedies.NONE,
+    ]
     return {
         **reply.raw,
         "results": rows,
@@ -156,17 +164,18 @@ def _compare(task: ControllerTask[protocol.Options]) -> TaskResult:
         "open_requests": reply.relay["requests"],
         "open_request_ids": plan.request_ids,
         "open_request_problem": _explain_open_request_problem(task.host, reply.relay),
-        "unknown_host": unknown_host,
+        "unknown_host": str(unknown_host) if unknown_host else None,
         "omitted_disks": omitted_disks,
-        "request_problem": _explain_request_problem(task, rows, lost, unknown_host, unlisted_request),
-        "restore_problem": _append(_explain_restore_problem(task.host, rows, bool(plan.request_ids)), advice),
+        "request_problem": str(request_problem) if request_problem else None,
+        "restore_problem": _append(str(restore_problem), advice) if restore_problem else None,
         "_unlisted_advice": advice,
+        "remedies": remedies.list_steps(offered),
     }
 
 
 def _offer_unlisted_request(
     task: ControllerTask[protocol.Options], rows: Sequence[protocol.Row], pruned: Collection[str]
-) -> str | None:
+) -> Remedy | None:
     """Return the advice to request the lost keys that have no item, which ends in the command. None without any."""
     if task.explain_unreadable_lists():  # such a list may have their items
         return None
@@ -179,9 +188,9 @@ def _offer_unlisted_request(
     return lost_keys.offer_requests(task.inventory, task.host, recorded, revisions_by_key, former_host)
 
 
-def _append(problem: str | None, advice: Sequence[str]) -> str | None:
-    """Return a problem, followed by the advice; None if there is no problem."""
-    if problem is None or not advice:
+def _append(problem: str, advice: Sequence[str]) -> str:
+    """Return a problem, followed by the advice."""
+    if not advice:
         return problem
     return " ".join([f"{problem.removesuffix('.')}.", *advice])
 
@@ -259,8 +268,8 @@ def _require_no_mistyped_item(
     remedy = offer("If that path is mistyped, correct it", "correct")
     raise OptionError(
         f"keys: {without_item[0]} has no item, so it would be restored without a passphrase. The item {without_key[0]} "
-        f"has one, but no key was archived from there. {remedy}. Otherwise add an item for {without_item[0]}, or give "
-        "its options in keyops_recover_keys."
+        f"has one, but no key was archived from there",
+        remedy + f". Otherwise add an item for {without_item[0]}, or give its options in keyops_recover_keys.",
     )
 
 
@@ -268,9 +277,9 @@ def _explain_request_problem(
     task: ControllerTask[protocol.Options],
     rows: list[protocol.Row],
     lost: list[protocol.Row],
-    unknown_host: str | None,
-    unlisted_request: str | None,
-) -> str | None:
+    unknown_host: KeyopsError | None,
+    unlisted_request: Remedy | None,
+) -> KeyopsError | None:
     """Return why the lost keys cannot be requested: there is none, or a requested location has none. Else None."""
     causes = []
     if task.params["places"] is not None:
@@ -280,18 +289,21 @@ def _explain_request_problem(
         return None
 
     if not causes and (unreadable := task.explain_unreadable_lists()):
-        return f"Nothing was requested, because no key in the other lists of {task.host} is lost: {unreadable}"
+        cause = f"Nothing was requested, because no key in the other lists of {task.host} is lost: {unreadable}"
+        return KeyopsError(cause)
     if not causes and unlisted_request:
-        return (
-            f"For each lost key of {task.host} that has no item in keyops_keys, {unlisted_request} (this run has "
-            f"requested nothing). {unlisted_keys.FINISH_IN_PLAY} {DECLARE_OTHER_ROLE}"
-        )
-    cause = "; ".join(causes) or unknown_host or f"No key in keyops_keys of {task.host} is lost"
-    remedy = offer("give its location in keyops_request_places", "correct")
-    return (
-        f"{cause.rstrip('.')}. Nothing was requested. A key that was delivered or removed does not count as lost: "
-        f"{remedy}. Use keyops_request_key_ids to request any archived key, or keyops_request_keys to recover a key "
-        f"to another location; with either, name the key's owner in keyops_key_owner. {DECLARE_ROLE}"
+        request = f"For each lost key of {task.host} that has no item in keyops_keys, " + unlisted_request
+        request += f" (this run has requested nothing). {unlisted_keys.FINISH_IN_PLAY} {DECLARE_OTHER_ROLE}"
+        return KeyopsError("No key with an item is lost", request)
+
+    cause = "; ".join(causes) or str(unknown_host or f"No key in keyops_keys of {task.host} is lost")
+    remedy = offer("give its location in keyops_request_places", "correct") + (
+        ". Use keyops_request_key_ids to request any archived key, or keyops_request_keys to recover a key to another "
+        f"location; with either, name the key's owner in keyops_key_owner. {DECLARE_ROLE}"
+    )
+    return KeyopsError(
+        f"{cause.rstrip('.')}. Nothing was requested. A key that was delivered or removed does not count as lost",
+        remedy,
     )
 
 
@@ -316,18 +328,18 @@ def _describe_request(request: protocol.PendingRequest, purpose: protocol.Reques
     return f"{request['request_id']} ({keys}, reason {purpose['reason']!r}, until {request['expires']})"
 
 
-def _explain_restore_problem(host: str, rows: list[protocol.Row], has_request: bool) -> str | None:
+def _explain_restore_problem(host: str, rows: list[protocol.Row], has_request: bool) -> KeyopsError | None:
     """Return why the host will lack archived keys even after its lost keys are restored, or None."""
     named = [row for row in rows if row["named"]]
     blocked = [row["text"] for row in named if row["state"] in ("other", "unreadable", "unsupported")]
     if blocked:
-        return f"Not restored: {join_first(blocked, _MAX_NAMED_KEYS, '; ')}"
+        return KeyopsError(f"Not restored: {join_first(blocked, _MAX_NAMED_KEYS, '; ')}")
     if named or has_request or not any(row["state"] == "lost" or row["problem"] == _NOT_INSPECTED for row in rows):
         return None
 
     locations = join_first([row["key"] for row in rows], _MAX_NAMED_KEYS)
     remedy = offer("Add them, or name them in keyops_request_places", "correct")
-    return f"Nothing was restored: keyops_keys of {host} has none of {locations}. {remedy}."
+    return KeyopsError(f"Nothing was restored: keyops_keys of {host} has none of {locations}", remedy + ".")
 
 
 def _build_rows(
@@ -422,7 +434,9 @@ def _drop_claims_of_other_tokens(claimed: Mapping[str, str], expected: Mapping[s
 
 
 def _build_uninspected_row(location: str) -> protocol.InspectRow:
-    return {"key": location, "exists": True, "key_id": None, "problem": _NOT_INSPECTED, "needs_library": False}
+    return protocol.InspectRow(
+        key=location, exists=True, key_id=None, problem=_NOT_INSPECTED, remedies=[], needs_library=False
+    )
 
 
 def _build_item(location: str, items_by_location: Mapping[str, protocol.KeyItem]) -> protocol.KeyItem:
@@ -530,9 +544,7 @@ def _describe_location(
             )
         return f"{row['key']} has no item in keyops_keys, and cannot be read ({row['problem']}). The vault has {key}"
 
-    move = "move it away to recover the archived key"
-    if row["state"] in ("other", "unreadable"):
-        offer(move, "move_file", path=row["key"])
+    move = _offer_move(row["key"]).text
     texts_by_state = {
         "lost": f"is lost. The vault has {key}",
         "sound": f"is already present and intact: {key}",
@@ -546,6 +558,17 @@ def _describe_location(
     if row["earlier"]:
         text += f". This host also archived other keys from this location: {', '.join(row['earlier'])}"
     return text
+
+
+def _offer_move(location: str) -> Remedy:
+    return offer("move it away to recover the archived key", "move_file", path=location)
+
+
+def _is_obstructed(row: protocol.Row) -> bool:
+    """Return whether the text of a location advises moving its file away."""
+    if row["first_archived"] is None or row["problem"] == _NOT_INSPECTED:
+        return False
+    return row["state"] == "other" or (row["state"] == "unreadable" and row["named"])
 
 
 def _explain_unnamed(unreadable_lists: str | None) -> str:
@@ -642,8 +665,8 @@ def _filter_receipt_claims(
     return accepted
 
 
-def _describe_unknown_host(task: ControllerTask[protocol.Options]) -> str | None:
-    """Return a message that suggests similar names if the vault has no record from the task's host, or else None."""
+def _describe_unknown_host(task: ControllerTask[protocol.Options]) -> KeyopsError | None:
+    """Return an error that suggests similar names if the vault has no record from the task's host, or else None."""
     owners_by_host = _read_owners_by_host(task.vault)
     if task.host in owners_by_host:
         return None
@@ -662,7 +685,8 @@ def _describe_unknown_host(task: ControllerTask[protocol.Options]) -> str | None
         host_hint = suggest(short_name, owners_by_host)
     correct = offer("If the host was renamed, add -e keyops_former_host=NAME; otherwise check keyops_vault", "correct")
     provision = offer("For signing keys, run provision", "run", playbook="provision")
-    return f"The vault has no key archived from {task.host!r}{host_hint}{owner_hint}. {correct}. {provision}."
+    cause = f"The vault has no key archived from {task.host!r}{host_hint}{owner_hint}"
+    return KeyopsError(cause, correct + ". " + provision + ".")
 
 
 def _find_expected_by_owner(

@@ -9,13 +9,14 @@ The agent does not rely on any check here. The host side verifies everything, be
 
 from __future__ import annotations
 
+from ...module_utils._base import messages
 from ...module_utils._base.errors import AgentUnknown
 from ...module_utils._base.formats import canonical
 from ...module_utils._base.formats.record import check_id
 from ...module_utils._protocol import recovery_approval as protocol
 from ...module_utils._protocol.common import TaskResult
 from .._ansible.controller_task import ControllerTask
-from .._ansible.host_reply import HostFailed, HostReply, add_warnings
+from .._ansible.host_reply import HostFailed, HostReply
 from .._custody.approvals import disk_requests, stored_requests, vault_contents
 from .._custody.approvals.vault_contents import create_approval
 from .._state.ledger import alarms, records
@@ -57,9 +58,9 @@ def _approve(task: ControllerTask[protocol.Options]) -> TaskResult:
             signed_approval = canonical.decode_base64(approval["envelope"])
             create_approval(task.vault, request_id, key_id, approval["agent_id"], signed_approval)
 
-    alarm_warnings = [message.format() for message in alarms.describe(alarms.read(task.vault, key_ids))]
-    result = {**reply.raw, "volumes": disk_requests.describe_for_agents(contents.revisions)}
-    return add_warnings(result, [*contents.problems, *alarm_warnings])
+    vault_contents.report_invalid_records(contents.revisions.values())
+    messages.report(*alarms.describe(alarms.read(task.vault, key_ids)))
+    return {**reply.raw, "volumes": disk_requests.describe_for_agents(contents.revisions)}
 
 
 def _call_host(

@@ -24,14 +24,15 @@ from ...module_utils._base.errors import FrozenRefused, KeyopsError, ObjectNotFo
 from ...module_utils._base.formats import canonical, paths
 from ...module_utils._base.formats.owners import suggest_similar_name
 from ...module_utils._base.locations.location import KeyLocation
-from ...module_utils._base.remedy_rows import offer
+from ...module_utils._base.messages import Message
+from ...module_utils._base.remedies import offer
 from ...module_utils._pki.statements.request_statement import RecoveryRequest
 from ...module_utils._protocol import recovery_request as protocol
 from ...module_utils._protocol.common import TaskResult
 from ...module_utils._protocol.key_storage import UNKNOWN_FILE
 from .._ansible.controller_task import ControllerTask
 from .._custody.approvals import disk_requests, layered_approvals, returned_requests, stored_requests
-from .._custody.approvals.vault_contents import describe_problems, explain_freeze
+from .._custody.approvals.vault_contents import explain_freeze, report_invalid_records
 from .._custody.archive import key_history, short_ids
 from .._custody.archive.key_history import KeyHistory, collect_owners
 from .._items import key_schema
@@ -77,12 +78,13 @@ class _Selection:
 
     Attributes:
         archived: What the vault stores about the keys, if selecting them has already read it.
+        omissions: The keys that were left out. They matter only if the request is created.
     """
 
     items: Sequence[protocol.KeyItem] = field(repr=False)
     key_owner: str
     archived: ArchivedKeys | None = None
-    warnings: Sequence[str] = ()
+    omissions: Sequence[Message] = ()
 
     @property
     def key_ids(self) -> list[str]:
@@ -104,9 +106,9 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         disk_keys = _check_disk_keys(items, archived)
 
         requested = {key_id: archived.revisions[key_id] for key_id in key_ids}
-        post_quantum_pair, layer_warnings = layered_approvals.generate_request_key(task.vault, requested)
+        post_quantum_pair = layered_approvals.generate_request_key(task.vault, requested)
         algorithms = _list_algorithms(requested, disk_keys)
-        declared, declaration_warnings = _read_declared_items(task)
+        declared = _read_declared_items(task)
         forecast = requested_destinations.predict(_describe_keys(items, requested, disk_keys), task.host, declared)
         relay = protocol.CreateRequest(
             host=task.host, post_quantum_key=post_quantum_pair, algorithms=algorithms, destinations=forecast.to_inspect
@@ -115,20 +117,19 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         request = _verify_returned_request(task, items, selection.key_owner, reply.relay["envelope"])  # 4
         stored_requests.require_unbanned_requester(task.vault, reply.relay["signer_id"], task.params["signing_key"])
 
-    policy_warnings, violations = _compare_with_policy(task.policy, items, requested)
-    warnings = [*reply.warnings, *layer_warnings, *selection.warnings, *policy_warnings]
-    warnings += declaration_warnings
+    messages.report(*selection.omissions)
+    violations = _compare_with_policy(task.policy, items, requested)
     messages.report(*requested_destinations.describe(forecast, reply.relay.get("problems", {})))
-    warnings += _warn_of_unextractable_keys(items, request)
-    unlisted_warnings = _warn_of_unlisted_keys(task, items, disk_keys, reply.relay["user"])
-    warnings += unlisted_warnings
-    warnings += disk_requests.list_doubts(task.vault, disk_keys)
+    _report_unextractable_keys(items, request)
+    unlisted = _explain_unlisted_keys(task, items, disk_keys, reply.relay["user"])
+    messages.report(*unlisted)
+    disk_requests.report_doubts(task.vault, disk_keys)
     messages.report(*known_heads.list_doubts(task.vault))
     alarm_reasons = alarms.read_with_log(task.vault, key_ids, activity.read_events)
     messages.report(*alarms.describe(alarm_reasons))
-    warnings += describe_problems(archived.revisions[key_id] for key_id in key_ids)
-    result = {**reply.raw, **_describe_request(request, selection.key_owner, disk_keys), "warnings": warnings}
-    if unlisted_warnings:
+    report_invalid_records(archived.revisions[key_id] for key_id in key_ids)
+    result = {**reply.raw, **_describe_request(request, selection.key_owner, disk_keys)}
+    if unlisted:
         result["_unlisted_advice"] = [unlisted_keys.FINISH_IN_PLAY]
     if declared is not None and not any(item["key"] for item in items) and len(forecast.locations) < len(items):
         result["_needs_directory"] = True  # the role then adds one to the command that it prints
@@ -147,16 +148,16 @@ def _select_keys(task: ControllerTask[protocol.Options]) -> _Selection:
     key_owner = task.params["key_owner"] or ""
     if task.params["disk"] is not None:
         with task.log.refusals_recorded("request", []):
-            disk_key, warnings = disk_requests.select(task.vault, task.params["disk"])
+            disk_key, omissions = disk_requests.select(task.vault, task.params["disk"])
         item = _build_item(disk_key.key_id, task.params["destination"])
-        return _Selection([item], key_owner or disk_key.key_owner, warnings=warnings)
+        return _Selection([item], key_owner or disk_key.key_owner, omissions=omissions)
     if task.params["keys"] is not None:
         return _Selection(task.params["keys"], key_history.resolve_owner(task.vault, key_owner).name)
 
     with task.log.refusals_recorded("request", []):
         history = key_history.read(task.vault, key_owner)
-        archived, key_ids, warnings = _select_owner_keys(task.vault, history, task.params["email"])
-    return _Selection([_build_item(key_id, None) for key_id in key_ids], history.owner.name, archived, warnings)
+        archived, key_ids, omissions = _select_owner_keys(task.vault, history, task.params["email"])
+    return _Selection([_build_item(key_id, None) for key_id in key_ids], history.owner.name, archived, omissions)
 
 
 def _build_item(key_id: str, destination: str | None) -> protocol.KeyItem:
@@ -195,16 +196,18 @@ def _list_algorithms(requested: RevisionsByKey, disk_keys: Iterable[disk_request
     return algorithms
 
 
-def _read_declared_items(task: ControllerTask[protocol.Options]) -> tuple[own_requests.Items | None, list[str]]:
-    """Return the items that the role would recover keys with, or None; and warnings: no item blocks a request."""
+def _read_declared_items(task: ControllerTask[protocol.Options]) -> own_requests.Items | None:
+    """Return the items that the role would recover keys with, or None. No item blocks a request."""
     if task.params.get("_listed_keys") is None:
-        return None, []
+        return None
     try:
         declared = task.list_declared_keys(key_schema.OPTIONS)
         items = declared_keys.select(declared, "key_recovery", task.read_default_issuer(), False)
     except KeyopsError as error:
-        return None, [f"the destinations were checked without the options of their items: {error}"]
-    return own_requests.Items([*items, *(item.options for item in declared if item.pattern)]), []
+        cause = f"the destinations were checked without the options of their items: {error.cause}"
+        messages.report(Message("items-unreadable-in-recovery", cause, error.remedy))
+        return None
+    return own_requests.Items([*items, *(item.options for item in declared if item.pattern)])
 
 
 def _describe_keys(
@@ -260,29 +263,30 @@ def _write_letters(
     return {**result, "changed": changed, "letter_lines": dispatch.lines}
 
 
-def _warn_of_unextractable_keys(items: Sequence[protocol.KeyItem], request: RecoveryRequest | None) -> list[str]:
-    """Return a warning for each key that its destination would never release again."""
-    warnings = []
+def _report_unextractable_keys(items: Sequence[protocol.KeyItem], request: RecoveryRequest | None) -> None:
+    """Report each key that its destination would never release again."""
     for item in items:
-        is_imported = request.is_for_import(item["key_id"]) if request else item.get("through_memory")
+        key_id = item["key_id"]
+        destination = item["key"] or ""
+        is_imported = request.is_for_import(key_id) if request else item.get("through_memory")
         if is_imported:
             continue  # it is never extractable
-        if KeyLocation.parse(item["key"] or "").capabilities.wraps_keys and not item["extractable"]:
-            warnings.append(
-                f"{item['key']}: once recovered, the key {item['key_id'][:16]}... cannot be archived to a new group, "
-                "nor rotated on a token that copies objects, such as SoftHSM2. To allow that, set extractable: true in "
-                "its item before the recovery; this request remains valid"
+        if KeyLocation.parse(destination).capabilities.wraps_keys and not item["extractable"]:
+            cause = (
+                f"{destination}: once recovered, the key {key_id[:16]}... cannot be archived to a new group, nor "
+                "rotated on a token that copies objects, such as SoftHSM2"
             )
-    return warnings
+            place = destination.partition("?")[0]
+            messages.report(Message("recovered-key-unextractable", cause, place=place, key_id=key_id))
 
 
-def _warn_of_unlisted_keys(
+def _explain_unlisted_keys(
     task: ControllerTask[protocol.Options],
     items: Sequence[protocol.KeyItem],
     disk_keys: Sequence[disk_requests.DiskKey],
     user: str,
-) -> list[str]:
-    """Return a warning if the role requests keys to files that have no item. A disk key never has one."""
+) -> list[Message]:
+    """Return a message if the role requests keys to files that have no item. A disk key never has one."""
     listed = task.params.get("_listed_keys")
     if listed is None:
         return []
@@ -290,18 +294,19 @@ def _warn_of_unlisted_keys(
     destinations = [item["key"] for item in items if item["key"] and item["key_id"] not in disk_key_ids]
     if unreadable := task.explain_unreadable_lists():
         unlisted = unlisted_keys.select(destinations, listed)
-        return [unlisted_keys.explain_withheld(unlisted, unreadable)] if unlisted else []
+        if not unlisted:
+            return []
+        return [Message("recovery-will-be-withheld", unlisted_keys.explain_withheld(unlisted, unreadable))]
     unmatched = unlisted_keys.drop_matches(destinations, task.params.get("_listed_patterns") or ())
-    found = unlisted_keys.describe(task.host, str(user), unmatched, listed, is_written=False)
-    return [message.format() for message in found]
+    return unlisted_keys.describe(task.host, str(user), unmatched, listed, is_written=False)
 
 
 def _compare_with_policy(
     policy: object, items: Iterable[protocol.KeyItem], revisions: RevisionsByKey
-) -> tuple[list[str], Mapping[str, Sequence[str]]]:
-    """Return the warnings and, by key ID, the violations of the destinations. Files have no attributes yet."""
+) -> Mapping[str, Sequence[str]]:
+    """Report the violations of the destinations, and return them by key ID. Files have no attributes yet."""
     if policy is None:
-        return [], {}
+        return {}
     # Not at the top: it costs about 50 ms per run, and a play without a policy does not need it.
     from .._policy import recovery_policy
 
@@ -315,26 +320,27 @@ def _compare_with_policy(
             through_memory = bool(item.get("through_memory"))
             destinations.append(recovery_policy.Destination(key_id, usage, location, UNKNOWN_FILE, through_memory))
     outcome = recovery_policy.check_destinations(policy, destinations)
-    return [message.format() for message in outcome.messages], outcome.violations
+    messages.report(*outcome.messages)
+    return outcome.violations
 
 
 def _check_selection(params: protocol.Options) -> None:
     """Raise OptionError unless the options select keys in exactly one way."""
     if params["keys"] is not None and params["email"]:
         remedy = offer("give one or the other", "correct")
-        raise OptionError(f"email: it selects among all keys of the owner, and keys names them; {remedy}")
+        raise OptionError("email: it selects among all keys of the owner, and keys names them", remedy)
 
     if params["disk"] is None:
         if params["destination"] is not None:
             remedy = offer("set keyops_request_disk, or use keyops_request_keys for other keys", "correct")
-            raise OptionError(f"destination: it applies only to a disk key; {remedy}")
+            raise OptionError("destination: it applies only to a disk key", remedy)
         if params["key_owner"] is None:
-            raise OptionError(f"key_owner: is required unless disk is set; {offer('name the owner', 'correct')}")
+            raise OptionError("key_owner: is required unless disk is set", offer("name the owner", "correct"))
     elif params["keys"] is not None or params["email"]:
-        raise OptionError(f"disk: it cannot be combined with keys or email; {offer('give only one', 'correct')}")
+        raise OptionError("disk: it cannot be combined with keys or email", offer("give only one", "correct"))
     elif not (params["destination"] or "").startswith("/"):
         remedy = offer("set keyops_request_destination to an absolute path, such as /run/disk.key", "correct")
-        raise OptionError(f"destination: a disk key is recovered only to a file that you name; {remedy}")
+        raise OptionError("destination: a disk key is recovered only to a file that you name", remedy)
 
 
 def _check_disk_keys(items: Iterable[protocol.KeyItem], archived: ArchivedKeys) -> list[disk_requests.DiskKey]:
@@ -352,33 +358,33 @@ def _note_disk_request(vault: Vault, disk_keys: Iterable[disk_requests.DiskKey],
     released_disk_keys.add_note(vault, [key.key_id for key in disk_keys], note)
 
 
-def _omit_disk_keys(key_owner: str, history: KeyHistory) -> tuple[KeyHistory, list[str]]:
-    """Return an owner's history without disk keys, and warnings that name their volumes."""
+def _omit_disk_keys(key_owner: str, history: KeyHistory) -> tuple[KeyHistory, list[Message]]:
+    """Return an owner's history without disk keys, and messages that name their volumes."""
     disk_keys = disk_requests.find_disk_keys(history.revisions)
-    warnings = disk_requests.describe_omitted(disk_keys.values())
+    omissions = disk_requests.describe_omitted(disk_keys.values())
     others = {key_id: series for key_id, series in history.revisions.items() if key_id not in disk_keys}
     if disk_keys and not others:
-        raise ObjectNotFound(f"key_owner: {key_owner!r} has only disk keys. {offer('. '.join(warnings), 'correct')}")
-    return replace(history, revisions=others), warnings
+        text = ". ".join(f"{omission.cause}. {omission.remedy.text}" for omission in omissions)
+        raise ObjectNotFound(f"key_owner: {key_owner!r} has only disk keys", offer(text, "correct"))
+    return replace(history, revisions=others), omissions
 
 
 def _select_owner_keys(
     vault: Vault, history: KeyHistory, email: str | None
-) -> tuple[ArchivedKeys, list[str], list[str]]:
+) -> tuple[ArchivedKeys, list[str], list[Message]]:
     """Select the archived keys to recover when the task names only their owner, and possibly an address.
 
     Returns:
-        What the vault stores about the owner's keys, the IDs of those to request, and a warning for each other key.
+        What the vault stores about the owner's keys, the IDs of those to request, and a message for each other key.
     """
     key_owner = history.owner.name
     if email:
         history = history.select_by_address(key_owner, email)
-    history, omissions = _omit_disk_keys(key_owner, history)
+    history, omitted_disks = _omit_disk_keys(key_owner, history)
     archived = _read_archived_keys(vault, history.revisions, history.revisions)
     destroyed = _find_destroyed(vault, history.revisions)
-    key_ids, warnings = choose_keys(key_owner, history, archived.frozen, destroyed)
-    warnings += omissions
-    warnings += history.list_request_warnings()
+    key_ids, omissions = choose_keys(key_owner, history, archived.frozen, destroyed)
+    omissions += [*omitted_disks, *history.list_unrequested()]
 
     valid = {key_id: records.list_valid(history.revisions[key_id]) for key_id in key_ids}
     written_off = write_offs.read(vault, valid)
@@ -386,8 +392,9 @@ def _select_owner_keys(
     if len(written_off) < len(key_ids):
         key_ids = [key_id for key_id in key_ids if key_id not in written_off]
         for key_id, reason in written_off.items():
-            warnings.append(f"key {key_id} is written off ({reason}), and is requested only by its key ID")
-    return archived, key_ids, warnings
+            cause = f"key {key_id} is written off ({reason}), and is requested only by its key ID"
+            omissions.append(Message("written-off-key-not-requested", cause, key_id=key_id))
+    return archived, key_ids, omissions
 
 
 def _find_destroyed(vault: Vault, key_ids: Iterable[str]) -> frozenset[str]:
@@ -408,8 +415,8 @@ def _read_archived_keys(vault: Vault, key_ids: Iterable[str], revisions: Revisio
 
 def choose_keys(
     key_owner: str, history: KeyHistory, frozen: Mapping[str, str], destroyed: Collection[str] = ()
-) -> tuple[list[str], list[str]]:
-    """Return the IDs of an owner's recoverable keys, and warnings about keys that are left out or have no known owner.
+) -> tuple[list[str], list[Message]]:
+    """Return the IDs of an owner's recoverable keys, and messages about keys that are left out or have no known owner.
 
     ``history`` has the owner's archive records. ``frozen`` has, by key ID, the reason why a key's recovery is blocked.
 
@@ -418,23 +425,26 @@ def choose_keys(
         FrozenRefused: All of the owner's keys are frozen or destroyed.
     """
     if not history.revisions:
-        raise ObjectNotFound(history.explain_unknown_owner(key_owner))
+        raise history.explain_unknown_owner(key_owner)
 
-    warnings = []
+    omissions = []
     for key_id in sorted(frozen):
-        warnings.append(f"key {key_id} is frozen and was not requested: {frozen[key_id]}")
+        cause = f"key {key_id} is frozen and was not requested: {frozen[key_id]}"
+        omissions.append(Message("frozen-key-not-requested", cause, key_id=key_id))
     for key_id in sorted(destroyed):
-        warnings.append(f"key {key_id} was destroyed by a decision of its agents")
+        cause = f"key {key_id} was destroyed by a decision of its agents"
+        omissions.append(Message("destroyed-key-not-requested", cause, key_id=key_id))
     for key_id in history.unknown[:_MAX_LISTED_UNKNOWN_KEYS]:
-        warnings.append(f"key {key_id} has no valid record, so its owner is unknown")
+        cause = f"key {key_id} has no valid record, so its owner is unknown"
+        omissions.append(Message("key-of-unknown-owner", cause, key_id=key_id))
     unlisted_count = len(history.unknown) - _MAX_LISTED_UNKNOWN_KEYS
     if unlisted_count > 0:
-        warnings.append(f"{unlisted_count} more keys have no valid record; see key_archive_info")
+        omissions.append(Message("key-of-unknown-owner", f"{unlisted_count} more keys have no valid record"))
 
     chosen = [key_id for key_id in history.revisions if key_id not in frozen and key_id not in destroyed]
     if not chosen:
-        raise FrozenRefused("; ".join(warnings))
-    return chosen, warnings
+        raise FrozenRefused("; ".join(omission.format() for omission in omissions))
+    return chosen, omissions
 
 
 def require_archived(key_ids: Iterable[str], key_owner: str, archived: ArchivedKeys) -> None:
@@ -448,20 +458,20 @@ def require_archived(key_ids: Iterable[str], key_owner: str, archived: ArchivedK
         if key_id in archived.frozen:
             omit = offer("Request the other keys without it", "correct")
             unfreeze = freeze_standing.offer_unfreezing(key_id)
-            raise FrozenRefused(f"key {key_id} is frozen: {archived.frozen[key_id]}. {omit}, or have {unfreeze}")
+            raise FrozenRefused(f"key {key_id} is frozen: {archived.frozen[key_id]}", omit + ", or have " + unfreeze)
 
     for key_id in key_ids:
         owners = collect_owners(archived.revisions[key_id])
         if not owners:
             remedy = offer("look it up with key_archive_info", "correct")
-            raise ObjectNotFound(f"the vault has no record of key {key_id}: {remedy}")
+            raise ObjectNotFound(f"the vault has no record of key {key_id}", remedy)
         if key_owner not in owners:
             options = " or ".join(format_owner_option(owner) for owner in sorted(owners))
             remedy = offer(f"Request it with {options}", "correct")
             raise RecordMismatch(
                 f"key {key_id} is archived for {', '.join(sorted(owners))!r}, not for {key_owner!r}"
-                f"{suggest_similar_name(key_owner, owners)}. {remedy}, or set keyops_former_host if "
-                "the host was renamed"
+                f"{suggest_similar_name(key_owner, owners)}",
+                remedy + ", or set keyops_former_host if the host was renamed",
             )
 
 

@@ -30,7 +30,7 @@ from dataclasses import replace
 from functools import partial
 
 from ...module_utils._base import messages, remedies
-from ...module_utils._base.errors import KeyLost, KeyopsError, PolicyRefused
+from ...module_utils._base.errors import KeyopsError, PolicyRefused
 from ...module_utils._base.formats.names import escape_controls
 from ...module_utils._base.formats.record import check_id
 from ...module_utils._base.locations.location import KeyLocation
@@ -118,7 +118,7 @@ def run(
     _attempt(state, lambda: _advance(task, state, peers))
 
     rotation_observations.record(state)
-    state.warnings += _check_undeclared_keys(state)  # 8
+    _check_undeclared_keys(state)  # 8
     provisioned_keys.compare_addresses(task, state.items.rotated.values())
     values, failure = rotation_results.conclude(state)
     # The playbook compromise updates these files itself, after its revocations.
@@ -268,7 +268,9 @@ def _rotate_disks(task: _Task, state: RotationState) -> Outcome[disk_keys.Row]:
     is_partial = bool(task.params["only"] or criteria.compromised)
     disks = _select_disks(task)
     if not disks:
-        return Outcome(warnings=[] if is_partial or task.params["disks"] else _check_undeclared_disks(state.host))
+        if not is_partial and not task.params["disks"]:
+            _check_undeclared_disks(state.host)
+        return Outcome()
 
     settings = state.items.archive_settings
     job = disk_enrolment.DiskEnrolment(state.host, disks, settings, task.expected, task.read_disk_credential)
@@ -276,21 +278,21 @@ def _rotate_disks(task: _Task, state: RotationState) -> Outcome[disk_keys.Row]:
     return disk_enrolment.enrol(job, state.connection.volumes, rotation)
 
 
-def _check_undeclared_keys(state: RotationState) -> list[str]:
-    """Return the warnings of a run for all keys. The CRLs that this task has renewed must already be recorded."""
+def _check_undeclared_keys(state: RotationState) -> None:
+    """Report undeclared keys in a run for all keys. The CRLs that this task has renewed must already be recorded."""
     if not state.progress.is_first or state.params["only"] or state.criteria.compromised:
-        return []
+        return
     found_ids = {row["key_id"] for row in state.progress.results}
     groups = state.params["recovery_groups"] or []
     declared = [item.coverage for item in state.items.declared]
-    return undeclared_warnings.list_warnings(state.host, declared, found_ids, groups, state.expected)
+    undeclared_warnings.report(state.host, declared, found_ids, groups, state.expected)
 
 
-def _check_undeclared_disks(host: ManagedHost) -> list[str]:
+def _check_undeclared_disks(host: ManagedHost) -> None:
     if host.vault is None:
-        return []
+        return
     notes = slot_notes.read(host.vault, [host.name])[host.name]
-    return undeclared_disks.check(host.connection.call, host.vault, host.name, notes, host.check_mode)
+    undeclared_disks.check(host.connection.call, host.vault, host.name, notes, host.check_mode)
 
 
 def _record_disks(state: RotationState, disks: Outcome[disk_keys.Row]) -> None:
@@ -388,12 +390,13 @@ def _record_findings(task: _Task, state: RotationState) -> None:
     progress.key_ids = key_rotation_info.find_known_key_ids(task, reply, sorted(state.criteria.key_ids))
 
     lost = key_rotation_info.find_lost(task, reply, planned)
-    progress.lost = key_rotation_info.describe_lost(task, lost)
+    loss = key_rotation_info.explain_lost(task, lost)
+    progress.lost = str(loss) if loss else None
     lost_files = {location_notes.normalize(KeyLocation.parse(location).file or location) for location in lost}
     for key in keys:
-        if location_notes.normalize(key) in lost_files:
+        if loss and location_notes.normalize(key) in lost_files:
             messages.report(*state.planned[key].messages)
-            progress.fail(key, KeyLost(str(progress.lost)))
+            progress.fail(key, loss)
     _report_missing_keys(state)
     for renewed in state.select(NextStep.CERTIFY):
         if renewed.inspected.options.is_unarchivable:
@@ -433,12 +436,12 @@ def _report_missing_keys(state: RotationState) -> None:
         problem = key.plan.problem
         if problem and advice:  # otherwise, accepting the plan reports it
             messages.report(*key.messages)
-            state.progress.fail(key.key, type(problem)(f"{advice}{problem.cause}", problem.remedy))
+            state.progress.fail(key.key, lost_keys.prepend_advice(advice, problem))
         elif key.plan.state == "missing" and not problem and state.items.get_declaration(key.key).role:
             role_keys.warn_of_missing(state, key.key)
         elif key.plan.state == "missing" and not problem:
-            remedy = Remedy(f"Generate it with {PROVISION.playbook}")
-            messages.report(Message("key-not-generated-yet", f"{advice}{key.key} does not exist", remedy, key.key))
+            remedy = Remedy(f"Generate it with {PROVISION.playbook}", advice.steps)
+            messages.report(Message("key-not-generated-yet", f"{advice.text}{key.key} does not exist", remedy, key.key))
 
 
 def _explain_required_archive(key: str, usage: str | None) -> KeyopsError:

@@ -17,6 +17,7 @@ from typing import TypedDict, cast
 from ..._base.errors import FormatError, KeyopsError, StateError, UnknownVersion
 from ..._base.formats import canonical, times
 from ..._base.fs import safe_directories, safe_files
+from ..._base.messages import Message
 from ..._pki.statements import request_statement as requests
 from ..._pki.statements.request_statement import RecoveryRequest
 
@@ -131,7 +132,7 @@ def is_pending(state_dir: str, request_id: str) -> bool:
     return os.path.exists(_get_request_path(state_dir, request_id))
 
 
-def load_all(state_dir: str) -> tuple[list[PendingRecovery], list[str]]:
+def load_all(state_dir: str) -> tuple[list[PendingRecovery], list[Message]]:
     """Return this host's pending recovery requests, and a message for each file that cannot be read."""
     directory = _get_requests_directory(state_dir)
     if not os.path.isdir(directory):
@@ -145,7 +146,8 @@ def load_all(state_dir: str) -> tuple[list[PendingRecovery], list[str]]:
         try:
             loaded.append(load(state_dir, name.removesuffix(".json")))
         except KeyopsError as error:
-            problems.append(str(error))
+            path = os.path.join(directory, name)
+            problems.append(Message("request-file-unreadable", error.cause, error.remedy, place=path))
     return loaded, problems
 
 

@@ -35,7 +35,7 @@ def find_refusal(
     subtask = replace(task, params={**task.params, "keys": [item]})
     try:
         with open_stores(subtask, open_store) as stores:
-            (key,), _warnings = examine_keys(subtask, stores)
+            (key,), _unexamined = examine_keys(subtask, stores)
     except KeyopsError as error:
         return str(error)
     return str(key.refusal) if key.refusal else None

@@ -20,6 +20,7 @@ from ..._base.errors import (
     UsageConflictRefused,
 )
 from ..._base.host_task import HostTask
+from ..._base.messages import Message
 from ..._base.model import KeyFacts, Receipt
 from ..._pki.keys import reference
 from ..._pki.usage import evidence_gathering as evidences
@@ -73,8 +74,8 @@ def examine_keys(
     expected: Iterable[str] = (),
     opened_before: Iterable[str] = (),
     optional: Iterable[str] = (),
-) -> tuple[list[ExaminedKey], list[str]]:
-    """Evaluate whether each key may be archived, and return the results and warnings.
+) -> tuple[list[ExaminedKey], list[Message]]:
+    """Evaluate whether each key may be archived, and return the results and the evidence that was not examined.
 
     An unreadable key file raises an error.
 
@@ -91,13 +92,13 @@ def examine_keys(
     all_facts = keys_to_archive.read_public_facts(items, optional_locations, stores)
     existing = [(item, facts) for item, facts in zip(items, all_facts) if facts]
     keys_to_archive.check_duplicates(existing)
-    examined_existing, warnings = examine_existing_keys(task, stores, existing, opened_before)
+    examined_existing, unexamined = examine_existing_keys(task, stores, existing, opened_before)
 
     remaining = iter(examined_existing)
     examined = []
     for item, facts in zip(items, all_facts):
         examined.append(next(remaining) if facts else _evaluate_missing_key(item, item["key"] in expected_locations))
-    return examined, warnings
+    return examined, unexamined
 
 
 def examine_existing_keys(
@@ -105,7 +106,7 @@ def examine_existing_keys(
     stores: OpenStores,
     existing: list[tuple[KeyItem, KeyFacts]],
     opened_before: Iterable[str] = (),
-) -> tuple[list[ExaminedKey], list[str]]:
+) -> tuple[list[ExaminedKey], list[Message]]:
     """Evaluate keys whose public facts were read, as ``examine_keys`` does."""
     vouched = vouched_certificates.parse(task.params["vouched_certificates"])
     subjects = [_build_evidence_subject(item, facts, vouched) for item, facts in existing]
@@ -118,9 +119,12 @@ def examine_existing_keys(
     for (item, _facts), evidence, receipt in zip(existing, gathered.evidence, gathered.receipts):
         examined.append(_check_sealable(evaluate_key(item, evidence, receipt), stores))
 
-    skipped = [*gathered.not_looked_at, *in_stores.not_looked_at]
-    warnings = [f"not examined for usage evidence: {text}" for text in skipped]
-    return apply_refusals_to_copies(examined), warnings
+    return apply_refusals_to_copies(examined), describe_unexamined([*gathered.not_looked_at, *in_stores.not_looked_at])
+
+
+def describe_unexamined(texts: Iterable[str]) -> list[Message]:
+    """Return a message for each file or directory that the search for usage evidence has skipped."""
+    return [Message("evidence-not-examined", f"not examined for usage evidence: {text}") for text in texts]
 
 
 def _gather_evidence(

@@ -28,6 +28,7 @@ from ..._base.errors import (
     WrongPassphrase,
 )
 from ..._base.fs import safe_files
+from ..._base.messages import Message
 from ..._base.model import PrivateKey
 from ..._pki.keys import pem, reference
 from ..._pki.usage import certificate_reading, embedded, untrusted_files
@@ -53,6 +54,7 @@ class ImportSource:
         unlisted: The relative paths of all other files, except the list.
         state: A digest that changes when the list or a listed file does. It covers names, inodes, sizes and
             modification times, not content.
+        advice: What is wrong with the list's file. Each step reads it, and only the first reports this.
     """
 
     root: str
@@ -61,7 +63,7 @@ class ImportSource:
     unlisted: list[str] = field(repr=False)
     list_path: str
     state: str
-    warnings: list[str]
+    advice: list[Message]
 
     def get_path(self, line: int) -> str:
         """Return the absolute path of the PKCS#12 file that this line of the import's CSV list names."""
@@ -98,7 +100,7 @@ def read_source(path: str, list_path: str) -> ImportSource:
         raise OptionError(f"path: {path!r} is not the absolute path of a directory on this host")
     root = os.path.realpath(path)
     list_path = os.path.realpath(os.path.join(path, list_path))
-    rows, warnings = import_list.read(list_path)
+    rows, advice = import_list.read(list_path)
 
     existing_names = sorted(name for name in _walk_files(root) if os.path.join(root, name) != list_path)
     names = _match_rows_to_files(rows, existing_names)
@@ -112,7 +114,7 @@ def read_source(path: str, list_path: str) -> ImportSource:
 
     state = _hash_file_metadata([list_path, *listed_paths])
     rows_by_line = {row.line: row for row in rows}
-    return ImportSource(root, rows_by_line, names, unlisted, list_path, state, warnings)
+    return ImportSource(root, rows_by_line, names, unlisted, list_path, state, advice)
 
 
 def _walk_files(root: str) -> Iterator[str]:

@@ -15,7 +15,7 @@ from ..._base.errors import FileError, OptionError
 from ..._base.formats import csv_tables
 from ..._base.fs import safe_files
 from ..._base.messages import Message
-from ..._base.remedy_rows import offer
+from ..._base.remedies import Remedy, offer
 
 _REQUIRED_COLUMNS = frozenset(("file", "password"))
 _COLUMNS = ("file", "owner", "password")
@@ -40,8 +40,8 @@ class Row:
         return [self.password, cleaned]
 
 
-def read(path: str) -> tuple[list[Row], list[str]]:
-    """Read the CSV list of files, owners and passwords, and return its rows and warnings.
+def read(path: str) -> tuple[list[Row], list[Message]]:
+    """Read the CSV list of files, owners and passwords, and return its rows and advice on the file.
 
     Raises:
         OptionError: The list cannot be read, or its columns are ambiguous.
@@ -49,16 +49,16 @@ def read(path: str) -> tuple[list[Row], list[str]]:
     try:
         existing = safe_files.read_existing(path, _MAX_BYTES, follow_links=True)
     except FileError as error:
-        raise OptionError(f"list: {error}") from error
+        raise OptionError(f"list: {error.cause}", error.remedy) from error
     if existing is None:
         raise OptionError(f"list: {path} does not exist on this host; copy it to the host that has the PKCS#12 files")
 
     try:
-        text, warnings = _decode_text(existing.content)
+        text, is_unicode = _decode_text(existing.content)
         table = _find_table(text)
         rows = list(_parse_rows(table))
     except OptionError as error:
-        raise OptionError(f"list: {path}: {error}") from None
+        raise OptionError(f"list: {path}: {error.cause}", error.remedy) from None
     if not rows:
         raise OptionError(f"list: {path} has no rows below its header; add one for each PKCS#12 file")
 
@@ -70,22 +70,24 @@ def read(path: str) -> tuple[list[Row], list[str]]:
                 "Rename that column owner, or add an empty column owner to use the certificates' addresses", "correct"
             ),
         )
-        raise OptionError(message.format())
+        raise message.build_error(OptionError)
+
+    advice = []
+    if not is_unicode:
+        cause = f"list: {path}: it is not UTF-8 and was read as Windows-1252"
+        advice.append(Message("import-list-not-utf8", cause, place=path))
     if existing.mode & 0o004:
-        warnings.append("it has passwords, and its mode lets every user read it; run chmod o-r on it")
-    return rows, [f"list: {path}: {warning}" for warning in warnings]
+        cause = f"list: {path}: it has passwords, and its mode lets every user read it"
+        advice.append(Message("import-list-world-readable", cause, Remedy("run chmod o-r on it"), place=path))
+    return rows, advice
 
 
-def _decode_text(content: bytes) -> tuple[str, list[str]]:
-    """Return the text of the CSV file, and warnings."""
+def _decode_text(content: bytes) -> tuple[str, bool]:
+    """Return the text of the CSV file, and whether it is in Unicode."""
     if content.startswith(b"$ANSIBLE_VAULT"):
         raise OptionError("it is encrypted with ansible-vault, which the host cannot read; decrypt it on the host")
 
-    text, is_unicode = csv_tables.decode_text(content)
-    if is_unicode:
-        return text, []
-    warning = "it is not UTF-8 and was read as Windows-1252; if names or passwords are wrong, save it as CSV UTF-8"
-    return text, [warning]
+    return csv_tables.decode_text(content)
 
 
 def _find_table(text: str) -> csv_tables.Table:

@@ -18,12 +18,14 @@ from dataclasses import dataclass
 from ..._base import messages, process_pool
 from ..._base.errors import EvidenceNotReadable, KeyopsError, OptionError
 from ..._base.formats import canonical
-from ..._base.remedy_rows import offer
+from ..._base.messages import Message
+from ..._base.remedies import offer
 from ..._pki.keys import identity
 from ..._pki.usage import directory_certificates, vouched_certificates
 from ..._pki.usage.key_evidence import CertificateFacts
 from ..._protocol.key_import import FileGroup
 from . import import_files, import_owners
+from .examined_keys import describe_unexamined
 from .import_files import ImportSource
 
 #: The number of files that one process reads at a time.
@@ -64,7 +66,7 @@ class Plan:
 
     groups: list[FileGroup]
     problems: dict[int, KeyopsError]
-    warnings: list[str]
+    unexamined: list[Message]
 
 
 def build(source: ImportSource, vouched: frozenset[str]) -> Plan:
@@ -102,8 +104,7 @@ def build(source: ImportSource, vouched: frozenset[str]) -> Plan:
     _refuse_spellings(source, groups, owners)
     if vouched:
         _add_issued_certificates(groups, files, external_certificates, vouched)
-    warnings = [f"not examined for usage evidence: {text}" for text in findings.not_looked_at]
-    return Plan(groups, problems, warnings)
+    return Plan(groups, problems, describe_unexamined(findings.not_looked_at))
 
 
 def _refuse_spellings(source: ImportSource, groups: list[FileGroup], owners: dict[int, str]) -> None:
@@ -117,7 +118,7 @@ def _refuse_spellings(source: ImportSource, groups: list[FileGroup], owners: dic
 
     conflicts = [" and ".join(map(str, lines.values())) for lines in spellings.values() if len(lines) > 1]
     if conflicts:
-        message = messages.Message(
+        message = Message(
             "import-owner-spellings",
             f"list: {source.list_path}: nothing was archived, because {len(conflicts)} owner(s) have spellings that "
             f"differ only in case, in the lines {_join_truncated(conflicts)}",

@@ -16,6 +16,7 @@ from dataclasses import dataclass, field, replace
 from ..._base import algorithms
 from ..._base.errors import DeclaredUsageOnlyRefused, KeyopsError, KeyUnreadable, OptionError, UnknownUsageRefused
 from ..._base.formats import canonical
+from ..._base.messages import Message
 from ..._base.model import PrivateKey, Receipt
 from ..._pki.discovery import describe
 from ..._pki.keys import certificate_parts
@@ -49,7 +50,7 @@ class ImportedKey:
 
 def examine_groups(
     source: ImportSource, groups: Sequence[FileGroup], state_dir: str, vouched: frozenset[str] = frozenset()
-) -> tuple[list[ImportedKey], list[ListedFile], list[str]]:
+) -> tuple[list[ImportedKey], list[ListedFile], list[Message]]:
     """Decrypt the PKCS#12 files to import, and evaluate whether their keys may be archived.
 
     Args:
@@ -58,7 +59,7 @@ def examine_groups(
         vouched: The result of ``vouched_certificates.parse``.
 
     Returns:
-        The keys, the files without a readable key, and warnings.
+        The keys, the files without a readable key, and the evidence that was not examined.
     """
     files = []
     for group in groups:
@@ -87,8 +88,7 @@ def examine_groups(
         keys.append(_add_owner(imported, owners_by_key_id[key.facts.key_id]))
 
     files_without_keys = [file for file in files if not file.keys]
-    warnings = [f"not examined for usage evidence: {text}" for text in gathered.not_looked_at]
-    return keys, files_without_keys, warnings
+    return keys, files_without_keys, examined_keys.describe_unexamined(gathered.not_looked_at)
 
 
 def _collect_certificates(

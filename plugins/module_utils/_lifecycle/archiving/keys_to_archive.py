@@ -8,11 +8,12 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
+from ..._base import remedies
 from ..._base.errors import AlgorithmUnavailable, KeyNotFound, KeyopsError, KeyUnreadable, OptionError, WrongPassphrase
 from ..._base.formats.names import join_first
 from ..._base.locations.location import KeyLocation
 from ..._base.model import KeyFacts
-from ..._base.remedy_rows import offer
+from ..._base.remedies import Remedy, offer
 from ..._protocol.key_archive import KeyItem
 
 if TYPE_CHECKING:  # the controller uses this file, and opens no store
@@ -70,20 +71,22 @@ def _join_missing(errors: dict[str, KeyNotFound]) -> KeyopsError:
     first, *others = errors
     if not others:
         return errors[first]
-    return KeyNotFound(f"{errors[first]}. Also missing: {join_first(others, _MAX_REPORTED_FILES)}")
+    cause = f"{errors[first].cause}. Also missing: {join_first(others, _MAX_REPORTED_FILES)}"
+    return KeyNotFound(cause, errors[first].remedy)
 
 
 def _join_unreadable(errors: list[KeyopsError], total: int) -> KeyopsError:
     if len(errors) == 1:
         return errors[0]
-    messages = "; ".join(str(error) for error in errors[:_MAX_REPORTED_FILES])
-    if len(errors) > _MAX_REPORTED_FILES:
-        messages += f"; and {len(errors) - _MAX_REPORTED_FILES} more"
-    message = f"{len(errors)} of {total} keys cannot be read: {messages}"
+    named = errors[:_MAX_REPORTED_FILES]
+    message = f"{len(errors)} of {total} keys cannot be read: {'; '.join(map(str, named))}"
+    if len(errors) > len(named):
+        message += f"; and {len(errors) - len(named)} more"
+    steps = Remedy(steps=tuple(remedies.list_steps(error.remedy for error in named)))
     for error_class in (WrongPassphrase, AlgorithmUnavailable):
         if all(isinstance(error, error_class) for error in errors):
-            return error_class(message)
-    return KeyUnreadable(message)
+            return error_class(message, steps)
+    return KeyUnreadable(message, steps)
 
 
 def is_only_a_copy(container: str | None) -> bool:
@@ -118,4 +121,4 @@ def check_duplicates(existing: list[tuple[KeyItem, KeyFacts]]) -> None:
                 remedy = offer("delete its line from one of the files", "correct")
             else:
                 remedy = offer("name it once", "remove_item", key=item["key"])
-            raise OptionError(f"keys: {first_item['key']} and {item['key']} are the same key; {remedy}")
+            raise OptionError(f"keys: {first_item['key']} and {item['key']} are the same key", remedy)

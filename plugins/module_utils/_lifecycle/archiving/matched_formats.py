@@ -16,7 +16,9 @@ from dataclasses import dataclass
 from ..._base.errors import KeyUnreadable, OptionError
 from ..._base.formats import key_file_formats
 from ..._base.formats.key_file_formats import COMBINED, DER, PKCS12
-from ..._base.formats.names import escape_controls, join_first
+from ..._base.formats.names import join_first
+from ..._base.messages import Message
+from ..._base.remedies import Remedy
 from ..._pki.keys import pem
 from ..._protocol.key_archive import KeyItem
 from ..key_access import key_bundles, key_files
@@ -81,43 +83,53 @@ def _inspect_keystore(path: str, content: bytes, passphrase: str | None) -> Matc
     return MatchedFile(path, PKCS12, keystore.alias, bool(keystore.others))
 
 
-def list_warnings(pattern_text: str, item: KeyItem, files: Sequence[MatchedFile]) -> list[str]:
-    """Return warnings about those of a pattern's files that would not be recovered as they are."""
-    warnings = []
+def list_differences(pattern_text: str, item: KeyItem, files: Sequence[MatchedFile]) -> list[Message]:
+    """Return messages about those of a pattern's files that would not be recovered as they are."""
+    found = []
     formats = list(dict.fromkeys(file.format for file in files))
     for file_format in formats:
         if file_format != item["format"]:
             differing = [file for file in files if file.format == file_format]
-            warnings.append(_explain_other_format(item, differing, is_mixed=len(formats) > 1))
+            found.append(_explain_other_format(pattern_text, item, differing, is_mixed=len(formats) > 1))
+    if item["format"] != PKCS12:
+        return found
 
-    if item["format"] == PKCS12:
-        keystores = [file for file in files if file.format == PKCS12]
-        renamed = [file for file in keystores if not _keeps_alias(file, item.get("alias"))]
-        if renamed:
-            remedy = _advise_on_alias(keystores) or "Remove the option alias"
-            warnings.append(f"recovery would give the key another alias in {_join_paths(renamed)}. {remedy}")
-        with_others = [file for file in keystores if file.has_other_certificates]
-        if with_others:
-            warnings.append(
-                f"the trusted certificates in {_join_paths(with_others)} are not archived, and will not be recovered. "
-                "Keep them in a separate truststore"
-            )
-    return [escape_controls(f"{pattern_text}: {warning}") for warning in warnings]
+    keystores = [file for file in files if file.format == PKCS12]
+    renamed = [file for file in keystores if not _keeps_alias(file, item.get("alias"))]
+    if renamed:
+        cause = f"{pattern_text}: recovery would give the key another alias in {_join_paths(renamed)}"
+        remedy = Remedy(_advise_on_alias(keystores) or "Remove the option alias")
+        found.append(Message("match-has-other-alias", cause, remedy, place=pattern_text))
+    with_others = [file for file in keystores if file.has_other_certificates]
+    if with_others:
+        cause = (
+            f"{pattern_text}: the trusted certificates in {_join_paths(with_others)} are not archived, and will not "
+            "be recovered"
+        )
+        found.append(Message("trusted-certificates-not-archived", cause, place=pattern_text))
+    return found
 
 
-def _explain_other_format(item: KeyItem, files: Sequence[MatchedFile], is_mixed: bool) -> str:
-    """Return the warning for files of one format, which is not the item's. ``is_mixed``: the pattern has others too."""
+def _explain_other_format(pattern_text: str, item: KeyItem, files: Sequence[MatchedFile], is_mixed: bool) -> Message:
+    """Return the message for files of one format, which is not the item's. ``is_mixed``: the pattern has others too."""
     file_format = files[0].format
-    sentences = [
-        f"recovery would write {_DESCRIPTIONS[item['format']]} instead of {_DESCRIPTIONS[file_format]} for "
-        f"{_join_paths(files)}"
-    ]
+    cause = (
+        f"{pattern_text}: recovery would write {_DESCRIPTIONS[item['format']]} instead of "
+        f"{_DESCRIPTIONS[file_format]} for {_join_paths(files)}"
+    )
     if file_format == PKCS12 and item["format"] is None:
-        sentences.append("Such a keystore counts only as a copy, so restore_host leaves it out")
+        cause += ". Such a keystore counts only as a copy, so restore_host leaves it out"
+    return Message("match-has-other-format", cause, Remedy(_advise_on_format(files, is_mixed)), place=pattern_text)
+
+
+def _advise_on_format(files: Sequence[MatchedFile], is_mixed: bool) -> str:
+    """Return how to declare the format that all of these files have."""
     obstacles = [file.obstacle for file in files if file.obstacle]
     if obstacles:
-        return ". ".join([*sentences, f"Before you can set format: pkcs12, solve this: {obstacles[0]}"])
+        return f"Before you can set format: pkcs12, solve this: {obstacles[0]}"
 
+    file_format = files[0].format
+    sentences = []
     if is_mixed:
         sentences.append("The matches have different formats, so give these files an item with a narrower pattern")
     sentences.append(f"Set format: {file_format} in the item" if file_format else "Leave out the option format")

@@ -11,6 +11,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, field, replace
 
+from ..._base import messages
 from ..._base.errors import FileMissing, KeyopsError
 from ..._base.host_task import HostTask
 from ..._base.locations.location import KeyLocation
@@ -33,7 +34,6 @@ class Matches:
         others: The links, directories and devices, and the files with only public data.
         errors: By the path of a file, or by the pattern itself, why it cannot be read.
         formats: How each readable key file stores its key.
-        warnings: What cannot be archived of the files with several keys.
         deeper: An example of a pattern with a slash, if this one may have missed keys in subdirectories.
     """
 
@@ -41,7 +41,6 @@ class Matches:
     others: list[str] = field(default_factory=list)
     errors: dict[str, KeyopsError] = field(default_factory=dict)
     formats: list[matched_formats.MatchedFile] = field(default_factory=list)
-    warnings: list[str] = field(default_factory=list)
     deeper: str | None = None
 
 
@@ -58,7 +57,6 @@ class MatchedKeys:
     keys: list[ExaminedKey] = field(default_factory=list)
     pattern_indexes: dict[str, int] = field(default_factory=dict)
     opened: frozenset[str] = frozenset()
-    warnings: list[str] = field(default_factory=list)
 
 
 def examine(
@@ -80,20 +78,19 @@ def examine(
                 if found.pattern_indexes.setdefault(path, index) == index:
                     key_item: KeyItem = {**item, "key": path, "match": None, "_matched_by": pattern.encode()}
                     existing += _read_keys(key_item, stores, matches)
-        found.keys, found.warnings = examine_existing_keys(subtask, stores, existing)
+        found.keys, unexamined = examine_existing_keys(subtask, stores, existing)
         found.opened = stores.collect_certificates().opened
-    found.warnings += _list_warnings(patterns, found)
+    messages.report(*unexamined)
+    _report_formats(patterns, found)
     return found
 
 
-def _list_warnings(patterns: Sequence[KeyItem], found: MatchedKeys) -> list[str]:
-    """Return the warnings about the content of the matches. The format of a refused key does not matter."""
+def _report_formats(patterns: Sequence[KeyItem], found: MatchedKeys) -> None:
+    """Report the matches that would not be recovered as they are. The format of a refused key does not matter."""
     archivable = {key.item["key"] for key in found.keys if not key.refusal}
-    warnings = []
     for item, pattern, matches in zip(patterns, key_patterns.list_patterns(patterns), found.by_pattern):
         files = [file for file in matches.formats if file.path in archivable]
-        warnings += [*matches.warnings, *matched_formats.list_warnings(pattern.text, item, files)]
-    return warnings
+        messages.report(*matched_formats.list_differences(pattern.text, item, files))
 
 
 def drop_copies(keys: Iterable[ExaminedKey], declared_ids: Collection[str]) -> list[ExaminedKey]:

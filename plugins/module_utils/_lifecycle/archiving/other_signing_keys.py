@@ -9,23 +9,25 @@ import datetime
 import os
 from collections.abc import Iterable, Sequence
 
+from ..._base import messages
 from ..._base.algorithms import SIGNING
 from ..._base.errors import KeyopsError
 from ..._base.formats import canonical, times
+from ..._base.messages import Message
 from ..._protocol.key_archive import OtherKeyItem, SigningKeyFacts
 from ..key_access import key_files
 
 
-def describe(paths: Iterable[str], other_keys: Sequence[OtherKeyItem]) -> tuple[list[SigningKeyFacts], list[str]]:
-    """Return the existing keys whose own usage attribute shows that they sign, and warnings of unreadable files."""
+def describe(paths: Iterable[str], other_keys: Sequence[OtherKeyItem]) -> list[SigningKeyFacts]:
+    """Return the existing keys whose own usage attribute shows that they sign, and report unreadable files."""
     passphrases = {item["key"]: item["passphrase"] for item in other_keys}
     keys = []
-    warnings = []
     for path in paths:
         try:
             facts = key_files.read_facts(path, passphrases.get(path))
         except KeyopsError as error:
-            warnings.append(f"not compared with the signing register: {error}")
+            cause = f"not compared with the signing register: {error.cause}"
+            messages.report(Message("signing-key-not-compared", cause, error.remedy, place=path))
             continue
         if facts is None or facts.bound_usage not in SIGNING:
             continue
@@ -40,4 +42,4 @@ def describe(paths: Iterable[str], other_keys: Sequence[OtherKeyItem]) -> tuple[
                 modified=times.format_time(modified),
             )
         )
-    return keys, warnings
+    return keys

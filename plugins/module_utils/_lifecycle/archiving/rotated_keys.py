@@ -10,10 +10,13 @@ from __future__ import annotations
 
 import os
 from collections.abc import Collection, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 
+from ..._base import messages, remedies
 from ..._base.errors import KeyopsError
 from ..._base.host_task import HostTask
+from ..._base.messages import Message
+from ..._base.remedies import Remedy
 from ..._protocol.key_archive import KeyItem, Options
 from ..rotation import rotation_files
 from .examined_keys import ExaminedKey, examine_keys
@@ -33,52 +36,49 @@ def build_predecessor_item(item: KeyItem, key: str, certificate: str | None) -> 
     }
 
 
-@dataclass
-class Predecessors:
-    """The items of old keys, each with the index of the current key in ``keys``."""
-
-    items: list[tuple[int, KeyItem]] = field(default_factory=list, repr=False)
-    warnings: list[str] = field(default_factory=list)
+#: The items of old keys, each with the index of the current key in ``keys``.
+Predecessors = list[tuple[int, KeyItem]]
 
 
 def find_predecessors(items: Sequence[KeyItem], stores: OpenStores, listed_key_ids: Collection[str]) -> Predecessors:
     """Find the old keys that rotations of these keys have left, each once, except ``listed_key_ids``."""
-    found = Predecessors()
+    found: Predecessors = []
     known_key_ids = set(listed_key_ids)
     for index, item in enumerate(items):
         try:
             old_keys = list(stores.get(item).examine_predecessors(item))
         except (KeyopsError, OSError) as error:
-            found.warnings.append(f"{item['key']}: its old keys are not archived to the current groups: {error}")
+            cause = f"{item['key']}: its old keys are not archived to the current groups: {error}"
+            steps = Remedy(steps=error.remedy.steps) if isinstance(error, KeyopsError) else remedies.NONE
+            messages.report(Message("old-keys-not-examined", cause, steps, place=item["key"]))
             continue
 
         for key, key_id in old_keys:
             if key_id not in known_key_ids:
                 known_key_ids.add(key_id)
-                found.items.append((index, build_predecessor_item(item, key, _find_old_certificate(item, key_id))))
+                found.append((index, build_predecessor_item(item, key, _find_old_certificate(item, key_id))))
     return found
 
 
 def examine_predecessors(
     task: HostTask[Options], found: Predecessors, open_store: StoreOpener
-) -> tuple[list[tuple[int, ExaminedKey]], list[str]]:
-    """Evaluate whether the old keys may be archived. Return those that exist, with their indexes, and warnings."""
-    old_items = [item for _index, item in found.items]
+) -> list[tuple[int, ExaminedKey]]:
+    """Evaluate whether the old keys may be archived. Return those that exist, with their indexes."""
+    old_items = [item for _index, item in found]
     if not old_items:
-        return [], found.warnings
+        return []
 
     subtask = replace(task, params={**task.params, "keys": old_items})
     # A store may know a predecessor only from a rotation note, so it may no longer exist.
     expected = [item["key"] for item in old_items]
     try:
         with open_stores(subtask, open_store) as stores:
-            examined, _warnings = examine_keys(subtask, stores, expected=expected)
+            examined, _unexamined = examine_keys(subtask, stores, expected=expected)
     except KeyopsError as error:
-        warning = f"{len(old_items)} old key(s) are not archived to the current groups: {error}"
-        return [], [*found.warnings, warning]
-
-    existing = [(index, key) for (index, _item), key in zip(found.items, examined) if key.evidence]
-    return existing, found.warnings
+        cause = f"{len(old_items)} old key(s) are not archived to the current groups: {error.cause}"
+        messages.report(Message("old-keys-not-examined", cause, error.remedy, place=old_items[0]["key"]))
+        return []
+    return [(index, key) for (index, _item), key in zip(found, examined) if key.evidence]
 
 
 def _find_old_certificate(item: KeyItem, key_id: str) -> str | None:

@@ -84,4 +84,4 @@ def _name_destination(item: KeyItem, error: KeyopsError) -> KeyopsError:
     path = KeyLocation.of_item(item).file
     if path is None or path in str(error):
         return error
-    return type(error)(f"{path}: {error}")
+    return type(error)(f"{path}: {error.cause}", error.remedy)

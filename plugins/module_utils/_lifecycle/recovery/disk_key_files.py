@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from ..._base.errors import KeyExists, WrongKeyRecovered
 from ..._base.fs import safe_files
 from ..._base.model import PrivateKey
-from ..._base.remedy_rows import offer
+from ..._base.remedies import offer
 from ..._custody.release.approved_keys import RecoveredKey
 from ..._custody.release.pending_requests import PendingRecovery
 from ..._pki.disks import disk_key
@@ -34,7 +34,7 @@ class DiskKeyFiles(InstallingStore):
             return False
         if not disk_key.has_key_id(existing.content, key_id):
             remedy = offer("move it away, and run again", "move_file", path=path)
-            raise KeyExists(f"{path} does not hold the disk key {key_id[:16]}..., and is not overwritten; {remedy}")
+            raise KeyExists(f"{path} does not hold the disk key {key_id[:16]}..., and is not overwritten", remedy)
         return True
 
     def prepare_installation(self, key_id: str, pending: PendingRecovery, relay: KeysRequest) -> RecoveredKey:
@@ -59,5 +59,5 @@ def _read_text(key: PrivateKey | None) -> bytes:
     text = disk_key.extract(key.pkcs8) if key else None
     if text is None:
         remedy = offer("Find out who wrote its record, and request another key of the volume", "investigate")
-        raise WrongKeyRecovered(f"the key's record names a LUKS volume, but the key has no disk key in it. {remedy}")
+        raise WrongKeyRecovered("the key's record names a LUKS volume, but the key has no disk key in it", remedy)
     return text

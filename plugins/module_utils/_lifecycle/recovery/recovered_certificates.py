@@ -16,10 +16,12 @@ import os
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
+from ..._base import messages
 from ..._base.errors import FileError, FormatError, OptionError
 from ..._base.formats import canonical
 from ..._base.fs import file_owners, safe_files
 from ..._base.locations.location import KeyLocation
+from ..._base.messages import Message
 from ..._custody.release import archived_certificates
 from ..._pki.keys import pem
 from ..._protocol.common import Diff
@@ -42,14 +44,14 @@ class CertificatePlan:
         files: Each file to write, with the existing file that it replaces, or None.
         bundled: The newest certificate and its chain, if they go into the key's own file.
         restored_path: The missing file that gets the newest certificate and its chain, unless it is the key's own.
-        omission: The warning for a predecessor's certificate that cannot be written.
+        omission: The message for a predecessor's certificate that cannot be written.
     """
 
     archived: tuple[bytes, ...] = field(default=(), repr=False)
     files: tuple[tuple[safe_files.NewFile, safe_files.ExistingFile | None], ...] = field(default=(), repr=False)
     bundled: tuple[bytes, ...] = field(default=(), repr=False)
     restored_path: str | None = None
-    omission: str | None = None
+    omission: Message | None = None
 
     @property
     def digests(self) -> list[str]:
@@ -159,7 +161,9 @@ def _plan_separate_files(
     except FileError as error:
         if not KeyLocation.parse(item["key"]).is_predecessor(item["key_id"]):
             raise
-        return replace(plan, omission=f"{item['key']}: this old key is recovered without its certificate: {error}")
+        cause = f"{item['key']}: this old key is recovered without its certificate: {error.cause}"
+        omission = Message("old-certificate-not-restored", cause, error.remedy, item["key"], item["key_id"])
+        return replace(plan, omission=omission)
     return CertificatePlan(archived, tuple(files), restored_path=certificate_path)
 
 
@@ -210,25 +214,20 @@ def read_installed(items: Sequence[KeyItem]) -> dict[str, str]:
     return installed
 
 
-def list_warnings(
+def report_omissions(
     certificates: Mapping[str, CertificatePlan], written_keys: Mapping[str, str], chains: ChainFinder
-) -> list[str]:
-    """Return a warning for each certificate that is left out, or restored without a chain that it may need.
+) -> None:
+    """Report each certificate that is left out, or restored without a chain that it may need.
 
     Args:
         written_keys: The location of each key that this run writes, by key ID.
     """
-    warnings = []
     for key_id, plan in certificates.items():
         if plan.omission:
-            warnings.append(plan.omission)
+            messages.report(plan.omission)
         path = written_keys.get(key_id) if plan.bundled else plan.restored_path
-        if path is None:
-            continue
-        warning = chains.explain_missing_chain(plan.archived[0], path)
-        if warning:
-            warnings.append(warning)
-    return warnings
+        if path is not None:
+            chains.report_missing_chain(plan.archived[0], path)
 
 
 def build_diff(certificates: Mapping[str, CertificatePlan]) -> list[Diff]:

@@ -16,9 +16,11 @@ import os
 from collections.abc import Iterator, Sequence
 from functools import cached_property
 
-from ..._base.errors import FileError, FormatError
+from ..._base import messages
+from ..._base.errors import FileError, FormatError, KeyopsError
 from ..._base.formats import x509_loading
-from ..._base.remedy_rows import offer
+from ..._base.messages import Message
+from ..._base.remedies import offer
 from ..._pki.discovery import describe
 from ..._pki.usage import certificate_reading
 from ..._pki.usage.key_evidence import CertificateFacts
@@ -30,12 +32,12 @@ class ChainFinder:
     """The chains that a host knows. They are read once, and only if a certificate is written.
 
     Attributes:
-        warnings: The files that could not be read.
+        unreadable: A message for each file that could not be read.
     """
 
     def __init__(self, sources: ChainSources | None, state_dir: str) -> None:
         """Keep the sources, without reading them."""
-        self.warnings: list[str] = []
+        self.unreadable: list[Message] = []
         self._sources = sources or ChainSources(texts=[], paths=[])
         self._state_dir = state_dir
 
@@ -47,17 +49,18 @@ class ChainFinder:
                 return chain
         return [leaf]
 
-    def explain_missing_chain(self, leaf: bytes, path: str) -> str | None:
-        """Return the warning for a DER certificate that is restored to ``path``, if it may lack a chain."""
+    def report_missing_chain(self, leaf: bytes, path: str) -> None:
+        """Report a DER certificate that is restored to ``path``, if it may lack a chain."""
         description = describe.describe_certificate(certificate_reading.read_der(leaf, path))
         if description["self_signed"] or self._has_known_issuer(leaf):
-            return None
-
-        remedy = offer("add its certificate and chain to this file, after the leaf", "update_chain", path=path)
-        return (
+            return
+        cause = (
             f"{path}: the certificate is restored without a chain, because the certificate of its issuer "
-            f"{description['issuer']} was not found. Unless the issuer is a root, {remedy}, and reload its services"
+            f"{description['issuer']} was not found"
         )
+        add = offer("add its certificate and chain to this file, after the leaf", "update_chain", path=path)
+        remedy = "Unless the issuer is a root, " + add + ", and reload its services"
+        messages.report(Message("restored-without-chain", cause, remedy, place=path))
 
     def _has_known_issuer(self, leaf: bytes) -> bool:
         """Return whether a root or an intermediate CA in the sources has issued a DER certificate."""
@@ -83,10 +86,16 @@ class ChainFinder:
             try:
                 file = certificate_files.read(path)
             except FileError as error:
-                self.warnings.append(f"a restored certificate may lack its chain: {error}")
+                self.unreadable.append(describe_unreadable_source(error, path))
                 continue
             if file:
                 yield file.certificates
+
+
+def describe_unreadable_source(error: KeyopsError, path: str = "") -> Message:
+    """Return the message for a source of chains that cannot be read."""
+    cause = f"a restored certificate may lack its chain: {error.cause}"
+    return Message("chain-source-unreadable", cause, error.remedy, place=path)
 
 
 def _is_intermediate(facts: CertificateFacts) -> bool:

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from ..._base.errors import KeyExists, OptionError
 from ..._base.formats import key_file_formats
 from ..._base.fs import safe_files
-from ..._base.remedy_rows import offer
+from ..._base.remedies import offer
 from ..._pki.keys import reference
 from ..._protocol.key_recovery import KeyItem
 from ..key_access import key_bundles
@@ -48,25 +48,26 @@ def _check_format(item: KeyItem, path: str) -> None:
     key_file_formats.check_alias(item)
     if reference.is_pkcs12(item["key"]) and reference.parse_path_and_name(item["key"])[1]:
         remedy = offer("give the path of a file for this key alone", "correct")
-        raise OptionError(f"keys: {item['key']}: a key cannot be added to a keystore; {remedy}")
+        raise OptionError(f"keys: {item['key']}: a key cannot be added to a keystore", remedy)
     if reference.is_pkcs12(item["key"]) and file_format is None:
         remedy = offer(f"give a path such as {path[:-4]}.key", "correct")
-        raise OptionError(
-            f"keys: {item['key']}: without a format, a key is recovered as a PEM file; {remedy}. To get a PKCS#12 "
-            "keystore, add format: pkcs12 to an item with match, or give a listed key its own path as certificate"
+        remedy += (
+            ". To get a PKCS#12 keystore, add format: pkcs12 to an item with match, or give a listed key its own path "
+            "as certificate"
         )
+        raise OptionError(f"keys: {item['key']}: without a format, a key is recovered as a PEM file", remedy)
     if file_format == key_file_formats.DER and key_bundles.is_requested(item):
         remedy = offer("give it another path", "correct")
-        raise OptionError(f"certificate: a key in DER cannot share its file with a certificate; {remedy}")
+        raise OptionError("certificate: a key in DER cannot share its file with a certificate", remedy)
     if file_format == key_file_formats.PKCS12:
         try:
             key_bundles.import_keystores().check_password(item["passphrase"])
         except OptionError as error:
-            raise OptionError(f"keys: {item['key']}: {error}") from error
+            raise OptionError(f"keys: {item['key']}: {error.cause}", error.remedy) from error
 
 
 def write_new(files: Sequence[safe_files.NewFile]) -> None:
     """Create the files; raise KeyExists if one has appeared since it was inspected, and leave that one untouched."""
     for file, was_created in zip(files, safe_files.write_new(files)):
         if not was_created:
-            raise KeyExists(f"{file.path} was written by another process meanwhile: {offer('run again', 'repeat')}")
+            raise KeyExists(f"{file.path} was written by another process meanwhile", offer("run again", "repeat"))

@@ -17,6 +17,7 @@ from ....module_utils._base.errors import FormatError, KeyopsError, OptionError
 from ....module_utils._base.formats import canonical, paths
 from ....module_utils._base.formats.canonical import check_digest
 from ....module_utils._base.fs import safe_files
+from ....module_utils._base.messages import Message
 from ....module_utils._pki.keys import pem
 from ..._state.ledger import records
 from ..._state.vault.contract import Vault
@@ -31,7 +32,7 @@ _MAX_FILE_SIZE = 64 * 1024 * 1024
 _Approvals = dict[tuple[str, str], list[bytes]]
 
 
-def read_approval_files(vault: Vault, request_id: str, directory: str) -> tuple[dict[str, _Approvals], list[str]]:
+def read_approval_files(vault: Vault, request_id: str, directory: str) -> tuple[dict[str, _Approvals], list[Message]]:
     """Return a recovery request's approvals in a directory, by file name, and a message for each invalid file.
 
     Raises:
@@ -49,10 +50,11 @@ def read_approval_files(vault: Vault, request_id: str, directory: str) -> tuple[
     files = {}
     problems = []
     for name in names:
+        path = os.path.join(directory, name)
         try:
-            files[name] = _load_approvals(vault, os.path.join(directory, name), request_id)
+            files[name] = _load_approvals(vault, path, request_id)
         except KeyopsError as error:
-            problems.append(str(error))
+            problems.append(Message("approval-file-unusable", error.cause, error.remedy, place=path))
     return files, problems
 
 

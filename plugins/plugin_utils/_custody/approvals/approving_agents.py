@@ -14,10 +14,12 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Sequence
 from typing import cast
 
+from ....module_utils._base import messages
 from ....module_utils._base.errors import FormatError
 from ....module_utils._base.formats import canonical
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.formats.record import RecordedGroup
+from ....module_utils._base.messages import Message
 from ....module_utils._protocol import key_recovery
 from ....module_utils._protocol.approvals import UsedKeyRow
 from ..._state.ledger import current_revisions, records
@@ -90,10 +92,10 @@ def _list_claimed_groups(claim: UsedKeyRow, contents: VaultContents) -> list[Rec
     return groups
 
 
-def list_former_quorum_warnings(
+def report_former_quorum(
     vault: Vault, reported: Iterable[key_recovery.Row | UsedKeyRow], contents: VaultContents
-) -> list[str]:
-    """Return a warning if keys were recovered with the old secret shares of recovery agents who have been replaced.
+) -> None:
+    """Report the keys that were recovered with the old secret shares of recovery agents who have been replaced.
 
     ``reported`` has the host's result for each recovered key.
     """
@@ -107,13 +109,11 @@ def list_former_quorum_warnings(
     superseded = current_revisions.find_superseded(vault, valid)
     outdated_rows = [row for row in rows if row["record"] in superseded[row["key_id"]]]
     if not outdated_rows:
-        return []
+        return
 
     agent_names: set[str] = set()
     for row in outdated_rows:
         agent_names.update(escape_controls(str(name)) for name in row["agents"])
     names = ", ".join(sorted(agent_names))
-    return [
-        f"{len(outdated_rows)} key(s) were recovered by a former quorum ({names}), not by today's. Run the playbook "
-        "agents to retire the old shares"
-    ]
+    cause = f"{len(outdated_rows)} key(s) were recovered by a former quorum ({names}), not by today's"
+    messages.report(Message("recovered-by-former-quorum", cause))

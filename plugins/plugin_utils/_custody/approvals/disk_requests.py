@@ -17,11 +17,13 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import groupby
 
+from ....module_utils._base import messages
 from ....module_utils._base.errors import ObjectNotFound, OptionError
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.formats.record import Record
 from ....module_utils._base.locations.location import KeyLocation
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.messages import Message
+from ....module_utils._base.remedies import Remedy, offer
 from ....module_utils._lifecycle.key_access.key_files import read_mode
 from ....module_utils._pki.disks import locations
 from ....module_utils._protocol import key_recovery
@@ -91,8 +93,8 @@ def find_disk_keys(revisions_by_key: Mapping[str, Iterable[records.RevisionOrPro
     return disk_keys
 
 
-def select(vault: Vault, name: str) -> tuple[DiskKey, list[str]]:
-    """Return the disk key that a host, UUID, ``HOST:UUID`` or key ID stands for, and warnings. Reads all records.
+def select(vault: Vault, name: str) -> tuple[DiskKey, list[Message]]:
+    """Return the disk key that a host, UUID, ``HOST:UUID`` or key ID stands for, and advice. Reads all records.
 
     Raises:
         ObjectNotFound, OptionError: No volume matches, or several do.
@@ -115,21 +117,24 @@ def select(vault: Vault, name: str) -> tuple[DiskKey, list[str]]:
     if slots[best.key_id].state == slot_notes.VALID or not others:
         return best, []
     listing = _join([f"{key.key_id[:16]} (archived {key.created})" for key in others])
-    return best, [f"if this key does not unlock the volume, give another of its keys in keyops_request_disk: {listing}"]
+    cause = f"no key of {best.description} is known to unlock it"
+    remedy = Remedy(
+        f"if this key does not unlock the volume, give another of its keys in keyops_request_disk: {listing}"
+    )
+    return best, [Message("volume-has-other-keys", cause, remedy, best.volume, best.key_id)]
 
 
-def list_doubts(vault: Vault, keys: Sequence[DiskKey]) -> list[str]:
-    """Return a warning for each key that is not known to unlock its volume."""
+def report_doubts(vault: Vault, keys: Sequence[DiskKey]) -> None:
+    """Report each key that is not known to unlock its volume."""
     slots = _read_slots(vault, keys)
-    warnings = []
     for key in keys:
         doubt = _DOUBTS.get(slots[key.key_id].state)
         if doubt:
-            warnings.append(f"disk key {key.key_id[:16]}... may not unlock {key.description}: {doubt}")
-    return warnings
+            cause = f"disk key {key.key_id[:16]}... may not unlock {key.description}: {doubt}"
+            messages.report(Message("disk-key-may-not-unlock", cause, place=key.volume, key_id=key.key_id))
 
 
-def describe_omitted(keys: Iterable[DiskKey]) -> list[str]:
+def describe_omitted(keys: Iterable[DiskKey]) -> list[Message]:
     """Name the volumes whose keys are left out of a recovery of all an owner's keys."""
     return [_describe_omission(volume) for volume in sorted({key.volume for key in keys})]
 
@@ -137,7 +142,7 @@ def describe_omitted(keys: Iterable[DiskKey]) -> list[str]:
 def describe_host_volumes(vault: Vault, host: str) -> list[str]:
     """Name the volumes whose keys are left out of a recovery of a host's lost keys."""
     uuids = slot_notes.find_current(slot_notes.read(vault, [host])[host])
-    return [_describe_omission(escape_controls(f"{host}:{uuid}")) for uuid in sorted(uuids)]
+    return [_describe_omission(escape_controls(f"{host}:{uuid}")).format() for uuid in sorted(uuids)]
 
 
 def describe_for_agents(revisions_by_key: Mapping[str, Iterable[records.RevisionOrProblem]]) -> list[str]:
@@ -160,7 +165,7 @@ def require_file(key: DiskKey, destination: str | None) -> None:
     """Raise OptionError unless a disk key has an explicit destination that is a file."""
     if not destination or KeyLocation.parse(destination).file is None:
         remedy = offer(_explain_request(key.key_id[:16]), "correct")
-        raise OptionError(f"keys: the key of {key.description} is recovered only to a file that you name; {remedy}")
+        raise OptionError(f"keys: the key of {key.description} is recovered only to a file that you name", remedy)
 
 
 def require_plain_file(key: DiskKey, item: key_recovery.KeyItem) -> None:
@@ -174,11 +179,12 @@ def require_plain_file(key: DiskKey, item: key_recovery.KeyItem) -> None:
     for option, is_set in inapplicable.items():
         if is_set:
             remedy = offer("leave it out", "correct")
-            raise OptionError(f"{option}: {item['key']} gets a disk key, as plain text with mode 0600; {remedy}")
+            raise OptionError(f"{option}: {item['key']} gets a disk key, as plain text with mode 0600", remedy)
 
 
-def _describe_omission(volume: str) -> str:
-    return f"The disk key of {volume} is omitted. If the volume does not unlock, {_explain_request(volume)}"
+def _describe_omission(volume: str) -> Message:
+    remedy = Remedy(f"If the volume does not unlock, {_explain_request(volume)}")
+    return Message("disk-key-not-requested", f"The disk key of {volume} is omitted", remedy, place=volume)
 
 
 def _read_all(vault: Vault) -> list[DiskKey]:
@@ -198,7 +204,7 @@ def _find_matches(keys: Sequence[DiskKey], name: str) -> list[DiskKey]:
         known_names.update((key.host, key.uuid, key.volume))
     hint = escape_controls(suggest(name, known_names))
     remedy = offer("Give the host's inventory name, the volume's UUID or a key ID, and check keyops_vault", "correct")
-    raise ObjectNotFound(f"disk: the vault has no disk key of {name!r}{hint}. {remedy}")
+    raise ObjectNotFound(f"disk: the vault has no disk key of {name!r}{hint}", remedy)
 
 
 def _is_match(key: DiskKey, name: str) -> bool:
@@ -229,7 +235,7 @@ def _require_one_volume(name: str, best_first: Sequence[DiskKey], slots: Mapping
         entries.setdefault(key.volume, f"{key.volume} ({slots[key.key_id].device}, archived {key.created[:10]})")
     if len(entries) > 1:
         remedy = offer("Set keyops_request_disk to one of them, as HOST:UUID", "correct")
-        raise OptionError(f"disk: {name!r} matches {len(entries)} volumes: {_join(sorted(entries.values()))}. {remedy}")
+        raise OptionError(f"disk: {name!r} matches {len(entries)} volumes: {_join(sorted(entries.values()))}", remedy)
 
 
 def _join(entries: Sequence[str]) -> str:

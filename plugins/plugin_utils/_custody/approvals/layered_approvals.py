@@ -16,8 +16,10 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Iterable, Iterator, Mapping
 
+from ....module_utils._base import messages
 from ....module_utils._base.errors import MissingLibrary, OpenError
 from ....module_utils._base.formats import canonical
+from ....module_utils._base.messages import Message
 from ....module_utils._custody.sealing import layer_requirement
 from ....module_utils._pki.statements.approval_statement import Approval
 from ....module_utils._protocol.approvals import RelayedKey
@@ -27,13 +29,13 @@ from ..._state.ledger.records import RevisionsByKey
 from ..._state.vault.contract import Vault
 
 
-def generate_request_key(vault: Vault, revisions: RevisionsByKey) -> tuple[PostQuantumKeyPair | None, list[str]]:
+def generate_request_key(vault: Vault, revisions: RevisionsByKey) -> PostQuantumKeyPair | None:
     """Generate an ML-KEM key pair to which agents encrypt their approvals of a recovery request, if one is needed.
 
     It is needed for an ML-KEM key, and if a share of the requested keys is stored with the post-quantum layer.
 
     Returns:
-        The key pair or None, and warnings. If this machine's cryptography lacks ML-KEM, there is a warning and no key.
+        The key pair or None. If this machine's cryptography lacks ML-KEM, there is a warning and no key.
         The approvals then have no post-quantum encryption, which the audit reports.
 
     Raises:
@@ -48,7 +50,7 @@ def generate_request_key(vault: Vault, revisions: RevisionsByKey) -> tuple[PostQ
     if is_required:
         layer_requirement.check_library()
     elif not stored_shares.has_layers(vault, object_paths):
-        return None, []
+        return None
 
     # Imported here, because the post-quantum modules take about 30 ms to load and many archives have no layers.
     from ....module_utils._custody.sealing import post_quantum_keys
@@ -56,14 +58,15 @@ def generate_request_key(vault: Vault, revisions: RevisionsByKey) -> tuple[PostQ
     try:
         key = post_quantum_keys.generate("ml-kem-1024")
     except MissingLibrary as error:
-        warning = (
+        cause = (
             "the agents will release their shares without the post-quantum layer that protects them in the vault: "
-            f"{error}"
+            f"{error.cause}"
         )
-        return None, [warning]
+        messages.report(Message("request-without-layer", cause, error.remedy))
+        return None
     private = canonical.encode_base64(post_quantum_keys.dump(key))
     public = canonical.encode_base64(post_quantum_keys.encode_public_key(key))
-    return PostQuantumKeyPair(private=private, public=public), []
+    return PostQuantumKeyPair(private=private, public=public)
 
 
 def has_layers(keys: Mapping[str, RelayedKey]) -> bool:

@@ -17,7 +17,7 @@ from typing import TypedDict, cast
 
 from ....module_utils._base.errors import FormatError, RecoveryError, VaultUnavailable
 from ....module_utils._base.formats import canonical, paths
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import offer
 from ....module_utils._pki.statements.letter_statement import DONE, STEPS, Letter, LetterAnswer, Mailbox, verify_answer
 from ....module_utils._protocol.archive_status import LetterRow
 from ..._state.vault import numbered
@@ -154,7 +154,7 @@ def publish(vault: Vault, letter_ids: Iterable[str]) -> bool:
     created = vault.create({paths.mailbox(number + 1): Mailbox(desired_ids).dump()})
     if not created:
         remedy = offer("run it again afterwards", "repeat")
-        raise VaultUnavailable(f"another run of the playbook agents is writing letters; {remedy}")
+        raise VaultUnavailable("another run of the playbook agents is writing letters", remedy)
     return True
 
 

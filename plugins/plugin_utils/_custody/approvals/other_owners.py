@@ -13,9 +13,10 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Iterator
 
+from ....module_utils._base import remedies
 from ....module_utils._base.errors import FormatError, ObjectNotFound, QuorumNotReached, RecoveryError
 from ....module_utils._base.formats.names import escape_controls
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import Remedy, offer
 from ..._ansible.host_reply import HostFailed
 from ..._state.ledger import records
 from ..._state.ledger.records import RevisionsByKey
@@ -38,10 +39,11 @@ def suggest_on_failure(vault: Vault, request_id: str, revisions_by_key: Revision
         advice = _suggest_owner(request.key_owner, revisions_by_key)
         if not advice:
             raise
-        raise HostFailed({**error.result, "msg": f"{error}. {advice}"}) from None
+        steps = remedies.list_steps([error.remedy, advice])
+        raise HostFailed({**error.result, "msg": f"{error}. {advice.text}", "remedies": steps}) from None
 
 
-def _suggest_owner(key_owner: str, revisions_by_key: RevisionsByKey) -> str | None:
+def _suggest_owner(key_owner: str, revisions_by_key: RevisionsByKey) -> Remedy | None:
     """Return advice about the first key whose latest revision has another owner, and agents whom this owner's lack."""
     for key_id, series in revisions_by_key.items():
         revisions = records.list_valid(series)
@@ -53,6 +55,6 @@ def _suggest_owner(key_owner: str, revisions_by_key: RevisionsByKey) -> str | No
         remedy = offer(text, "request_again", key_id=key_id, keyops_key_owner=owner)
         return (
             f"Key {key_id[:16]}... is also archived for '{escape_controls(owner)}', to other agents. If too few of "
-            f"its first agents remain, {remedy}"
-        )
+            "its first agents remain, "
+        ) + remedy
     return None

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 
 from ....module_utils._base.errors import OptionError
 from ....module_utils._base.formats.record import Record
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import offer
 from ....module_utils._protocol.key_recovery import KeyItem
 from ....module_utils._stores.age import item_options as age_options
 from ..archive import age_identities
@@ -28,4 +28,4 @@ def prepare(item: KeyItem, revisions: Sequence[Record], disk_key: disk_requests.
     age_options.check(item)
     if revisions and revisions[-1].algorithm != "x25519":
         remedy = offer("recover it to a file of its own", "correct")
-        raise OptionError(f"keys: {item['key']}: key {item['key_id'][:16]}... is not an age identity; {remedy}")
+        raise OptionError(f"keys: {item['key']}: key {item['key_id'][:16]}... is not an age identity", remedy)

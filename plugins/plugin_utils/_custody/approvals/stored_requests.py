@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from ....module_utils._base.errors import BannedRefused, FormatError, HostRefused, ObjectNotFound
 from ....module_utils._base.formats import paths
 from ....module_utils._base.formats.names import escape_controls
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import offer
 from ....module_utils._pki.keys.identity import key_id_of_certificate
 from ....module_utils._pki.statements import request_statement as requests
 from ....module_utils._pki.statements.request_statement import RecoveryRequest
@@ -40,7 +40,7 @@ def read(vault: Vault, request_id: str) -> bytes:
     if not objects:
         cause = "the vault has no such request" + suggest_stored(vault, paths.REQUESTS, request_id)
         remedy = offer(f"compare the ID {request_id} with what the owner's host shows", "correct")
-        raise ObjectNotFound(f"{cause}: {remedy}")
+        raise ObjectNotFound(cause, remedy)
     return objects[path]
 
 
@@ -95,7 +95,7 @@ def require_eligible_requester(vault: Vault, envelope: bytes | None, state: stan
     if state.voids_request(request.created):
         remedy = offer("Create a new request with another reason", "request_again", key_id=request.key_ids[0])
         raise HostRefused(
-            f"the request is void: {escape_controls(request.host)} created it before the host was rebuilt. {remedy}"
+            f"the request is void: {escape_controls(request.host)} created it before the host was rebuilt", remedy
         )
     require_unbanned_requester(vault, signer_id)
 
@@ -112,9 +112,9 @@ def require_unbanned_requester(vault: Vault, signer_id: str, path: str | None = 
         remedy = offer("Create a new request with another key", "repeat")
     else:
         move = offer(f"move {path} away", "move_file", path=path)
-        remedy = f"Use another key, or {move}, so that the playbook request generates a new one"
+        remedy = "Use another key, or " + move + ", so that the playbook request generates a new one"
     raise BannedRefused(
-        f"the requester's key (key {signer_id[:16]}...): reported as compromised, and permanently banned. {remedy}"
+        f"the requester's key (key {signer_id[:16]}...): reported as compromised, and permanently banned", remedy
     )
 
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 
+from ....module_utils._base import messages
 from ....module_utils._base.errors import FormatError, VaultForbidden
 from ....module_utils._base.formats import canonical, paths, record
 from ....module_utils._base.formats.record import Record
@@ -38,11 +39,6 @@ class VaultContents:
 
     keys: dict[str, RelayedKey]
     revisions: RevisionsByKey
-
-    @property
-    def problems(self) -> tuple[str, ...]:
-        """A warning for each invalid archive record, which is not sent to the host."""
-        return describe_problems(self.revisions.values())
 
 
 def read(
@@ -151,14 +147,10 @@ def encode_records(revisions: Iterable[Record]) -> list[str]:
     return [canonical.encode_base64(record.dump(revision)) for revision in revisions]
 
 
-def describe_problems(revision_series: Iterable[Iterable[records.RevisionOrProblem]]) -> tuple[str, ...]:
-    """Return a warning for each invalid archive record among the revisions of some keys."""
-    warnings = []
+def report_invalid_records(revision_series: Iterable[Iterable[records.RevisionOrProblem]]) -> None:
+    """Report each invalid archive record among the revisions of some keys. Such a record is not sent to the host."""
     for series in revision_series:
-        for item in series:
-            if isinstance(item, records.RecordProblem):
-                warnings.append(item.describe().format())
-    return tuple(warnings)
+        messages.report(*(item.describe() for item in series if isinstance(item, records.RecordProblem)))
 
 
 def explain_freeze(freeze: freeze_standing.FrozenKey | None) -> str | None:

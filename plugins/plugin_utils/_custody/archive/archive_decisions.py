@@ -36,12 +36,12 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import TypedDict, cast
 
-from ....module_utils._base import errors
+from ....module_utils._base import errors, remedies
 from ....module_utils._base.algorithms import can_only_sign, is_kem
 from ....module_utils._base.errors import ArchiveRefusal
 from ....module_utils._base.formats.record import Record, RecordedAgent, RecordedGroup
 from ....module_utils._base.messages import Message
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import Remedy, offer
 from ....module_utils._custody.sealing.sealed_keys import RecoveryAgent, RecoveryGroup
 from ....module_utils._lifecycle.archiving import presealed_keys
 from ....module_utils._pki.disks.locations import is_disk
@@ -158,7 +158,7 @@ def predict_new_key(key: str, usage: str | None) -> FactsRow:
     try:
         check_declared_usage(key, usage)
     except ArchiveRefusal as error:
-        refusal = {"class": type(error).__name__, "message": str(error)}
+        refusal = error.build_row()
     return FactsRow(
         key=key,
         usage=usage,
@@ -279,8 +279,7 @@ def _decide_for_imported_key(
             "does not release it. Restore those settings for one run. Or, if no data is encrypted to it yet, remove it "
             "with state: absent and destroy_unarchived: true, and then generate a new key"
         )
-        refusal: ErrorRow = {"class": errors.NotWrappable.__name__, "message": message}
-        return ArchiveDecision(desired.index, row, "refused", refusal)
+        return ArchiveDecision(desired.index, row, "refused", errors.NotWrappable(message).build_row())
     return None
 
 
@@ -333,7 +332,9 @@ def _compare_with_archives(desired: ArchiveDecision, vault_facts: KeysInVault, s
     return desired
 
 
-def withhold_sealing(decision: ArchiveDecision, vault_facts: KeysInVault, host: str, reason: str) -> ArchiveDecision:
+def withhold_sealing(
+    decision: ArchiveDecision, vault_facts: KeysInVault, host: str, reason: Message
+) -> ArchiveDecision:
     """Return what happens instead to a key that must not be sealed to the task's groups.
 
     An archive that is otherwise up to date stays in use, so that the key's certificate can still be renewed.
@@ -346,7 +347,7 @@ def withhold_sealing(decision: ArchiveDecision, vault_facts: KeysInVault, host: 
             return replace(decision, state="archived", revision=archive, outdated=())
         if archive.host == host:
             return replace(decision, revision=archive, outdated=outdated)
-    refusal: ErrorRow = {"class": errors.RecoveryGroupRefused.__name__, "message": reason}
+    refusal = reason.build_error(errors.RecoveryGroupRefused).build_row()
     return ArchiveDecision(decision.index, decision.row, "refused", refusal)
 
 
@@ -418,7 +419,7 @@ def _find_vault_refusal(key_id: str, vault_facts: KeysInVault) -> ErrorRow | Non
             key_id, key_id in vault_facts.registered, vault_facts.frozen.get(key_id), vault_facts.originals.get(key_id)
         )
     except ArchiveRefusal as error:
-        return {"class": type(error).__name__, "message": str(error)}
+        return error.build_row()
     return None
 
 
@@ -440,22 +441,24 @@ def _annotate_refusal(decision: ArchiveDecision, vault_facts: KeysInVault) -> Ar
         # Evidence may be forged, so it raises an alarm but freezes nothing.
         investigate = offer("Find out where the evidence comes from", "investigate", key_id=decision.key_id)
         generate = offer("generate a new key", "replace_key", key_id=decision.key_id)
-        advice = (
-            f" ALARM: the vault already holds an archive of this key. {investigate}; if it is genuine, revoke the "
-            f"key's certificates and {generate}: its signatures can no longer be trusted."
-        )
-        return replace(decision, refusal={**refusal, "message": refusal["message"] + advice}, is_alarm=True)
+        remedy = investigate + "; if it is genuine, revoke the key's certificates and " + generate
+        remedy += ": its signatures can no longer be trusted."
+        alarm = _extend_refusal(refusal, "ALARM: the vault already holds an archive of this key", remedy)
+        return replace(decision, refusal=alarm, is_alarm=True)
 
     if refusal["class"] == errors.NotWrappable.__name__:
         owner = vault_facts.list_valid(decision.key_id)[-1].key_owner
         text = f"recover the key {decision.key_id[:16]} to a new directory on this host, and delete that copy"
         verify = offer(text, "verify_archive", key_id=decision.key_id, keyops_key_owner=owner)
-        advice = (
-            ". The vault already holds an archive of this key, and this host has no receipt for it. "
-            f"To get one, {verify}"
-        )
-        return replace(decision, refusal={**refusal, "message": refusal["message"] + advice})
+        cause = "The vault already holds an archive of this key, and this host has no receipt for it"
+        return replace(decision, refusal=_extend_refusal(refusal, cause, "To get one, " + verify))
     return decision
+
+
+def _extend_refusal(refusal: ErrorRow, cause: str, remedy: Remedy) -> ErrorRow:
+    """Return a refusal with a further cause and its remedy."""
+    message = remedies.format_line(f"{refusal['message'].removesuffix('.')}. {cause}", remedy)
+    return {**refusal, "message": message, "remedies": remedies.list_steps([remedies.read(refusal), remedy])}
 
 
 def _is_evidence_of_signing(refusal: ErrorRow, decision: ArchiveDecision, vault_facts: KeysInVault) -> bool:
@@ -472,11 +475,9 @@ def _build_unarchivable_refusal(decision: ArchiveDecision, reason: str) -> Error
     """Return the error for a key that its token does not wrap, and of which this vault has no archive."""
     text = "set archive: false in its item of keyops_keys"
     exclude = offer(text, "set_option", key=decision.row["key"], option="archive", value="false")
-    message = (
-        f"{reason}. To use this key without an archive in this vault, {exclude}. If another vault or a newer copy has "
-        "an archive of it, keep that: nothing else can recover the key"
-    )
-    return {"class": errors.NotWrappable.__name__, "message": message}
+    remedy = "To use this key without an archive in this vault, " + exclude
+    remedy += ". If another vault or a newer copy has an archive of it, keep that: nothing else can recover the key"
+    return errors.NotWrappable(reason, remedy).build_row()
 
 
 def _build_not_wrappable_refusal(
@@ -504,39 +505,39 @@ def _build_not_wrappable_refusal(
         recover = _explain_sealing_again(decision, latest, spec)
     new_groups = sorted({group.name for group in spec.groups} - {group.name for group in latest.groups})
     if new_groups:
-        remedy = f"To archive it to the new group {', '.join(new_groups)}, which no handover can add, {recover}"
+        remedy = f"To archive it to the new group {', '.join(new_groups)}, which no handover can add, " + recover
     elif not _has_groups(latest, spec.groups, _list_key_ids):
         hand_over = offer("run the playbook agents, which hands the archive over", "run", playbook="agents")
-        remedy = (
-            f"To change the agents of a group, {hand_over}; until then, only "
-            f"the former agents can recover it. For another change, or if the group's option lost leaves them "
-            f"without a quorum, {recover}"
-        )
+        remedy = "To change the agents of a group, " + hand_over + "; until then, only the former agents can recover it"
+        remedy += ". For another change, or if the group's option lost leaves them without a quorum, " + recover
         if decision.row.get("needs_import"):
-            remedy += f". {_explain_lost_quorum(decision, latest)}"
+            remedy += ". " + _explain_lost_quorum(decision, latest)
     else:
-        remedy = f"To archive it with these settings, {recover}"
-    message = (
+        remedy = "To archive it with these settings, " + recover
+    cause = (
         "the key's archive does not match the current settings (recovery_groups, key_owner, certificates), and its "
-        f"token does not export it again: {reason}. {remedy}"
+        f"token does not export it again: {reason}"
     )
-    return {"class": errors.RestoredNotWrappable.__name__, "message": message}
+    return errors.RestoredNotWrappable(cause, remedy).build_row()
 
 
-def _explain_lost_quorum(decision: ArchiveDecision, latest: Record) -> str:
+def _explain_lost_quorum(decision: ArchiveDecision, latest: Record) -> Remedy:
     """Return the remedy for a key that neither its token nor its agents can provide again."""
-    waive = "set archive: false in its item, without through_memory"
-    for option in ("archive", "through_memory"):
-        offer(waive, "set_option", key=decision.row["key"], option=option, value="false", key_id=latest.key_id)
-    return f"If too few agents still have their keys for that, {waive}, and change to a key with a new label"
+    text = "set archive: false in its item, without through_memory"
+    steps = remedies.list_steps(
+        offer(text, "set_option", key=decision.row["key"], option=option, value="false", key_id=latest.key_id)
+        for option in ("archive", "through_memory")
+    )
+    waive = Remedy(text, tuple(steps))
+    return "If too few agents still have their keys for that, " + waive + ", and change to a key with a new label"
 
 
-def _explain_sealing_again(decision: ArchiveDecision, latest: Record, spec: ArchiveSpec) -> str:
+def _explain_sealing_again(decision: ArchiveDecision, latest: Record, spec: ArchiveSpec) -> Remedy:
     """Return the remedy for an outdated archive of a key whose token cannot wrap any key."""
     if latest.key_owner != spec.key_owner:
         text = f"set key_owner: {latest.key_owner}"
         keep = offer(text, "set_option", key=decision.row["key"], option="key_owner", value=latest.key_owner)
-        return f"generate a new key. To keep this one, {keep}."
+        return "generate a new key. To keep this one, " + keep + "."
     items = [{"key_id": latest.key_id, "key": decision.row["key"]}]
     selection = {"keyops_request_keys": items, "keyops_key_owner": latest.key_owner}
     recover = offer(
@@ -547,8 +548,8 @@ def _explain_sealing_again(decision: ArchiveDecision, latest: Record, spec: Arch
         keyops_key_owner=latest.key_owner,
         keyops_request_keys=json.dumps(items),
     )
-    return (
-        f"{recover}: with through_memory: true in its item, run the playbook request with keyops_host, "
+    return recover + (
+        ": with through_memory: true in its item, run the playbook request with keyops_host, "
         f"keyops_reason and {format_options(format_variables(selection))}, and after the approvals recover and archive"
     )
 

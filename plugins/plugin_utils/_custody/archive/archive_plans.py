@@ -19,7 +19,7 @@ from dataclasses import dataclass, field
 from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._lifecycle.archiving import rotated_keys
 from ....module_utils._protocol import key_archive as protocol
-from . import archive_results, matched_keys, new_archives
+from . import matched_keys, new_archives
 from .archive_decisions import ArchiveDecision, list_to_seal, predict_new_key
 
 _Key = tuple[protocol.KeyItem, protocol.FactsRow]
@@ -59,7 +59,6 @@ class TaskPlan:
     stops: bool
     to_seal: list[ArchiveDecision]
     located: list[ArchiveDecision]
-    warnings: list[str]
 
 
 def find_missing(rows: Iterable[protocol.FactsRow], optional: Iterable[str]) -> set[str]:
@@ -120,22 +119,15 @@ def _list_further_keys(
     return keys
 
 
-def plan_task(keys: ReportedKeys, decisions: list[ArchiveDecision], on_refusal: str, warns: bool) -> TaskPlan:
-    """Return what the task does.
-
-    Args:
-        warns: Whether to warn of refused keys that do not fail the task. Otherwise the caller reports them.
-    """
+def plan_task(keys: ReportedKeys, decisions: list[ArchiveDecision], on_refusal: str) -> TaskPlan:
+    """Return what the task does."""
     refused = list_refused(decisions[: keys.declared_count])
     must_fail = bool(refused) and on_refusal == "fail"
     # A refused key does not keep the other keys of its file out of the archive.
     locations = [KeyLocation.of_item(keys.items[decision.index]) for decision in refused]
     stops = must_fail and not all(location.capabilities.holds_key_history for location in locations)
-    warnings = []
-    if refused and warns and not must_fail:
-        warnings.append(archive_results.describe_skipped(refused))
     located = [decision for decision in decisions if decision.row["key_id"] and _is_expected_at_location(decision)]
-    return TaskPlan(decisions, refused, must_fail, stops, list_to_seal(decisions), located, warnings)
+    return TaskPlan(decisions, refused, must_fail, stops, list_to_seal(decisions), located)
 
 
 def list_refused(decisions: Iterable[ArchiveDecision]) -> list[ArchiveDecision]:

@@ -6,12 +6,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
+from ....module_utils._base import remedies
 from ....module_utils._base.formats.record import Record
+from ....module_utils._base.messages import Message
 from ....module_utils._base.playbook_names import PROVISION, ROTATE
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import Remedy, offer
 from ....module_utils._protocol.common import Diff, TaskResult
 from ....module_utils._protocol.key_archive import MatchRow, Row
 from ..._ansible.failures import Failure
@@ -62,20 +64,28 @@ class Archived(Outcome[Row]):
         return result
 
 
-def describe_skipped(refused: list[ArchiveDecision]) -> str:
-    """Return the warning about keys that may not be archived, for a task that continues without them."""
+def describe_skipped(refused: list[ArchiveDecision]) -> Message:
+    """Return the message about keys that may not be archived, for a task that continues without them."""
     named = ", ".join(
         f"{decision.row['key']} ({get_refusal_class(decision)})" for decision in refused[:_MAX_NAMED_KEYS]
     )
     if len(refused) > _MAX_NAMED_KEYS:
         named += f" and {len(refused) - _MAX_NAMED_KEYS} more"
-    return f"{len(refused)} key(s) were refused and are not archived: {named}; see results for the reasons"
+    cause = f"{len(refused)} key(s) were refused and are not archived: {named}; see results for the reasons"
+    return Message("refused-keys-skipped", cause, _collect_steps(refused))
 
 
-def describe_refused_predecessor(decision: ArchiveDecision) -> str:
-    """Return the warning about an old key, left by a key rotation, that may not be archived."""
+def describe_refused_predecessor(decision: ArchiveDecision) -> Message:
+    """Return the message about an old key, left by a key rotation, that may not be archived."""
+    key = decision.row["key"]
     reason = _get_refusal_message(decision)
-    return f"{decision.row['key']}: this old key is not archived to today's agents, and may be the only copy: {reason}"
+    cause = f"{key}: this old key is not archived to today's agents, and may be the only copy: {reason}"
+    return Message("old-key-refused", cause, _collect_steps([decision]), key.partition("?")[0], decision.key_id)
+
+
+def _collect_steps(refused: Iterable[ArchiveDecision]) -> Remedy:
+    """Return the steps of these keys' refusals, whose messages have their text."""
+    return Remedy(steps=tuple(remedies.list_steps(remedies.read(decision.refusal or {}) for decision in refused)))
 
 
 def get_refusal_class(decision: ArchiveDecision) -> str:
@@ -102,7 +112,7 @@ def build_refused_outcome(decisions: list[ArchiveDecision], refused: list[Archiv
         state = "refused" if decision.refusal else "not archived"
         rows.append(_build_row(decision, state))
     message = f"{len(refused)} of {len(decisions)} keys may not be archived, so none was: {reasons}"
-    return Archived(rows=rows, failure=Failure(message, error_class))
+    return Archived(rows=rows, failure=Failure(message, error_class, remedies=_collect_steps(refused).steps))
 
 
 def describe_refused_identities(refused: list[ArchiveDecision]) -> Failure:
@@ -114,10 +124,10 @@ def describe_refused_identities(refused: list[ArchiveDecision]) -> Failure:
             f". So that it does not count as lost, run {PROVISION.name} once with the item "
             "{key: LOCATION, state: absent}"
         )
-    for decision in refused:
-        offer(remedy, "move_identity", key=decision.row["key"])
-    message = f"Not archived, although any other identities were: {reasons.rstrip('.')}. {remedy}"
-    return Failure(message, get_refusal_class(refused[0]))
+    moves = [offer(remedy, "move_identity", key=decision.row["key"]) for decision in refused]
+    message = remedies.format_line(f"Not archived, although any other identities were: {reasons}", Remedy(remedy))
+    steps = remedies.list_steps([_collect_steps(refused), *moves])
+    return Failure(message, get_refusal_class(refused[0]), remedies=steps)
 
 
 def build_outcome(decisions: list[ArchiveDecision], written: dict[str, Record]) -> Archived:

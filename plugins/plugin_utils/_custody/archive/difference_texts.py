@@ -14,7 +14,7 @@ from ....module_utils._base.formats import age_locations
 from ....module_utils._base.formats.record import Record
 from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._base.playbook_names import PROVISION
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import Remedy, offer
 from ..._state.ledger.commands import format_command, format_key_run, format_variables
 from ..._state.ledger.differences import Cause, Difference
 from . import lost_keys
@@ -24,12 +24,12 @@ class Explanation(NamedTuple):
     """What differs, what to do about it, and the command for that if there is one."""
 
     detail: str
-    advice: str
+    advice: Remedy
     command: str | None
 
-    def format_remedy(self) -> str:
+    def build_remedy(self) -> Remedy:
         """Return the advice, followed by its command."""
-        return f"{self.advice}: {self.command}" if self.command else f"{self.advice}."
+        return self.advice + (f": {self.command}" if self.command else ".")
 
 
 def explain(
@@ -49,10 +49,8 @@ def explain(
         return Explanation(detail, advice, format_key_run(inventory, "rotate"))
     if not revisions and not difference.is_noted:
         provision = offer(f"Restore the key, or have {PROVISION.name} generate a new one", "run", playbook="provision")
-        advice = (
-            f"If someone else may have the key, report it as stolen. {provision} "
-            "(for a CA or a shared HSM, only with lost: replace)"
-        )
+        advice = "If someone else may have the key, report it as stolen. " + provision
+        advice += " (for a CA or a shared HSM, only with lost: replace)"
         detail = f"{key} was in service and is now missing from the host"
         return Explanation(detail, advice, format_key_run(inventory, "provision"))
 
@@ -60,21 +58,21 @@ def explain(
     detail = f"the key was archived{on_date} and is now missing from the host"
     host, location = difference.host, difference.location
     if is_written_off:
-        advice = "Its archive is written off. Unless a backup has the file, remove its item from keyops_keys"
+        advice = Remedy("Its archive is written off. Unless a backup has the file, remove its item from keyops_keys")
         return Explanation(detail, advice, None)
     if not difference.is_noted:
         request, command = _offer_request(difference, revisions, inventory, location)
-        return Explanation(detail, f"Do not generate a replacement, but {request}", command)
+        return Explanation(detail, "Do not generate a replacement, but " + request, command)
     owner = lost_keys.get_last_owner(revisions, host) if revisions else None
     command = lost_keys.build_request_command(inventory, host, [location], owner)
     if revisions and has_owner_left:
-        advice = (
+        advice = Remedy(
             "Its owner has left, so remove its item from keyops_keys; for the host's next user, set lost: replace "
             f"instead, and run {PROVISION.name}. Only if the host may still have this key, request it with"
         )
         return Explanation(detail, advice, command)
     request = lost_keys.offer_request("Request its recovery before it is needed", host, [location], owner)
-    return Explanation(detail, f"Do not generate a replacement. {request}", command)
+    return Explanation(detail, "Do not generate a replacement. " + request, command)
 
 
 def _explain_replaced_host(
@@ -91,14 +89,14 @@ def _explain_replaced_host(
     )
     advice = (
         f"If {former} is gone and its data is not needed, run retire_host for it with keyops_host_is_gone=true. "
-        f"If {difference.host} replaces it, {request}"
-    )
+        f"If {difference.host} replaces it, "
+    ) + request
     return Explanation(detail, advice, command)
 
 
 def _offer_request(
     difference: Difference, revisions: Sequence[Record], inventory: Sequence[str], destination: str
-) -> tuple[str, str]:
+) -> tuple[Remedy, str]:
     """Return the advice and the command that request a key by its ID."""
     owner = lost_keys.hide_template(lost_keys.get_last_owner(revisions, difference.former_host or difference.host))
     variables = {"keyops_host": difference.host, "keyops_reason": "lost", "keyops_key_owner": owner}

@@ -19,12 +19,14 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
+from ....module_utils._base import remedies
 from ....module_utils._base.errors import KeyLost
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.formats.record import Record
 from ....module_utils._base.locations.location import KeyLocation
+from ....module_utils._base.messages import Message
 from ....module_utils._base.playbook_names import PROVISION, ROTATE
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import Remedy, offer
 from ..._ansible.managed_host import ManagedHost
 from ..._state.ledger import holdings, location_notes, records
 from ..._state.ledger.commands import format_rotation_option
@@ -76,15 +78,17 @@ class Displacement:
             "replace_key",
             key_id=self.former_id,
         )
-        return KeyLost(
-            f"{self._describe()} The former key was not certified. Restore a newer backup if there is one. "
-            f"Otherwise {rotate}, which generates a new key. (To use the former key again, {keep}.)"
-            f"{self._offer_recovery(host)}"
-        )
+        remedy = "Restore a newer backup if there is one. Otherwise " + rotate + ", which generates a new key"
+        remedy += ". (To use the former key again, " + keep + ".)"
+        if self.revisions:
+            remedy += " " + self._offer_recovery(host)
+        return KeyLost(f"{self._describe()} The former key was not certified", remedy)
 
-    def explain_loss(self, host: ManagedHost) -> str:
-        """Return the warning for a run that goes on with the former key."""
-        return self._describe() + self._offer_recovery(host)
+    def explain_loss(self, host: ManagedHost) -> Message:
+        """Return the message for a run that goes on with the former key."""
+        remedy = self._offer_recovery(host) if self.revisions else remedies.NONE
+        place = self.location.text.partition("?")[0]
+        return Message("former-key-is-back", self._describe(), remedy, place, self.lost_id)
 
     def _describe(self) -> str:
         return (
@@ -92,14 +96,12 @@ class Displacement:
             f"former key {self.former_id[:16]}... is back there, as after a rollback or the restore of an older backup."
         )
 
-    def _offer_recovery(self, host: ManagedHost) -> str:
+    def _offer_recovery(self, host: ManagedHost) -> Remedy:
         """Return how to recover the lost key under the name of an old key, so that no other key has to make way."""
-        if not self.revisions:
-            return ""
         request = lost_keys.offer_request_as_predecessor(
             host.name, host.inventory, self.location, self.lost_id, self.revisions
         )
-        return f" The lost key is archived. To decrypt its data, {request}"
+        return "The lost key is archived. To decrypt its data, " + request
 
 
 def find(host: ManagedHost, found: Sequence[FoundKey], recorded: Mapping[str, str]) -> dict[str, Displacement]:

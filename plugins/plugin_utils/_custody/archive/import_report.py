@@ -19,13 +19,16 @@ import tempfile
 from collections.abc import Iterable, Iterator
 from typing import IO, TypedDict
 
-from ....module_utils._base.errors import FileError, OptionError, PostQuantumLayerRefused
+from ....module_utils._base import messages
+from ....module_utils._base.errors import FileError, ImportIncomplete, OptionError, PostQuantumLayerRefused
 from ....module_utils._base.formats import csv_tables
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.fs import safe_files
 from ....module_utils._base.fs.draft_files import NewFile
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.messages import Message
+from ....module_utils._base.remedies import offer
 from ....module_utils._protocol.common import ErrorRow, TaskResult
+from ..._ansible.failures import Failure
 from .archive_decisions import SIGNING_REFUSALS
 
 _COLUMNS = ("file", "line", "state", "owner", "key_id", "algorithm", "subject", "not_after", "error_class", "reason")
@@ -44,10 +47,18 @@ _STATES = {
 }
 #: By state, the maximum number of rows that the summary names.
 _MAX_NAMED_ROWS = {"alarm": 10, "failed": 10, "refused": 5, "accepted": 5, "dual-use": 3}
-#: The states that fail the task, with their remedies.
+#: The states that fail the task, each with its cause, and its remedy's text and action.
 _FAILURES = {
-    "alarm": "archived key(s) may sign: check the evidence, and revoke their certificates if it is genuine",
-    "failed": "file(s) or key(s) could not be imported: correct the list, the files or the agents, and run again",
+    "alarm": (
+        "archived key(s) may sign",
+        "check the evidence, and revoke their certificates if it is genuine",
+        "investigate",
+    ),
+    "failed": (
+        "file(s) or key(s) could not be imported",
+        "correct the list, the files or the agents, and run again",
+        "correct",
+    ),
 }
 #: The refusals for which a key is reported as a signing or dual-use key.
 _SIGNING_KEY_REFUSALS = SIGNING_REFUSALS - {"UsageConflictRefused", "FrozenRefused"}
@@ -110,7 +121,7 @@ def _check_destination(path: str) -> None:
     except OSError as error:
         raise OptionError(f"report: {path}: {error.strerror}; name a file that can be written") from error
     except FileError as error:
-        raise OptionError(f"report: {error}") from error
+        raise OptionError(f"report: {error.cause}", error.remedy) from error
 
 
 class Report:
@@ -197,20 +208,23 @@ class Report:
             if 0 < len(examples) < count:
                 yield f"  and {count - len(examples)} more"
 
-    def list_warnings(self) -> list[str]:
-        """Return a warning about the decryption keys that were not archived."""
-        not_archived = self._counts["dual-use"] + self._counts["refused"]
-        if not not_archived:
-            return []
-        return [f"{not_archived} key(s) that may decrypt data are not archived; keep the old archive for them"]
+    def report_unarchived(self) -> None:
+        """Report the decryption keys that were not archived."""
+        if count := self._counts["dual-use"]:
+            cause = f"{count} key(s) that may decrypt data are not archived, because they may also sign"
+            messages.report(Message("import-has-dual-use-keys", cause))
+        if count := self._counts["refused"]:
+            cause = f"{count} key(s) that may decrypt data are not archived"
+            messages.report(Message("import-has-refused-keys", cause))
 
-    def explain_failure(self) -> str:
-        """Return why the import is incomplete, or an empty string if it is complete."""
-        causes = []
-        for state, text in _FAILURES.items():
+    def find_failure(self) -> Failure | None:
+        """Return why the import is incomplete, or None if it is complete."""
+        failures = []
+        for state, (cause, remedy, action) in _FAILURES.items():
             if self._counts[state]:
-                causes.append(f"{self._counts[state]} {offer(text, 'investigate' if state == 'alarm' else 'correct')}")
-        return "; ".join(causes)
+                error = ImportIncomplete(f"{self._counts[state]} {cause}", offer(remedy, action))
+                failures.append(Failure.of_error(error))
+        return Failure.join(failures)
 
 
 def _add_derived_columns(row: ReportRow, is_accepted: bool) -> _Cells:

@@ -14,11 +14,12 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import islice
 
+from ....module_utils._base import messages, remedies
 from ....module_utils._base.errors import ObjectNotFound, OptionError
 from ....module_utils._base.formats.names import join_first
 from ....module_utils._base.formats.record import Record
 from ....module_utils._base.messages import Message
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import Remedy, offer
 from ..._certificates import email_addresses
 from ..._state.ledger import owner_names, owner_spellings, records
 from ..._state.ledger.commands import format_assignment, format_option, format_owner_option
@@ -84,74 +85,94 @@ class KeyHistory:
         if self.revisions and not selected:
             remedy = offer("look the address up with the playbook status", "correct")
             nearest = suggest(address, addresses)
-            raise ObjectNotFound(f"email: no key of {key_owner!r} has a certificate for {address!r}{nearest}; {remedy}")
+            raise ObjectNotFound(f"email: no key of {key_owner!r} has a certificate for {address!r}{nearest}", remedy)
         return replace(self, revisions=selected, other_owners=frozenset(), other_key_ids=(), former={}, namesakes={})
 
-    def list_request_warnings(self) -> list[str]:
+    def list_unrequested(self) -> list[Message]:
         """Name the keys that may be the person's, and that a recovery request for this one owner cannot have."""
-        warnings = [*map(Message.format, self.owner.advice), *self._explain_former_owners()]
+        found = [*self.owner.advice, *(self._explain_former_owner(name) for name in sorted(self.former))]
         if self.other_owners:
-            warnings.append(f"this request is incomplete. {self.explain_other_owners(self.owner.name)}")
+            cause, remedy = self._explain_other_owners(self.owner.name)
+            cause = f"this request is incomplete. {cause}"
+            found.append(Message("request-is-incomplete", cause, remedy, place=self.owner.name))
         for (key_owner, address), key_ids in islice(sorted(self.namesakes.items()), _MAX_NAMED_OWNERS):
-            warnings.append(
+            cause = (
                 f"not requested: {join_first(key_ids, _MAX_NAMED_KEYS)}, with a certificate for {address!r} but the "
-                f"owner {key_owner!r}. If that is the same person, repeat this with {format_owner_option(key_owner)} "
+                f"owner {key_owner!r}"
+            )
+            remedy = Remedy(
+                f"If that is the same person, repeat this with {format_owner_option(key_owner)} "
                 f"{format_option('keyops_request_email', address)} ({_DATA_OWNER_HINT})"
             )
+            found.append(Message("address-has-other-owner", cause, remedy, place=self.owner.name))
         if len(self.namesakes) > _MAX_NAMED_OWNERS:
-            warnings.append("further owners have keys for these addresses; look them up with the playbook status")
-        return warnings
+            cause = "further owners have keys for these addresses"
+            remedy = Remedy("look them up with the playbook status")
+            found.append(Message("address-has-other-owner", cause, remedy, place=self.owner.name))
+        return found
 
-    def list_selection_warnings(self) -> list[str]:
+    def list_uncovered(self) -> list[Message]:
         """Name the keys that may be the person's, and that a hold or a decision does not cover."""
         key_ids = set(self.other_key_ids).union(*self.namesakes.values())
         if not key_ids:
-            return [message.format() for message in self.owner.advice]
+            return list(self.owner.advice)
         names = self.other_owners.union(key_owner for key_owner, _address in self.namesakes)
         owners = join_first([repr(name) for name in sorted(names)], _MAX_NAMED_OWNERS)
-        warning = (
+        cause = (
             f"not covered: {len(key_ids)} key(s) with a certificate for an address of {self.owner.name!r}, but "
-            f"archived for {owners}. If they are the same person's, repeat this with "
-            f"{format_option('keyops_decision_keys', sorted(key_ids))}"
+            f"archived for {owners}"
         )
-        return [*map(Message.format, self.owner.advice), warning]
+        option = format_option("keyops_decision_keys", sorted(key_ids))
+        remedy = Remedy(f"If they are the same person's, repeat this with {option}")
+        return [*self.owner.advice, Message("selection-is-incomplete", cause, remedy, place=self.owner.name)]
 
-    def _explain_former_owners(self) -> list[str]:
-        return [
-            f"{len(keys)} key(s) of {self.owner.name!r} have the former owner {key_owner!r}, and need a request of "
-            f"their own. The playbook request creates it; otherwise repeat this with {format_owner_option(key_owner)} "
+    def _explain_former_owner(self, key_owner: str) -> Message:
+        cause = (
+            f"{len(self.former[key_owner])} key(s) of {self.owner.name!r} have the former owner {key_owner!r}, and "
+            "need a request of their own"
+        )
+        remedy = Remedy(
+            f"The playbook request creates it; otherwise repeat this with {format_owner_option(key_owner)} "
             f"({_DATA_OWNER_HINT}, with another keyops_data_folder)"
-            for key_owner, keys in sorted(self.former.items())
-        ]
+        )
+        return Message("former-owner-needs-request", cause, remedy, place=self.owner.name)
 
-    def explain_other_owners(self, key_owner: str) -> str:
-        """Say how to request the keys that are certified for the owner's address, but archived for other owners."""
+    def _explain_other_owners(self, key_owner: str) -> tuple[str, Remedy]:
+        """Name the other owners of keys that are certified for the owner's address, and how to request these keys."""
         names = sorted(self.other_owners)
         owner_variable = format_assignment("keyops_key_owner", names[0])
         address_variable = format_assignment("keyops_request_email", key_owner)
         remedy = offer(f"Request them with {owner_variable} and {address_variable}", "correct")
         listed = join_first([repr(name) for name in names], _MAX_NAMED_OWNERS)
-        return f"Keys with a certificate for {key_owner!r} are archived for {listed}. {remedy} ({_DATA_OWNER_HINT})"
+        return f"Keys with a certificate for {key_owner!r} are archived for {listed}", remedy + f" ({_DATA_OWNER_HINT})"
 
-    def explain_selection_by_id(self, address: str) -> str:
-        """Return the error message for an address that is not an owner, in a task that cannot select by address."""
+    def explain_selection_by_id(self, address: str) -> ObjectNotFound:
+        """Return the error for an address that is not an owner, in a task that cannot select by address."""
         owners = join_first([repr(name) for name in sorted(self.other_owners)], _MAX_NAMED_OWNERS)
         remedy = offer("Select them by ID instead", "correct")
-        return (
+        return ObjectNotFound(
             f"key_owner: the vault has no key of this owner. Keys with a certificate for {address!r} are archived for "
-            f"{owners}. {remedy}, in the option keys or with "
-            f"{format_option('keyops_decision_keys', self.other_key_ids)}"
+            f"{owners}",
+            remedy + f", in the option keys or with {format_option('keyops_decision_keys', self.other_key_ids)}",
         )
 
-    def explain_unknown_owner(self, key_owner: str) -> str:
-        """Return the error message for an owner without archived keys, which suggests a similar name."""
+    def explain_unknown_owner(self, key_owner: str) -> ObjectNotFound:
+        """Return the error for an owner without archived keys, which suggests a similar name."""
         if self.former or self.namesakes:
-            return f"key_owner: the vault has no key of {key_owner!r}; {'; '.join(self.list_request_warnings())}"
+            return _explain_keys_of_others(key_owner, self.list_unrequested())
         if self.other_owners:
-            return f"key_owner: the vault has no key of this owner. {self.explain_other_owners(key_owner)}"
+            cause, remedy = self._explain_other_owners(key_owner)
+            return ObjectNotFound(f"key_owner: the vault has no key of this owner. {cause}", remedy)
         nearest = suggest(key_owner, self.owners)
         remedy = offer("look the owner up with the playbook status", "correct")
-        return f"key_owner: the vault has no key of {key_owner!r}{nearest}; {remedy}"
+        return ObjectNotFound(f"key_owner: the vault has no key of {key_owner!r}{nearest}", remedy)
+
+
+def _explain_keys_of_others(key_owner: str, omissions: Sequence[Message]) -> ObjectNotFound:
+    """Return the error for an owner without archived keys, whose keys may be archived for other owners."""
+    details = "; ".join(message.format() for message in omissions)
+    steps = remedies.list_steps(message.remedy for message in omissions)
+    return ObjectNotFound(f"key_owner: the vault has no key of {key_owner!r}; {details}", Remedy(steps=tuple(steps)))
 
 
 def resolve_owner(vault: Vault, name: str) -> Owner:
@@ -240,10 +261,10 @@ def list_owners_to_request(vault: Vault, name: str) -> list[str]:
     return [name, *former_owners] if history.revisions or not former_owners else former_owners
 
 
-def read_selected_keys(
-    vault: Vault, key_ids: Iterable[str] | None, key_owner: str | None
-) -> tuple[RevisionsByKey, list[str]]:
-    """Return, by key ID, all revisions of the keys in ``key_ids`` or of an owner's whole history; and warnings.
+def read_selected_keys(vault: Vault, key_ids: Iterable[str] | None, key_owner: str | None) -> RevisionsByKey:
+    """Return, by key ID, all revisions of the keys in ``key_ids`` or of an owner's whole history.
+
+    Other owners' keys that may belong to that history are reported.
 
     Raises:
         OptionError: Both ``key_ids`` and ``key_owner`` are given, or neither; or the owner is ambiguous.
@@ -258,18 +279,18 @@ def read_selected_keys(
         for revisions_by_key in history.former.values():
             selected.update(revisions_by_key)
         if selected:
-            return selected, history.list_selection_warnings()
+            messages.report(*history.list_uncovered())
+            return selected
         if history.other_key_ids:
-            raise ObjectNotFound(history.explain_selection_by_id(history.owner.name))
+            raise history.explain_selection_by_id(history.owner.name)
         if history.namesakes:
-            warnings = "; ".join(history.list_selection_warnings())
-            raise ObjectNotFound(f"key_owner: the vault has no key of {history.owner.name!r}; {warnings}")
-        raise ObjectNotFound(history.explain_unknown_owner(history.owner.name))
+            raise _explain_keys_of_others(history.owner.name, history.list_uncovered())
+        raise history.explain_unknown_owner(history.owner.name)
 
     checked_ids = [short_ids.require_full_key_id(vault, key_id, "keys") for key_id in key_ids or ()]
     revisions_by_key = records.read_revisions(vault, checked_ids)
     records.require_known(vault, revisions_by_key, "keys")
-    return revisions_by_key, []
+    return revisions_by_key
 
 
 def collect_owners(revisions: Iterable[records.RevisionOrProblem]) -> set[str]:

@@ -12,9 +12,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 
+from ....module_utils._base import messages, remedies
 from ....module_utils._base.errors import AlgorithmUnavailable, VaultMoved, VaultReadOnly
 from ....module_utils._base.formats import canonical, times
 from ....module_utils._base.formats.names import escape_controls
+from ....module_utils._base.messages import Message
+from ....module_utils._base.remedies import Remedy
 from ....module_utils._protocol.key_archive import SigningKeyFacts
 from ..._ansible.managed_host import ManagedHost
 from ..._state.ledger import records, signing_conflicts, signing_register
@@ -29,8 +32,8 @@ def select_unknown(vault: Vault, keys: Iterable[SigningKeyFacts]) -> list[Signin
     return [by_id[key_id] for key_id in unregistered if not revisions[key_id]]
 
 
-def register(host: ManagedHost, keys: Sequence[SigningKeyFacts], proofs: Mapping[str, str]) -> list[str]:
-    """Register the keys that have a proof, given in base64 by key ID; return warnings about the others.
+def register(host: ManagedHost, keys: Sequence[SigningKeyFacts], proofs: Mapping[str, str]) -> None:
+    """Register the keys that have a proof, given in base64 by key ID; report the others.
 
     Raises:
         PossessionNotProven: A proof is invalid.
@@ -40,17 +43,19 @@ def register(host: ManagedHost, keys: Sequence[SigningKeyFacts], proofs: Mapping
     try:
         signing_register.register_and_log(host.required_vault, host.log, entries)
     except (AlgorithmUnavailable, VaultMoved, VaultReadOnly) as error:
-        return [explain_unregistered(key["key"], str(error)) for key in keys]
+        messages.report(*(explain_unregistered(key["key"], error.cause, error.remedy) for key in keys))
+        return
     signing_conflicts.require_not_archived(
         host.required_vault, host.log, {entry.key_id: entry.public_key for entry in entries}
     )
     unproven = [key["key"] for key in keys if key["key_id"] not in proofs]
-    return [explain_unregistered(location, "it could not sign a proof") for location in unproven]
+    messages.report(*(explain_unregistered(location, "it could not sign a proof") for location in unproven))
 
 
-def explain_unregistered(location: str, cause: str) -> str:
-    """Return the warning about a signing key that could not be registered."""
-    return escape_controls(f"{location} could not be added to the signing register: {cause}")
+def explain_unregistered(location: str, reason: str, remedy: Remedy = remedies.NONE) -> Message:
+    """Return the message about a signing key that could not be registered."""
+    cause = escape_controls(f"{location} could not be added to the signing register: {reason}")
+    return Message("signing-key-not-registered", cause, remedy, place=location.partition("?")[0])
 
 
 def _build_entry(host: str, key: SigningKeyFacts, proof: str) -> signing_register.SigningKey:

@@ -27,7 +27,7 @@ def find_refusal(groups: Iterable[RecoveryGroup], layered_ids: Collection[str]) 
         for group in groups:
             layer_requirement.check_group(group, layered_ids)
     except PostQuantumLayerRefused as error:
-        return {"class": type(error).__name__, "message": str(error)}
+        return error.build_row()
     return None
 
 

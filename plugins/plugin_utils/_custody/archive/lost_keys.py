@@ -18,14 +18,15 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import TypedDict, final
 
-from ....module_utils._base.errors import FormatError, KeyLost, OptionError, StateError
+from ....module_utils._base import remedies
+from ....module_utils._base.errors import FormatError, KeyLost, KeyopsError, OptionError, StateError
 from ....module_utils._base.formats import age_locations
 from ....module_utils._base.formats.canonical import check_digest
 from ....module_utils._base.formats.record import Record
 from ....module_utils._base.locations import spellings
 from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._base.playbook_names import choose
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import Remedy, offer
 from ..._ansible.failures import Failure
 from ..._ansible.host_reply import AnyHostReply, explain_malformed_reply
 from ..._ansible.managed_host import ManagedHost
@@ -232,48 +233,60 @@ def fail_if_any(
     action: str,
     lost: Mapping[str, str],
     outcome: OutcomeT,
-    ca_messages: Mapping[str, str] | None = None,
+    ca_errors: Mapping[str, KeyLost] | None = None,
 ) -> OutcomeT:
     """Return the outcome for the other keys, with the failure ``KeyLost`` if any key is missing from the host.
 
     Args:
         action: That of the event which records the failure.
         lost: The IDs of the lost keys, by path or PKCS#11 URI.
-        ca_messages: By location, the messages for those keys that are lost without being archived.
+        ca_errors: By location, the errors for those keys that are lost without being archived.
     """
     if not lost:
         return outcome
 
-    ca_messages = ca_messages or {}
-    messages = list(ca_messages.values())
-    archived = {key: key_id for key, key_id in lost.items() if key not in ca_messages}
+    ca_errors = ca_errors or {}
+    errors = list(ca_errors.values())
+    archived = {key: key_id for key, key_id in lost.items() if key not in ca_errors}
     if archived:  # last, since it ends in a command
-        messages.append(format_message(host.vault, host.name, host.inventory, archived))
-    error = KeyLost(advise_merge(host.vault) + " ".join(messages))
+        errors.append(explain_loss(host.vault, host.name, host.inventory, archived))
+    error = prepend_advice(advise_merge(host.vault), join_errors(errors))
     host.log.record_refusal(action, sorted(set(lost.values())), error)
     return replace(outcome, failure=Failure.of_error(error), lost_keys=lost)
 
 
-def advise_merge(vault: Vault | None) -> str:
-    """Return the text that precedes the report of a missing key during a known rollback, or else an empty string."""
+def join_errors(errors: Sequence[KeyLost]) -> KeyLost:
+    """Return one error with the texts and steps of these."""
+    steps = remedies.list_steps(error.remedy for error in errors)
+    return KeyLost(" ".join(map(str, errors)), Remedy(steps=tuple(steps)))
+
+
+def advise_merge(vault: Vault | None) -> Remedy:
+    """Return the advice that precedes the report of a missing key during a known rollback. It is empty otherwise."""
     if vault is None:
-        return ""
+        return remedies.NONE
     try:
         rollback = known_heads.find_rollback(vault)
     except (StateError, OptionError):  # the status reports unusable evidence, which must not hide a lost key
-        return ""
+        return remedies.NONE
     if rollback is None:
-        return ""
-    return f"Merge first: the key may have been removed or its host retired since a backup, and {rollback}. "
+        return remedies.NONE
+    text = f"Merge first: the key may have been removed or its host retired since a backup, and {rollback}. "
+    return Remedy(text, rollback.remedy.steps)
 
 
-def offer_replacement(key: str, key_id: str) -> str:
+def prepend_advice(advice: Remedy, error: KeyopsError) -> KeyopsError:
+    """Return an error that begins with the result of ``advise_merge``."""
+    return type(error)(advice.text + error.cause, Remedy(steps=advice.steps) + error.remedy)
+
+
+def offer_replacement(key: str, key_id: str) -> Remedy:
     """Return the remedy that gives up a lost key."""
     return offer(_REPLACEMENT, "set_option", key=key, option="lost", value="replace", key_id=key_id)
 
 
-def describe_lost_ca_key(key: str, key_id: str) -> str:
-    """Return the error message for a CA's key that is missing."""
+def explain_lost_ca_key(key: str, key_id: str) -> KeyLost:
+    """Return the error for a CA's key that is missing."""
     if KeyLocation.parse(key).file:
         holder = "file"
         bring_back = offer("Restore the file, and run this again", "restore_file", path=key)
@@ -281,15 +294,15 @@ def describe_lost_ca_key(key: str, key_id: str) -> str:
         holder = "token"
         bring_back = offer("Attach the token that has it, and run this again", "correct")
     start_anew = offer_replacement(key, key_id)
-    return (
+    return KeyLost(
         f"A CA's key is lost, and no replacement was generated in its place: {key} (key {key_id[:16]}...). The other "
-        f"keys were processed. A signing key is never archived. {bring_back}. If that {holder} is gone for good, "
-        f"{start_anew}, which needs a new CA certificate."
+        "keys were processed. A signing key is never archived",
+        bring_back + f". If that {holder} is gone for good, " + start_anew + ", which needs a new CA certificate.",
     )
 
 
-def format_message(vault: Vault | None, host: str, inventory: Sequence[str], lost: Mapping[str, str]) -> str:
-    """Return the error message that names the archived keys missing from a host, and the command to recover them.
+def explain_loss(vault: Vault | None, host: str, inventory: Sequence[str], lost: Mapping[str, str]) -> KeyLost:
+    """Return the error that names the archived keys missing from a host, and the command to recover them.
 
     Args:
         inventory: The values for the command's ``-i`` options.
@@ -307,18 +320,18 @@ def format_message(vault: Vault | None, host: str, inventory: Sequence[str], los
         headline = "A key is lost, and no replacement was generated in its place"
     else:
         headline = f"{len(descriptions)} keys are lost, and no replacement was generated in their places"
-    for key, key_id in lost.items():
-        offer_replacement(age_locations.get_file(key), key_id)
-    remedy = _format_remedy(vault, host, inventory, lost, revisions)
-    return (
+    cause = (
         f"{headline}: {'; '.join(descriptions)}. The other keys were processed. "
-        f"(If the old data is not needed, {_REPLACEMENT}.) {choose('', _FINISH_IN_THIS_PLAY)}{remedy}"
+        f"(If the old data is not needed, {_REPLACEMENT})"
     )
+    replacements = [offer_replacement(age_locations.get_file(key), key_id) for key, key_id in lost.items()]
+    request = choose("", _FINISH_IN_THIS_PLAY) + _offer_recovery(vault, host, inventory, lost, revisions)
+    return KeyLost(cause, Remedy(request.text, tuple(remedies.list_steps([*replacements, request]))))
 
 
-def _format_remedy(
+def _offer_recovery(
     vault: Vault | None, host: str, inventory: Sequence[str], lost: Mapping[str, str], revisions_by_key: ValidRevisions
-) -> str:
+) -> Remedy:
     """Return advice on recovering archived keys that are missing from ``host``, including the shell command.
 
     The advice depends on whether the vault has records of them (``revisions_by_key``), and from which host.
@@ -327,23 +340,23 @@ def _format_remedy(
         correct = offer("Set keyops_vault to the vault that archived it", "correct")
         cause = "this vault has no record of the key" if vault is not None else "no vault is configured"
         command = build_request_command(inventory, host, lost, None)
-        return f"The host has an archive receipt, but {cause}. {correct}, then request it with: {command}"
+        return f"The host has an archive receipt, but {cause}. " + correct + f", then request it with: {command}"
 
     for key, key_id in lost.items():
         revisions = revisions_by_key[key_id]
         if all(revision.host != host for revision in revisions):
             former_host = revisions[-1].host
             if not _is_noted(vault, [host, former_host], key, key_id):
-                return _format_request_by_key_id(host, inventory, key, revisions[-1])
+                return _offer_request_by_key_id(host, inventory, key, revisions[-1])
             request = offer_requests(inventory, host, lost, revisions_by_key, former_host)
-            return f"It was archived from the host {former_host!r}. Only if that is a former name of {host}, {request}"
+            return f"It was archived from the host {former_host!r}. Only if that is a former name of {host}, " + request
 
     departed_ids = standing.find_departed_keys(vault, lost.values())
     for key, key_id in lost.items():
         if key_id in departed_ids:
-            return _format_request_for_departed(host, inventory, key, revisions_by_key[key_id])
+            return _offer_request_for_departed(host, inventory, key, revisions_by_key[key_id])
     request = offer_requests(inventory, host, lost, revisions_by_key)
-    return f"Unless the playbook status already lists a request for its recovery, {request}"
+    return "Unless the playbook status already lists a request for its recovery, " + request
 
 
 def offer_requests(
@@ -352,7 +365,7 @@ def offer_requests(
     lost: Mapping[str, str],
     revisions_by_key: ValidRevisions,
     former_host: str | None = None,
-) -> str:
+) -> Remedy:
     """Return the advice to request lost keys, with one command for each of their owners."""
     keys_by_owner: dict[str, list[str]] = {}
     for key, key_id in lost.items():
@@ -360,15 +373,18 @@ def offer_requests(
         keys_by_owner.setdefault(owner, []).append(key)
 
     text = "request it with"
+    requests = []
     commands = []
     for owner, keys in keys_by_owner.items():
-        offer_request(text, host, keys, owner, former_host)
+        requests.append(offer_request(text, host, keys, owner, former_host))
         commands.append(build_request_command(inventory, host, keys, owner, former_host))
-    return f"{text}: {' && '.join(commands)}"
+    return Remedy(f"{text}: {' && '.join(commands)}", tuple(remedies.list_steps(requests)))
 
 
-def offer_request(text: str, host: str, keys: Sequence[str], owner: str | None, former_host: str | None = None) -> str:
-    """Offer the remedy for which ``build_request_command`` builds the command, and return its text."""
+def offer_request(
+    text: str, host: str, keys: Sequence[str], owner: str | None, former_host: str | None = None
+) -> Remedy:
+    """Return the remedy for which ``build_request_command`` builds the command."""
     variables = {"keyops_host": host, "keyops_reason": "lost"}
     if not any("," in key for key in keys):  # without locations, all lost keys are requested
         variables["keyops_request_places"] = ",".join(keys)
@@ -381,14 +397,14 @@ def offer_request(text: str, host: str, keys: Sequence[str], owner: str | None, 
 
 def offer_request_as_predecessor(
     host: str, inventory: Sequence[str], location: KeyLocation, key_id: str, revisions: Sequence[Record]
-) -> str:
+) -> Remedy:
     """Return the advice to request a location's key under the name of an old key, so that no key has to make way."""
     by_name = KeyLocation.parse(location.kind.locate_by_name(location.text) or location.text)
     items = [{"key_id": key_id, "key": by_name.locate_predecessor(key_id)}]
     variables = {"keyops_host": host, "keyops_reason": "lost", "keyops_key_owner": get_last_owner(revisions, host)}
     request = offer("request it with", "recover", **variables, keyops_request_keys=json.dumps(items))
     command = format_command(inventory, "request", format_variables({**variables, "keyops_request_keys": items}))
-    return f"{request}: {command}"
+    return request + f": {command}"
 
 
 def hide_template(owner: str) -> str:
@@ -406,24 +422,25 @@ def _is_noted(vault: Vault, hosts: Sequence[str], key: str, key_id: str) -> bool
     return False
 
 
-def _format_request_by_key_id(host: str, inventory: Sequence[str], key: str, record: Record) -> str:
+def _offer_request_by_key_id(host: str, inventory: Sequence[str], key: str, record: Record) -> Remedy:
     """Return advice on recovering a key that another host has archived, and that only this host's receipt names."""
     variables = {"keyops_host": host, "keyops_reason": "lost", "keyops_key_owner": record.key_owner}
     items = [{"key_id": record.key_id, "key": key}]
     request = offer("request it with", "recover", **variables, keyops_request_keys=json.dumps(items))
     command = format_command(inventory, "request", format_variables({**variables, "keyops_request_keys": items}))
-    return (
+    condition = (
         f"It was archived from the host {record.host!r}, and only a receipt on {host} says that it belongs at {key}. "
-        f"Only if the two have shared it, or are the same host, {request}: {command}"
+        "Only if the two have shared it, or are the same host, "
     )
+    return condition + request + f": {command}"
 
 
-def _format_request_for_departed(host: str, inventory: Sequence[str], key: str, revisions: Sequence[Record]) -> str:
+def _offer_request_for_departed(host: str, inventory: Sequence[str], key: str, revisions: Sequence[Record]) -> Remedy:
     """Return advice on the lost key of a person who has left. Its item may name the host's next user by now."""
     owner = get_last_owner(revisions, host)
     request = offer_request("request it with", host, [key], owner)
     command = build_request_command(inventory, host, [key], owner)
-    return f"{key} is the key of {owner!r}, who has left. Only if {host} may still have it, {request}: {command}"
+    return f"{key} is the key of {owner!r}, who has left. Only if {host} may still have it, " + request + f": {command}"
 
 
 def get_last_owner(revisions: Sequence[Record], host: str) -> str:

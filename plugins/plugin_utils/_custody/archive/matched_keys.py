@@ -14,10 +14,12 @@ import posixpath
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 
+from ....module_utils._base import messages, remedies
 from ....module_utils._base.errors import FormatError
 from ....module_utils._base.formats import age_locations
 from ....module_utils._base.formats.names import MAX_LOCATION_LENGTH, escape_controls, is_valid_name, join_first
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.messages import Message
+from ....module_utils._base.remedies import Remedy, offer
 from ....module_utils._pki.keys import key_patterns
 from ....module_utils._pki.keys.key_patterns import KeyPattern
 from ....module_utils._protocol import key_archive as protocol
@@ -60,7 +62,7 @@ def report(
     expected: Mapping[str, str],
     must_fail: bool,
 ) -> Archived:
-    """Return an outcome with the patterns' counts and warnings, and with the failure for their refused files.
+    """Return an outcome with the patterns' counts and the failure for their refused files; report the rest.
 
     Args:
         expected: By location, the IDs of the archived keys that the vault had on the host before.
@@ -69,7 +71,6 @@ def report(
     rows = list(outcome.rows)
     present = {row["key"] for row in rows} | {row["key_id"] for row in rows}
     counts = []
-    warnings = []
     unlisted: dict[str, ErrorRow] = {}
     matched_paths: set[str] = set()
     for pattern, facts in zip(key_patterns.list_patterns(patterns), reports):
@@ -80,11 +81,11 @@ def report(
         count = len(facts["rows"]) + sum(map(pattern.covers, facts["errors"]))
         counts.append(protocol.MatchRow(key=pattern.directory, match=pattern.names, count=count))
         matched_paths.update(facts["errors"], (row["key"] for row in facts["rows"]))
-        warnings += _warn_of_skipped(pattern, facts)
-        warnings += _warn_of_odd_paths(facts["rows"])
+        _report_skipped(pattern, facts)
+        _report_odd_paths(pattern, facts["rows"])
         unseen = [path for path in expected if posixpath.dirname(path) in facts["errors"]]
-        warnings += _warn_of_vanished(pattern, expected, {*present, *facts["paths"], *unseen})
-        warnings += _warn_of_overwritten(facts["rows"], expected, present)
+        _report_vanished(pattern, expected, {*present, *facts["paths"], *unseen})
+        _report_overwritten(pattern, facts["rows"], expected, present)
 
     refusals = {row["key"]: row["refusal"] for row in rows if row["refusal"] and row["key"] in matched_paths}
     failures = [outcome.failure] if outcome.failure else []
@@ -93,8 +94,8 @@ def report(
     if refusals and must_fail:
         failures.insert(0, _describe_refusals(refusals))
     elif refusals:
-        warnings.append(_describe_refusals(refusals).message)
-    outcome = outcome.add_warnings(map(escape_controls, warnings))
+        skipped = _describe_refusals(refusals)
+        messages.report(Message("refused-keys-skipped", skipped.message, Remedy(steps=tuple(skipped.remedies))))
     return replace(outcome, rows=rows, matches=counts, failure=Failure.join(failures))
 
 
@@ -113,57 +114,57 @@ def _build_unreadable_row(path: str, error: ErrorRow) -> protocol.Row:
     )
 
 
-def _warn_of_skipped(pattern: KeyPattern, facts: protocol.PatternFacts) -> list[str]:
-    """Return a warning if a pattern has matched something that is no key file, or may have missed subdirectories."""
-    sentences = []
+def _report_skipped(pattern: KeyPattern, facts: protocol.PatternFacts) -> None:
+    """Report if a pattern has matched something that is no key file, or may have missed subdirectories."""
+    remedy = remedies.NONE
+    if facts["deeper"]:
+        advice = f"For keys in subdirectories, give both levels, as in match: '{facts['deeper']}'"
+        remedy = Remedy(escape_controls(advice))
     if facts["others"]:
         others = join_first(facts["others"], _MAX_NAMED_FILES)
-        sentences.append(f"not archived, because it is a link, or no file with a private key: {others}")
+        cause = f"{pattern.text}: not archived, because it is a link, or no file with a private key: {others}"
+        messages.report(Message("match-is-no-key-file", escape_controls(cause), remedy, place=pattern.text))
     elif facts["deeper"]:
-        sentences.append("only files in its subdirectories have such a name, and they are not archived")
-    if facts["deeper"]:
-        sentences.append(f"For keys in subdirectories, give both levels, as in match: '{facts['deeper']}'")
-    return [f"{pattern.text}: {'. '.join(sentences)}"] if sentences else []
+        cause = f"{pattern.text}: only files in its subdirectories have such a name, and they are not archived"
+        messages.report(Message("matches-only-in-subdirectories", escape_controls(cause), remedy, place=pattern.text))
 
 
-def _warn_of_odd_paths(rows: Sequence[protocol.FactsRow]) -> list[str]:
-    """Return a warning if a recovery request could not name the paths of some matches."""
+def _report_odd_paths(pattern: KeyPattern, rows: Sequence[protocol.FactsRow]) -> None:
+    """Report the matches whose paths a recovery request could not name."""
     paths = [row["key"] for row in rows if not is_valid_name(row["key"], MAX_LOCATION_LENGTH)]
-    if not paths:
-        return []
-    return [
-        f"{len(paths)} key(s) could only be recovered to another path: {join_first(paths, _MAX_NAMED_FILES)}. Rename "
-        f"them: a path must have at most {MAX_LOCATION_LENGTH} characters, no control character and no trailing space"
-    ]
+    if paths:
+        cause = f"{len(paths)} key(s) could only be recovered to another path: {join_first(paths, _MAX_NAMED_FILES)}"
+        remedy = Remedy(
+            f"Rename them: a path must have at most {MAX_LOCATION_LENGTH} characters, no control character and no "
+            "trailing space"
+        )
+        messages.report(Message("match-has-unusable-path", escape_controls(cause), remedy, place=pattern.text))
 
 
-def _warn_of_vanished(pattern: KeyPattern, expected: Mapping[str, str], present: Collection[str | None]) -> list[str]:
-    """Return a warning if archived matches are gone. ``present`` has the paths and the key IDs that the host has."""
+def _report_vanished(pattern: KeyPattern, expected: Mapping[str, str], present: Collection[str | None]) -> None:
+    """Report the archived matches that are gone. ``present`` has the paths and the key IDs that the host has."""
     covered = {path: key_id for path, key_id in expected.items() if pattern.covers(path)}
     vanished = [path for path, key_id in covered.items() if path not in present and key_id not in present]
-    if not vanished:
-        return []
-    latest_first = vanished[::-1]
-    return [
-        f"{pattern.text}: {len(vanished)} archived key(s) are no longer on the host: "
-        f"{join_first(latest_first, _MAX_NAMED_FILES)}. Their archives stay. To recover one, run the playbook request "
-        "with its path in keyops_request_places"
-    ]
+    if vanished:
+        latest_first = join_first(vanished[::-1], _MAX_NAMED_FILES)
+        cause = (
+            f"{pattern.text}: {len(vanished)} archived key(s) are no longer on the host: {latest_first}. Their "
+            "archives stay"
+        )
+        messages.report(Message("matched-keys-are-gone", escape_controls(cause), place=pattern.text))
 
 
-def _warn_of_overwritten(
-    rows: Sequence[protocol.FactsRow], expected: Mapping[str, str], present: Collection[str | None]
-) -> list[str]:
-    """Return a warning if archived matches have given way to other keys. Their paths no longer select them."""
+def _report_overwritten(
+    pattern: KeyPattern, rows: Sequence[protocol.FactsRow], expected: Mapping[str, str], present: Collection[str | None]
+) -> None:
+    """Report the archived matches that have given way to other keys. Their paths no longer select them."""
     former = {row["key"]: expected[row["key"]] for row in rows if row["key"] in expected}
     gone = [f"{path} was {key_id}" for path, key_id in former.items() if key_id not in present]
-    if not gone:
-        return []
-    return [
-        f"{len(gone)} archived key(s) were overwritten: {join_first(gone, _MAX_NAMED_FILES)}. Their archives stay. To "
-        "recover one, request it with keyops_request_key_ids, and recover it with keyops_recover_into, which needs "
-        "a passphrase of its own"
-    ]
+    if gone:
+        cause = (
+            f"{len(gone)} archived key(s) were overwritten: {join_first(gone, _MAX_NAMED_FILES)}. Their archives stay"
+        )
+        messages.report(Message("matched-keys-overwritten", escape_controls(cause), place=pattern.text))
 
 
 def _describe_refusals(refusals: Mapping[str, ErrorRow]) -> Failure:
@@ -172,6 +173,8 @@ def _describe_refusals(refusals: Mapping[str, ErrorRow]) -> Failure:
     sentences = [f"{len(refusals)} match(es) were not archived: {causes.message}"]
     if len(refusals) > len(explained):
         sentences.append(f"{len(refusals) - len(explained)} more are in results")
-    remedies = dict.fromkeys(_REMEDIES.get(error["class"], _OTHER_REMEDY) for error in refusals.values())
-    sentences += [offer(remedy, "correct") for remedy in remedies if remedy]
-    return replace(causes, message=escape_controls(". ".join(sentences)))
+    texts = dict.fromkeys(_REMEDIES.get(error["class"], _OTHER_REMEDY) for error in refusals.values())
+    offers = [offer(text, "correct") for text in texts if text]
+    message = remedies.format_line(". ".join(sentences), Remedy(". ".join(remedy.text for remedy in offers)))
+    steps = remedies.list_steps([Remedy(steps=tuple(causes.remedies)), *offers])
+    return replace(causes, message=escape_controls(message), remedies=steps)

@@ -10,11 +10,15 @@ The new key stays in use and is archived. The former key is recovered under the 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 
+from ....module_utils._base import messages
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.formats.record import Record
 from ....module_utils._base.locations.location import KeyLocation
+from ....module_utils._base.messages import Message
 from ....module_utils._base.playbook_names import PROVISION
+from ....module_utils._base.remedies import Remedy
 from ..._ansible.managed_host import ManagedHost
 from ..._state.ledger import overwrites, records
 from ..._state.ledger.overwrites import Overwrite
@@ -22,8 +26,8 @@ from ..._state.log import event_log
 from . import lost_keys
 
 
-def list_warnings(host: ManagedHost, found: Mapping[str, str], gone: Mapping[str, str]) -> list[str]:
-    """Return a warning for each expected key that an unknown key has overwritten. Only a difference causes a read.
+def report(host: ManagedHost, found: Mapping[str, str], gone: Mapping[str, str]) -> None:
+    """Report each expected key that an unknown key has overwritten. Only a difference causes a read.
 
     Args:
         found: By declared location, the IDs of the host's keys.
@@ -31,7 +35,7 @@ def list_warnings(host: ManagedHost, found: Mapping[str, str], gone: Mapping[str
     """
     former_ids = {gone[key] for key in gone if key in found and not KeyLocation.parse(key).is_successor}
     if not former_ids:
-        return []
+        return
 
     vault = host.required_vault
     overwritten = [key for key in overwrites.find(vault, {host.name: found})[host.name] if key.former_id in former_ids]
@@ -39,12 +43,12 @@ def list_warnings(host: ManagedHost, found: Mapping[str, str], gone: Mapping[str
     if any(revisions[key.new_id] for key in overwritten):  # only an archived key can have been recovered
         overwritten = overwrites.exclude_recoveries(overwritten, host.name, event_log.verify(vault).events)
 
-    warnings = []
     for key in overwritten:
         if revisions[key.former_id]:
             remedy = offer_recovery(key, revisions[key.former_id], host.name, host.inventory)
-            warnings.append(escape_controls(f"{key.location}: {describe(key)} Its archive stays. {remedy}"))
-    return warnings
+            remedy = replace(remedy, text=escape_controls(remedy.text))
+            cause = escape_controls(f"{key.location}: {describe(key)} Its archive stays")
+            messages.report(Message("archived-key-overwritten", cause, remedy, key.location, key.former_id))
 
 
 def describe(overwrite: Overwrite) -> str:
@@ -52,11 +56,11 @@ def describe(overwrite: Overwrite) -> str:
     return f"the archived key {overwrite.former_id[:16]}... was overwritten by the key {overwrite.new_id[:16]}..."
 
 
-def offer_recovery(overwrite: Overwrite, revisions: Sequence[Record], host: str, inventory: Sequence[str]) -> str:
+def offer_recovery(overwrite: Overwrite, revisions: Sequence[Record], host: str, inventory: Sequence[str]) -> Remedy:
     """Return the advice on an overwritten key, which ends in the command that requests it."""
     location = KeyLocation.parse(overwrite.location)
     request = lost_keys.offer_request_as_predecessor(host, inventory, location, overwrite.former_id, revisions)
     return (
         f"If its data is not needed, set 'lost: replace' in its item for one run of {PROVISION.name}. "
-        f"To get the former key back next to the new one, {request}"
-    )
+        "To get the former key back next to the new one, "
+    ) + request

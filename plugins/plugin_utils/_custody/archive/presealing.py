@@ -21,7 +21,7 @@ def build(groups: Sequence[Any] | None, owners: Mapping[str, str]) -> Presealing
     """Validate the groups, and return them with the owners by location; None if either is empty."""
     if not groups or not owners:
         return None
-    options, _warnings = validation.read(option_specs.RECOVERY_GROUPS, {"recovery_groups": list(groups)})
+    options, _advice = validation.read(option_specs.RECOVERY_GROUPS, {"recovery_groups": list(groups)})
     parse_groups(options["recovery_groups"], 1, times.now())
     return Presealing(recovery_groups=options["recovery_groups"], owners=dict(owners))
 

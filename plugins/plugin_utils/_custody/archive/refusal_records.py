@@ -8,6 +8,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
+from ....module_utils._base import messages
+from ....module_utils._base.messages import Message
 from ..._state.ledger import alarms, signing_conflicts, signing_register
 from ..._state.log.task_log import TaskLog
 from ..._state.vault.contract import Vault
@@ -43,28 +45,25 @@ def _describe_refusal(decision: ArchiveDecision) -> str:
 
 def register_signing_keys(
     vault: Vault, log: TaskLog, signing_keys: Sequence[ArchiveDecision], proofs: Mapping[str, str]
-) -> list[str]:
+) -> None:
     """Add keys that may not be archived because they sign to the vault's list of signing keys.
 
-    ``proofs`` has their proofs of possession, by key ID. A key without one is skipped, and a warning is returned for
-    it.
+    ``proofs`` has their proofs of possession, by key ID. A key without one is skipped and reported.
 
     Raises:
         PossessionNotProven: A proof is invalid.
         SigningRegisterRefused: Another host has archived one of the keys in the meantime.
     """
     entries = []
-    warnings = []
     for decision in signing_keys:
         if decision.key_id in proofs:
             entries.append(new_archives.build_signing_entry(log.host, decision, proofs[decision.key_id]))
         else:
             key = decision.row["key"]
-            warnings.append(
-                f"{key}: the vault does not remember that this key signs, because it could not sign a proof"
-            )
+            cause = f"{key}: the vault does not remember that this key signs, because it could not sign a proof"
+            place = key.partition("?")[0]
+            messages.report(Message("signing-key-not-registered", cause, place=place, key_id=decision.key_id))
     signing_register.register_and_log(vault, log, entries)
 
     # Registering and archiving both write first and check afterwards, so at least one of them detects a conflict.
     signing_conflicts.require_not_archived(vault, log, {entry.key_id: entry.public_key for entry in entries})
-    return warnings

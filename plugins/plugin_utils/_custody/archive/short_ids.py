@@ -17,7 +17,7 @@ from collections.abc import Collection
 from ....module_utils._base.errors import ObjectNotFound, OptionError
 from ....module_utils._base.formats import paths, times
 from ....module_utils._base.formats.record import check_id
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import offer
 from ....module_utils._pki.statements import event_statement
 from ..._state.log import event_log
 from ..._state.vault.contract import Vault
@@ -75,7 +75,7 @@ def require_full_key_id(vault: Vault, value: str, option: str) -> str:
     key_ids = find_key_ids(vault, digits) if digits else set()
     if key_ids:
         remedy = offer("Check that it is the key that you mean, and give all 64 digits", "correct")
-        raise OptionError(f"{option}: {digits} is only the beginning of {' and '.join(sorted(key_ids))}. {remedy}")
+        raise OptionError(f"{option}: {digits} is only the beginning of {' and '.join(sorted(key_ids))}", remedy)
     return check_id(value, option)
 
 
@@ -102,11 +102,10 @@ def _read_digits(value: str) -> str | None:
 def _choose(ids: Collection[str], digits: str, option: str, noun: str) -> str:
     if not ids:
         remedy = offer("Correct it, or give the full ID", "correct")
-        raise ObjectNotFound(f"{option}: no {noun} whose ID begins with {digits} was found in the vault. {remedy}")
+        raise ObjectNotFound(f"{option}: no {noun} whose ID begins with {digits} was found in the vault", remedy)
     if len(ids) > 1:
-        raise OptionError(
-            f"{option}: {digits} is ambiguous; {offer('give one of', 'correct')} {', '.join(sorted(ids))}"
-        )
+        remedy = offer("give one of", "correct") + f" {', '.join(sorted(ids))}"
+        raise OptionError(f"{option}: {digits} is ambiguous", remedy)
     return next(iter(ids))
 
 

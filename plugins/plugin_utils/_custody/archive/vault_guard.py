@@ -29,7 +29,8 @@ from ....module_utils._base.errors import FormatError, WrongVault
 from ....module_utils._base.formats import age_locations, paths, record
 from ....module_utils._base.formats.canonical import check_digest
 from ....module_utils._base.formats.names import escape_controls
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.messages import Message
+from ....module_utils._base.remedies import Remedy, offer
 from ....module_utils._pki.statements.codec import Head
 from ....module_utils._protocol.vault_match import MATCH_VAULT, MatchRequest, WrappedStep
 from ....module_utils._vault_match import identify_location
@@ -141,8 +142,7 @@ class VaultGuard:
         if are_of_task:
             _require_match(vault, heads, self._host, self._inventory)
         elif not _has_any(vault, heads) and not acceptances.is_recorded(vault):
-            doubts = [message.format() for message in known_heads.list_doubts(vault)]
-            self._report_other_vault(_get_location(vault), doubts)
+            self._report_other_vault(_get_location(vault), known_heads.list_doubts(vault))
 
     def _read_receipted(self, vault: Vault, receipts: object) -> list[Head]:
         """Return the heads of the reported receipts whose archives the vault should have, and lacks.
@@ -173,14 +173,17 @@ class VaultGuard:
         """Return the sealed keys, by key ID, that the host compares with its receipts in a call with these options."""
         return self._archives
 
-    def _report_other_vault(self, location: str, rollback_warnings: Sequence[str] = ()) -> None:
+    def _report_other_vault(self, location: str, doubts: Sequence[Message] = ()) -> None:
         """Report that the vault lacks the host's other keys. A known rollback has its own remedy."""
         cause = (
             f"{escape_controls(self._host)} has archived other keys in a different vault, or this one has lost them. "
             f"This task uses the vault at {location}"
         )
-        remedy = rollback_warnings[0] if rollback_warnings else _describe_remedies(self._inventory)
-        messages.report(messages.Message("host-has-another-vault", cause, remedy, place=location))
+        remedy = _describe_remedies(self._inventory)
+        if doubts:
+            cause += f", and {doubts[0].cause}"
+            remedy = doubts[0].remedy
+        messages.report(Message("host-has-another-vault", cause, remedy, place=location))
 
 
 class StationVaultGuard(VaultGuard):
@@ -254,22 +257,23 @@ def _explain_mismatch(host: str, inventory: Sequence[str], finding: str) -> Wron
     ``finding`` is a clause that says what is wrong with this vault.
     """
     return WrongVault(
-        f"vault: {escape_controls(host)} has receipts for archived keys, but {finding}. Nothing was "
-        f"changed. {_describe_remedies(inventory)}"
+        f"vault: {escape_controls(host)} has receipts for archived keys, but {finding}. Nothing was changed",
+        _describe_remedies(inventory),
     )
 
 
-def _describe_remedies(inventory: Sequence[str]) -> str:
+def _describe_remedies(inventory: Sequence[str]) -> Remedy:
     """Return what to do about a vault that lacks a host's archived keys."""
     command = format_command(inventory, "merge", "keyops_accept_new_vault=REASON")
     correct = offer("If keyops_vault is wrong, correct it", "correct")
     accept = offer("accept this vault", "run", playbook="merge", keyops_accept_new_vault="REASON")
     archive = offer("then run the playbook archive", "run", playbook="archive")
-    return (
-        f"{correct}. If a backup was restored and a newer copy exists, merge that first "
-        "(docs/how-to/restore-a-backup.md). If the vault is right, because the other vault is lost or was created by "
-        f"mistake, or because this is an older backup, {accept} and {archive}: {command}"
+    merge = (
+        ". If a backup was restored and a newer copy exists, merge that first (docs/how-to/restore-a-backup.md). If "
+        "the vault is right, because the other vault is lost or was created by mistake, or because this is an older "
+        "backup, "
     )
+    return correct + merge + accept + " and " + archive + f": {command}"
 
 
 def require_known_receipts(
@@ -293,8 +297,8 @@ def _list_plausible_heads(heads: Sequence[tuple[object, str]]) -> list[Head]:
     return plausible_heads
 
 
-def warn_of_lost_heads(vault: Vault, heads: Sequence[tuple[object, str]]) -> list[str]:
-    """Return a warning if the vault's log lacks events that a host noted in its receipts when it archived keys.
+def report_lost_heads(vault: Vault, heads: Sequence[tuple[object, str]]) -> None:
+    """Report if the vault's log lacks events that a host noted in its receipts when it archived keys.
 
     An acceptance cannot name the heads of receipts, so it covers all up to the latest that it knew to be lost.
 
@@ -303,18 +307,19 @@ def warn_of_lost_heads(vault: Vault, heads: Sequence[tuple[object, str]]) -> lis
     """
     lost = event_log.find_missing_heads(vault, _list_plausible_heads(heads))
     if not lost:
-        return []
+        return
     accepted_number = acceptances.find_accepted_number(vault)
     if lost[-1].number <= accepted_number and not known_heads.list_doubts(vault):
-        return []
+        return
 
-    exception = " This is expected if their loss is the one that was already accepted." if accepted_number else ""
     more = f" and {len(lost) - 1} more" if len(lost) > 1 else ""
-    return [
+    cause = (
         f"this host's receipts refer to events that are not in this vault's log (event {lost[0].number}{more}): the "
-        "vault has lost or rewritten part of its log, or the keys were archived in a different vault. Check it with "
-        f"lifecycle_log_info and against copies kept elsewhere.{exception}"
-    ]
+        "vault has lost or rewritten part of its log, or the keys were archived in a different vault"
+    )
+    if accepted_number:
+        cause += ". This is expected if their loss is the one that was already accepted"
+    messages.report(Message("receipts-name-missing-events", cause, place=_get_location(vault)))
 
 
 def _sample_archives(vault: Vault, key_ids: Sequence[str]) -> dict[str, list[str]]:

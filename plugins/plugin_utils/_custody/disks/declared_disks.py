@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from ....module_utils._base.errors import OptionError
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.masking import quote_value
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import offer
 from ....module_utils._pki.disks import cryptsetup, headers
 from ....module_utils._protocol.disk_keys import DiskItem
 
@@ -26,22 +26,24 @@ def validate(items: Sequence[DiskItem]) -> None:
     paths = set()
     for item in items:
         path = headers.resolve(item["device"])
-        mistake = "it is listed twice; remove one item" if path in paths else _find_mistake(item)
+        mistake = ("it is listed twice", "remove one item") if path in paths else _find_mistake(item)
         if mistake:
-            raise OptionError(f"keyops_disks: {quote_value(item['device'])}: {offer(mistake, 'correct')}")
+            cause, remedy = mistake
+            raise OptionError(f"keyops_disks: {quote_value(item['device'])}: {cause}", offer(remedy, "correct"))
         paths.add(path)
 
 
-def _find_mistake(item: DiskItem) -> str:
+def _find_mistake(item: DiskItem) -> tuple[str, str] | None:
+    """Return the cause and the remedy of an item's first mistake."""
     if not _is_path(headers.resolve(item["device"])):
-        return "device must be an absolute path, or UUID=..."
+        return "device must be an absolute path, or UUID=<uuid>", "correct it"
     if item["passphrase"] and item["key_file"]:
-        return "set either passphrase or key_file"
+        return "it has two credentials", "set either passphrase or key_file"
     if item["key_file"] and not _is_path(item["key_file"]):
-        return "key_file must be an absolute path on the host"
+        return "key_file must be an absolute path on the host", "correct it"
     if len((item["passphrase"] or "").encode(errors="replace")) > cryptsetup.MAX_SECRET_SIZE:
-        return f"passphrase is longer than {cryptsetup.MAX_SECRET_SIZE} bytes; use key_file"
-    return ""
+        return f"passphrase is longer than {cryptsetup.MAX_SECRET_SIZE} bytes", "use key_file"
+    return None
 
 
 def _is_path(text: str) -> bool:

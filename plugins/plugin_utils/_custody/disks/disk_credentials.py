@@ -8,17 +8,15 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 
-from ....module_utils._base import option_specs
+from ....module_utils._base import messages, option_specs
 from ....module_utils._base.errors import OptionError
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import Remedy, offer
 from ..._ansible import disk_variable, validation
 from . import declared_disks, disk_plans
 from .host_disks import Disk
 
 
-def require(
-    disk: Disk, consequence: str, read: Callable[[str], Mapping[str, object]], warn: Callable[[str], None]
-) -> None:
+def require(disk: Disk, consequence: str, read: Callable[[str], Mapping[str, object]]) -> None:
     """Put the credential into a disk's item, or fail that disk alone.
 
     Args:
@@ -31,13 +29,11 @@ def require(
             item = {**disk.item, "passphrase": None, **read(device)}
             given = {option: value for option, value in item.items() if value is not None}
             validated, advice = validation.read(option_specs.DISKS, {"disks": [given]})
-            warnings = [message.format() for message in advice]
+            messages.report(*advice)
             declared_disks.validate(validated["disks"])
         except OptionError as error:
-            remedy = offer(str(error), "set_credential", device=device)
-            disk.fail(f"{consequence} without a credential. {remedy}")
+            remedy = offer("Correct its item in keyops_disks, and run again", "set_credential", device=device)
+            disk.fail(f"{consequence} without a credential. {error}", remedy=Remedy(steps=error.remedy.steps) + remedy)
             return
         [disk.item] = validated["disks"]
-        for warning in warnings:
-            warn(warning)
     disk_plans.require_credential(disk, consequence)

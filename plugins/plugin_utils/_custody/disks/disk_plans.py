@@ -11,9 +11,10 @@ import datetime
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 
+from ....module_utils._base import remedies
 from ....module_utils._base.errors import DestroyedRefused, FrozenRefused
 from ....module_utils._base.formats import times
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import offer
 from ....module_utils._pki.disks import headers
 from ....module_utils._protocol import key_archive
 from ..._state.ledger import slot_notes
@@ -67,15 +68,16 @@ def plan(disks: Sequence[Disk], facts: KeyFacts, rotation: Rotation) -> None:
         volume = disk.volume
         if disk.item["retired"]:
             remedy = offer("Detach or erase the volume first, or remove retired from its item", "correct")
-            disk.fail(f"it is not retired, because it is attached and has its disk key's slot. {remedy}")
+            disk.fail("it is not retired, because it is attached and has its disk key's slot", remedy=remedy)
         elif volume["state"] == "absent":
             _evaluate_absent(disk, {*facts.banned, *rotation.key_ids})
         elif volume["state"] != "luks2" or volume["problem"]:
-            disk.fail(volume["problem"])
+            error = headers.explain_problem(volume)
+            disk.fail(error.cause, remedy=error.remedy)
         elif disk.reason:
             require_credential(disk, "a new disk key cannot be enrolled")
         elif note and (refusal := facts.archives[note.key_id]["refusal"]):
-            disk.fail(refusal["message"], refusal["class"])
+            disk.fail(refusal["message"], refusal["class"], remedies.read(refusal))
 
 
 def require_credential(disk: Disk, consequence: str) -> None:
@@ -83,10 +85,10 @@ def require_credential(disk: Disk, consequence: str) -> None:
     if disk.item["passphrase"] or disk.item["key_file"]:
         return
     remedy = offer("Set passphrase or key_file in keyops_disks", "set_credential", device=disk.item["device"])
-    message = f"{consequence} without a credential. {remedy}, and run again"
+    remedy += ", and run again"
     if disk.reason == _OUTDATED:
-        message += ". If only the agents have changed, the playbook agents can hand the archive over instead"
-    disk.fail(message)
+        remedy += ". If only the agents have changed, the playbook agents can hand the archive over instead"
+    disk.fail(f"{consequence} without a credential", remedy=remedy)
 
 
 def refuse_absent_keys(state: HostDisks, named: Collection[str], banned: Collection[str]) -> None:
@@ -97,8 +99,8 @@ def refuse_absent_keys(state: HostDisks, named: Collection[str], banned: Collect
                 kind = "compromised disk key" if note.key_id in banned else "disk key"
                 remedy = offer(f"Attach the volume {note.uuid}", "attach_disk", device=note.device, uuid=note.uuid)
                 disk.fail(
-                    f"the {kind} {note.key_id[:16]} was not replaced, because its volume is absent. {remedy}, and "
-                    f"run again. {slot_notes.explain_retirement(note.uuid)}"
+                    f"the {kind} {note.key_id[:16]} was not replaced, because its volume is absent",
+                    remedy=remedy + f", and run again. {slot_notes.explain_retirement(note.uuid)}",
                 )
 
 
@@ -126,10 +128,10 @@ def _evaluate_absent(disk: Disk, urgent_ids: Collection[str]) -> None:
     """Fail an absent device that was never enrolled, since its name may be mistyped, or whose key must go now."""
     if disk.previous is None:
         remedy = offer("Attach it, or correct device in keyops_disks", "attach_disk", device=disk.item["device"])
-        disk.fail(f"the device is absent, and has no disk key. {remedy}")
+        disk.fail("the device is absent, and has no disk key", remedy=remedy)
     elif disk.previous.key_id in urgent_ids or disk.previous.state == STALE:
         remedy = offer("Attach it, and run again", "attach_disk", device=disk.item["device"], uuid=disk.previous.uuid)
-        disk.fail(f"the device is absent. {remedy}. {slot_notes.explain_retirement(disk.previous.uuid)}")
+        disk.fail("the device is absent", remedy=remedy + f". {slot_notes.explain_retirement(disk.previous.uuid)}")
 
 
 def _refuse_duplicates(disks: Sequence[Disk]) -> None:

@@ -6,11 +6,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 
+from ....module_utils._base import messages
 from ....module_utils._base.formats.names import escape_controls
+from ....module_utils._base.messages import Message
 from ....module_utils._base.playbook_names import ROTATE
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import Remedy, offer
 from ....module_utils._pki.disks import headers
 from ....module_utils._protocol.common import Diff, TaskResult
 from ....module_utils._protocol.disk_keys import Row, Slot, Volume
@@ -22,36 +24,33 @@ from ..._state.ledger.slot_notes import STALE, SlotNote
 from .host_disks import Disk, HostDisks
 
 
-def build(host: str, state: HostDisks, disks: Sequence[Disk], warnings: Sequence[str]) -> Outcome[Row]:
+def build(state: HostDisks, disks: Sequence[Disk]) -> Outcome[Row]:
     """Return the outcome for these of a host's disks, and for the retired ones. It is a failure if any has an error."""
     rows = []
     diff = []
-    all_warnings = list(dict.fromkeys(warnings))
     for disk in disks:
         row = _build_row(disk, state.find_note(disk))
         rows.append(row)
         if row["changed"]:
             diff.append(_build_diff(disk, row))
-        for warning in _list_warnings(state, disk):
-            all_warnings.append(escape_controls(f"{host}: {disk.item['device']}: {warning}"))
     rows += [_build_retired_row(device, changed) for device, changed in state.retired.items()]
 
     failures = [Failure.of_row(disk.error) for disk in disks if disk.error]
-    return Outcome(any(row["changed"] for row in rows), rows, diff, all_warnings, Failure.join(failures))
+    return Outcome(any(row["changed"] for row in rows), rows, diff, failure=Failure.join(failures))
 
 
 def attach(result: TaskResult, disks: Outcome[Row]) -> TaskResult:
-    """Return another module's result with the rows, changes, warnings and failure of its disks."""
+    """Return another module's result with the rows, changes and failure of its disks."""
     joined = joined_results.join([disks.build_result()], result)
     joined["disks"] = list(disks.rows)
     if disks.failure is None:
         return joined
-    messages = [str(result.get("msg"))] if result.get("failed") else []
+    earlier = [str(result.get("msg"))] if result.get("failed") else []
     return {
         **disks.failure.build_result(),
         **joined,
         "failed": True,
-        "msg": ". ".join([*messages, disks.failure.message]),
+        "msg": ". ".join([*earlier, disks.failure.message]),
     }
 
 
@@ -103,31 +102,44 @@ def _build_diff(disk: Disk, row: Row) -> Diff:
     return Diff(before_header=title, after_header=title, before=before, after=after)
 
 
-def _list_warnings(state: HostDisks, disk: Disk) -> Iterator[str]:
+def report_findings(state: HostDisks, disk: Disk) -> None:
+    """Report a disk's absent volumes, a damaged copy of its header, and the keyslots that are not recorded."""
     device = disk.item["device"]
     if disk.volume["state"] == "absent" and disk.previous and not disk.error:
         pending = f", although {disk.reason}" if disk.reason else ""
-        yield f"not checked, because the device is absent{pending}. {slot_notes.explain_retirement(disk.previous.uuid)}"
+        cause = escape_controls(f"{device}: not checked, because the device is absent{pending}")
+        remedy = Remedy(escape_controls(slot_notes.explain_retirement(disk.previous.uuid)))
+        messages.report(Message("disk-is-absent", cause, remedy, device, disk.previous.key_id))
     for note in state.list_absent_notes(disk):
-        text = f"the volume {note.uuid} is absent, and was not checked"
-        if note.key_id in state.exposed_ids:
-            text += f", although its disk key was RELEASED OR COMPROMISED. Attach it, and run {ROTATE.name}"
-        yield f"{text}. {slot_notes.explain_retirement(note.uuid)}"
+        messages.report(_explain_absent_volume(device, note, note.key_id in state.exposed_ids))
     if disk.volume["needs_repair"]:
-        command = headers.build_command("repair", device, disk.volume["uuid"])
-        yield f"one of the two copies of its header is damaged; run: {command}"
+        cause = f"{device}: one of the two copies of its header is damaged"
+        remedy = Remedy(escape_controls(f"run: {headers.build_command('repair', device, disk.volume['uuid'])}"))
+        messages.report(Message("disk-header-damaged", cause, remedy, place=device))
     for slot in state.list_unrecorded_slots(disk):
-        yield _explain_unrecorded(disk.volume, slot, slot["key_id"] in state.exposed_ids)
+        messages.report(_explain_unrecorded(device, disk.volume, slot, slot["key_id"] in state.exposed_ids))
 
 
-def _explain_unrecorded(volume: Volume, slot: Slot, is_exposed: bool) -> str:
+def _explain_absent_volume(device: str, note: SlotNote, is_exposed: bool) -> Message:
+    cause = escape_controls(f"{device}: the volume {note.uuid} is absent, and was not checked")
+    retire = Remedy(escape_controls(slot_notes.explain_retirement(note.uuid)))
+    if not is_exposed:
+        return Message("other-volume-is-absent", cause, retire, device, note.key_id)
+    cause += ", although its disk key was RELEASED OR COMPROMISED"
+    remedy = f"Attach it, and run {ROTATE.name}. " + retire
+    return Message("exposed-volume-is-absent", cause, remedy, device, note.key_id)
+
+
+def _explain_unrecorded(place: str, volume: Volume, slot: Slot, is_exposed: bool) -> Message:
     device = volume["device"]
-    text = (
-        f"keyslot {slot['number']} is marked as the disk key {slot['key_id'][:16]}, but is not recorded for this "
-        "host, so it is neither checked nor replaced. It was cloned, moved, changed, or left by an interrupted run."
+    cause = escape_controls(
+        f"{place}: keyslot {slot['number']} is marked as the disk key {slot['key_id'][:16]}, but is not recorded for "
+        "this host, so it is neither checked nor replaced. It was cloned, moved, changed, or left by an interrupted run"
     )
-    if is_exposed:
-        text += " That key was RELEASED OR COMPROMISED, and may still open this volume."
-    remedy = offer("remove the keyslot", "remove_slot", device=device, uuid=volume["uuid"], slot=str(slot["number"]))
-    command = headers.build_command("luksKillSlot", device, volume["uuid"], str(slot["number"]))
-    return f"{text} Unless you have put your own passphrase into it, {remedy}: {command}"
+    remove = offer("remove the keyslot", "remove_slot", device=device, uuid=volume["uuid"], slot=str(slot["number"]))
+    command = escape_controls(headers.build_command("luksKillSlot", device, volume["uuid"], str(slot["number"])))
+    remedy = "Unless you have put your own passphrase into it, " + remove + f": {command}"
+    if not is_exposed:
+        return Message("keyslot-not-recorded", cause, remedy, place=place)
+    cause += ". That key was RELEASED OR COMPROMISED, and may still open this volume"
+    return Message("exposed-keyslot-not-recorded", cause, remedy, place=place)

@@ -9,9 +9,11 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 
+from ....module_utils._base import remedies
 from ....module_utils._base.errors import DiskError
 from ....module_utils._base.formats import times
 from ....module_utils._base.formats.names import escape_controls
+from ....module_utils._base.remedies import Remedy
 from ....module_utils._pki.disks import headers
 from ....module_utils._protocol.common import ErrorRow
 from ....module_utils._protocol.disk_keys import Change, DiskItem, NewKey, Slot, Volume
@@ -40,7 +42,7 @@ class Disk:
     error: ErrorRow | None = None
     new_key: NewKey | None = field(default=None, repr=False)
 
-    def fail(self, message: str, error_class: str = DiskError.__name__) -> None:
+    def fail(self, message: str, error_class: str = DiskError.__name__, remedy: Remedy = remedies.NONE) -> None:
         """Stop the work on this disk, and keep its first error."""
         if self.error:
             return
@@ -48,8 +50,10 @@ class Disk:
             message = f"{self.reason}, and {message}"
         self.error = {
             "class": escape_controls(error_class),
-            "message": escape_controls(f"{self.item['device']}: {message}"),
+            "message": escape_controls(f"{self.item['device']}: {remedies.format_line(message, remedy)}"),
         }
+        if remedy.steps:
+            self.error["remedies"] = remedies.list_steps([remedy])
 
 
 class HostDisks:

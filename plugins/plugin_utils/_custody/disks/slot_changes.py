@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import cast
 
-from ....module_utils._base import fips
+from ....module_utils._base import fips, remedies
 from ....module_utils._base.errors import FormatError
 from ....module_utils._base.formats import canonical
 from ....module_utils._pki.keys import identity
@@ -52,8 +52,9 @@ def _apply(disk: Disk, outcome: object) -> None:
         raise FormatError("an outcome is not an object")
     if "error" in outcome:
         error = outcome["error"]
-        canonical.check_fields(error, _ERROR_FIELDS, "an error")
-        disk.fail(error["message"], error["class"])
+        has_steps = isinstance(error, dict) and "remedies" in error
+        canonical.check_fields(error, {**_ERROR_FIELDS, "remedies": list} if has_steps else _ERROR_FIELDS, "an error")
+        disk.fail(error["message"], error["class"], remedies.read(error))
     if "new_key" in outcome:
         disk.new_key = _read_new_key(outcome["new_key"], disk.volume["uuid"])
     if "volume" in outcome:

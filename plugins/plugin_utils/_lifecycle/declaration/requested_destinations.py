@@ -16,7 +16,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, cast
 
-from ....module_utils._base import mistaken_secrets, option_specs, withheld_secrets
+from ....module_utils._base import mistaken_secrets, option_specs, remedies, withheld_secrets
 from ....module_utils._base.errors import KeyopsError, OptionError, WrongPassphrase
 from ....module_utils._base.formats import canonical
 from ....module_utils._base.formats.names import escape_controls, join_first
@@ -26,6 +26,7 @@ from ....module_utils._base.messages import Message
 from ....module_utils._custody.release import archived_certificates
 from ....module_utils._lifecycle.recovery import destinations, recovered_files
 from ....module_utils._pki.keys import reference
+from ....module_utils._protocol.common import ErrorRow
 from ....module_utils._protocol.key_recovery import KeyItem
 from ....module_utils._protocol.recovery_request import Destination
 from ..._custody.approvals import recovery_destinations
@@ -175,9 +176,10 @@ def _gets_certificate(item: KeyItem) -> bool:
     return KeyLocation.of_item(item).capabilities.holds_certificates or recovered_files.includes_certificate(item)
 
 
-def describe(forecast: Forecast, host_problems: Mapping[str, str]) -> Iterator[Message]:
+def describe(forecast: Forecast, host_problems: Mapping[str, ErrorRow]) -> Iterator[Message]:
     """Yield a message for each key that would not be written, and one for the certificates that would not be."""
-    problems = {**forecast.problems, **{key_id: KeyopsError(text) for key_id, text in host_problems.items()}}
+    problems = dict(forecast.problems)
+    problems.update({key_id: KeyopsError(row["message"], remedies.read(row)) for key_id, row in host_problems.items()})
     for key_id, location in forecast.locations.items():
         if key_id in problems:
             cause = (

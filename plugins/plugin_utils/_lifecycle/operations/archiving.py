@@ -31,7 +31,8 @@ Write (steps 3 to 6 run in batches; a key that only has a new certificate gets j
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+import contextlib
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cache, partial
 from typing import TYPE_CHECKING
@@ -116,7 +117,7 @@ class Archiving(KeyJob[protocol.KeyItem]):
         certified_ids: In check mode, the IDs of the keys for which a real run would have installed a certificate.
         absent: The locations of the age identities that this run has removed or given up, or would have.
         other_files: The host's other declared key files, with their passphrases. Unknown signing keys are registered.
-        optional: By the location of a key that need not exist yet, the warning if it does not.
+        optional: By the location of a key that need not exist yet, the message if it does not.
         patterns: The items with ``match``, which are not among ``items``.
         reports_takeovers: Whether a key that stays another person's is a problem, because no other step replaces or
             refuses it.
@@ -137,11 +138,11 @@ class Archiving(KeyJob[protocol.KeyItem]):
 
 @dataclass(frozen=True)
 class _Agents:
-    """The validated recovery groups, their agents' post-quantum keys by agent ID, and warnings about that layer."""
+    """The validated recovery groups, their agents' post-quantum keys by agent ID, and why that layer is missing."""
 
     groups: tuple[RecoveryGroup, ...]
     recipients: Mapping[str, KemRecipient]
-    warnings: list[str]
+    missing_layers: list[Message]
 
 
 @dataclass(frozen=True)
@@ -167,7 +168,6 @@ class _Decided:
     decisions: list[ArchiveDecision]
     items: Sequence[protocol.KeyItem] = field(repr=False)
     facts: _Facts
-    warnings: Sequence[str]
 
 
 def require_usable(host: ManagedHost, settings: protocol.ArchiveSettings) -> None:
@@ -184,8 +184,8 @@ def require_usable(host: ManagedHost, settings: protocol.ArchiveSettings) -> Non
 
 def require_allowed_groups(host: ManagedHost, settings: RecoveryGroupOptions, usage: str) -> None:
     """Raise PolicyRefused if the policy forbids these recovery groups for a key of this usage."""
-    groups, _recipients, layer_warnings = read_groups(settings)
-    _check_policy(host, settings, [usage], groups, layer_warnings)
+    groups, _recipients, missing_layers = read_groups(settings)
+    _check_policy(host, settings, [usage], groups, missing_layers)
 
 
 def archive(job: Archiving, facts: _Reply | None = None) -> Archived:
@@ -194,6 +194,22 @@ def archive(job: Archiving, facts: _Reply | None = None) -> Archived:
     Args:
         facts: The host's report on these keys, if the caller has just received it.
     """
+    with _observe_messages() as reported:
+        return _archive(job, facts, reported)
+
+
+@contextlib.contextmanager
+def _observe_messages() -> Iterator[Sequence[Message]]:
+    """Yield the growing list of a block's messages, which the event log summarizes, and report them at its end."""
+    held: list[Message] = []
+    try:
+        with messages.hold() as held:
+            yield held
+    finally:
+        messages.report(*held)
+
+
+def _archive(job: Archiving, facts: _Reply | None, reported: Sequence[Message]) -> Archived:
     host = job.host
     _check_options(job)
     _record_absent_agents(host, job.settings)
@@ -207,26 +223,26 @@ def archive(job: Archiving, facts: _Reply | None = None) -> Archived:
         if missing:
             return _archive_without(job, missing)
         reply = replace(reply, results=archive_plans.presume_new_keys(job.items, reply.results, job.new_keys))
-        policy_warnings = _check_reported_keys(job, agents, reply.results)
+        violations = _check_reported_keys(job, agents, reply.results)
+    messages.report(*agents.missing_layers, *violations)
     keys = archive_plans.list_keys(job.items, job.patterns, reply.results, reply.relay, job.absent)
     refuse_agent_keys(keys.rows[len(reply.results) :], agents.groups, agents.recipients)
     job = replace(job, items=keys.items)
-    register_warnings = _register_other_keys(job, reply.relay.get("signing_keys", ()))
+    _register_other_keys(job, reply.relay.get("signing_keys", ()))
 
-    in_vault, log_warnings = _read_vault(job, keys.rows, reply)  # 2
-    warnings = [*reply.warnings, *agents.warnings, *log_warnings, *policy_warnings, *register_warnings]
+    in_vault = _read_vault(job, keys.rows, reply)  # 2
 
     decided = _decide(job, _Facts(agents, expected, reply, keys, in_vault))
     job = replace(job, items=decided.items)
-    warnings += decided.warnings
-    warnings += _record_refusals(job, decided, _summarize_warnings(warnings))
-    plan = archive_plans.plan_task(keys, decided.decisions, job.settings["on_refusal"], warns=not job.owners)
+    _record_refusals(job, decided, _summarize(reported))
+    plan = archive_plans.plan_task(keys, decided.decisions, job.settings["on_refusal"])
     if plan.stops:
-        return archive_results.build_refused_outcome(plan.decisions, plan.refused).add_warnings(warnings)
-    warnings += plan.warnings
+        return archive_results.build_refused_outcome(plan.decisions, plan.refused)
+    if plan.refused and not plan.must_fail and not job.owners:
+        messages.report(archive_results.describe_skipped(plan.refused))
 
-    written, location_warnings = _write(job, decided.facts, plan, _summarize_warnings(warnings))  # 3 to 7
-    outcome = archive_results.build_outcome(plan.decisions, written).add_warnings([*warnings, *location_warnings])
+    written = _write(job, decided.facts, plan, _summarize(reported))  # 3 to 7
+    outcome = archive_results.build_outcome(plan.decisions, written)
     outcome = _add_age_recipients(host, decided, written, outcome)
     return _report_failures(job, decided.facts, plan, outcome)  # 8
 
@@ -239,7 +255,7 @@ def _check_options(job: Archiving) -> None:
         age_options.check(item)
         if is_disk(item["place"] or ""):  # its recovery would look for a disk key in it
             remedy = offer("give the key's future path", "correct")
-            raise OptionError(f"place: only disk keys have a location that begins with luks:; {remedy}")
+            raise OptionError("place: only disk keys have a location that begins with 'luks:'", remedy)
     # Keys that are already archived for such an owner can still be requested.
     item_owners = [item["key_owner"] for item in (*job.items, *job.patterns)]
     refuse_surrounding_whitespace([job.settings["key_owner"], *item_owners], "key_owner")
@@ -261,7 +277,7 @@ def _ask_host(job: Archiving, agents: _Agents, expected: lost_keys.ExpectedKeys,
     host = job.host
     items = [*job.items, *job.patterns]
     if not job.owners:  # an import declares no usages
-        _check_policy(host, job.settings, [item["usage"] for item in items], agents.groups, agents.warnings)
+        _check_policy(host, job.settings, [item["usage"] for item in items], agents.groups, agents.missing_layers)
     if received is not None:
         return received
 
@@ -278,21 +294,22 @@ def _ask_host(job: Archiving, agents: _Agents, expected: lost_keys.ExpectedKeys,
     return host.connection.call(protocol.FACTS, request, False, keys=items)
 
 
-def _check_reported_keys(job: Archiving, agents: _Agents, rows: Sequence[protocol.FactsRow]) -> list[str]:
-    """Refuse an agent's own key, and groups that the policy forbids for the keys' usages; return its warnings."""
+def _check_reported_keys(job: Archiving, agents: _Agents, rows: Sequence[protocol.FactsRow]) -> list[Message]:
+    """Refuse an agent's own key, and groups that the policy forbids for the keys' usages; return other violations."""
     refuse_agent_keys(rows, agents.groups, agents.recipients)
     usages = [row["usage"] for row in rows if not row.get("refusal")]
-    return _check_policy(job.host, job.settings, usages, agents.groups, agents.warnings)
+    return _check_policy(job.host, job.settings, usages, agents.groups, agents.missing_layers)
 
 
-def _read_vault(job: Archiving, rows: Iterable[protocol.FactsRow], reply: _Reply) -> tuple[KeysInVault, list[str]]:
-    """Return the vault's facts about the keys, and warnings if its log lacks a head that a receipt names."""
+def _read_vault(job: Archiving, rows: Iterable[protocol.FactsRow], reply: _Reply) -> KeysInVault:
+    """Return the vault's facts about the keys, and report if its log lacks a head that a receipt names."""
     host = job.host
     in_vault = keys_in_vault.read(host.required_vault, _read_public_keys(rows))
     heads = reply.relay.get("heads", [])
     if not in_vault.list_latest():
         vault_guard.require_known_receipts(host.required_vault, heads, host.name, host.inventory)
-    return in_vault, vault_guard.warn_of_lost_heads(host.required_vault, heads)
+    vault_guard.report_lost_heads(host.required_vault, heads)
+    return in_vault
 
 
 def _decide(job: Archiving, facts: _Facts) -> _Decided:
@@ -302,7 +319,7 @@ def _decide(job: Archiving, facts: _Facts) -> _Decided:
     in_vault = facts.in_vault
     encoded_by_key = facts.reply.relay["certificates"]
     certificates = {key_id: _decode_certificates(encoded) for key_id, encoded in encoded_by_key.items()}
-    spec, warnings = _read_spec(job, facts)
+    spec = _read_spec(job, facts)
     items = job.items
     if job.owners:
         key_owners: list[str | None] = [job.owners[str(row["key_id"])] for row in rows]
@@ -321,8 +338,8 @@ def _decide(job: Archiving, facts: _Facts) -> _Decided:
         in_vault = replace(in_vault, destroyed=in_vault.destroyed | being_destroyed)
         decisions = decide(rows, certificates, in_vault, spec, key_owners)
     decisions = _refuse_doubtful_groups(job, spec.groups, decisions, in_vault)
-    warnings += [problem.describe().format() for problem in list_invalid_records(decisions, in_vault)]
-    return _Decided(decisions, items, replace(facts, in_vault=in_vault), warnings)
+    messages.report(*(problem.describe() for problem in list_invalid_records(decisions, in_vault)))
+    return _Decided(decisions, items, replace(facts, in_vault=in_vault))
 
 
 def _refuse_doubtful_groups(
@@ -346,7 +363,7 @@ def _refuse_doubtful_groups(
         if refusal is None:
             allowed.append(decision)
             continue
-        allowed.append(withhold_sealing(decision, in_vault, host.name, refusal.format()))
+        allowed.append(withhold_sealing(decision, in_vault, host.name, refusal))
         if allowed[-1].state != "refused" or job.settings["on_refusal"] != "fail":  # otherwise the task fails
             problems.append(refusal)
 
@@ -357,14 +374,14 @@ def _refuse_doubtful_groups(
     return allowed
 
 
-def _read_spec(job: Archiving, facts: _Facts) -> tuple[ArchiveSpec, list[str]]:
-    """Return what every archive must be like, and a warning for each agent whose handover is not complete."""
+def _read_spec(job: Archiving, facts: _Facts) -> ArchiveSpec:
+    """Return what every archive must be like, and report each agent whose handover is not complete."""
     host = job.host
     groups = facts.agents.groups
     unconfirmed = new_agents.read_unconfirmed(
         host.required_vault, groups, job.settings["recovery_groups"] or [], facts.in_vault
     )
-    spec = ArchiveSpec(
+    return ArchiveSpec(
         key_owner=job.settings["key_owner"],
         groups=groups,
         find_policy_refusal=_build_policy_check(host),
@@ -374,25 +391,20 @@ def _read_spec(job: Archiving, facts: _Facts) -> tuple[ArchiveSpec, list[str]]:
         unrecoverable_key_ids=unconfirmed.unrecoverable_key_ids,
         shared_locations=_list_shared_locations(host, facts.keys.rows),
     )
-    return spec, []
 
 
-def _write(job: Archiving, facts: _Facts, plan: TaskPlan, event_detail: str) -> tuple[dict[str, Record], list[str]]:
-    """Store the archives and then the keys' locations, except in check mode.
-
-    Returns:
-        The new records by key ID, and warnings about the locations.
-    """
+def _write(job: Archiving, facts: _Facts, plan: TaskPlan, event_detail: str) -> dict[str, Record]:
+    """Store the archives and then the keys' locations, except in check mode; return the new records by key ID."""
     host = job.host
     if plan.to_seal:
         event_log.require_not_migrated(host.required_vault)
-    displaced, warnings = _compare_locations(host, plan.located, facts.in_vault, facts.expected)
+    displaced = _compare_locations(host, plan.located, facts.in_vault, facts.expected)
     if not job.owners:
-        warnings += _warn_of_overwritten(host, facts)
+        _report_overwritten(host, facts)
     if not facts.expected.on_host and not job.owners:
-        warnings += replaced_hosts.list_warnings(host, plan.decisions)
+        replaced_hosts.report(host, plan.decisions)
     if host.check_mode:
-        return {}, warnings
+        return {}
 
     opened = facts.reply.relay.get("opened", [])
     located = [decision for decision in plan.located if decision.row["key"] not in displaced]
@@ -408,7 +420,7 @@ def _write(job: Archiving, facts: _Facts, plan: TaskPlan, event_detail: str) -> 
     written = _store_archives(job, facts.agents, plan.to_seal, event_detail, opened, record_matches)  # 3 to 6
     located = list(unrecorded.values())
     _record_locations(host, located, facts.in_vault, facts.expected)  # 7
-    return written, warnings
+    return written
 
 
 def _add_age_recipients(
@@ -445,14 +457,14 @@ def _list_shared_locations(host: ManagedHost, rows: Iterable[protocol.FactsRow])
     return [location for location in locations if KeyLocation.parse(location).identity_in_use in identities]
 
 
-def _register_other_keys(job: Archiving, reported: Iterable[protocol.SigningKeyFacts]) -> list[str]:
-    """Register the signing keys in the host's other files that the vault lacks, with one call; return warnings."""
+def _register_other_keys(job: Archiving, reported: Iterable[protocol.SigningKeyFacts]) -> None:
+    """Register the signing keys in the host's other files that the vault lacks, with one call."""
     keys = [key for key in reported if key["key"] in job.other_files]
     if not keys or job.host.check_mode:
-        return []
+        return
     keys = late_registration.select_unknown(job.host.required_vault, keys)
     if not keys:
-        return []
+        return
     items: list[protocol.KeyItem] = []
     for key in keys:
         passphrase = job.other_files[key["key"]]
@@ -469,7 +481,7 @@ def _register_other_keys(job: Archiving, reported: Iterable[protocol.SigningKeyF
             }
         )
     reply = job.sealer.prove(protocol.ProveRequest(key_ids=[key["key_id"] for key in keys]), items)
-    return late_registration.register(job.host, keys, reply["proofs"])
+    late_registration.register(job.host, keys, reply["proofs"])
 
 
 def _read_public_keys(rows: Iterable[protocol.FactsRow]) -> dict[str, bytes]:
@@ -499,17 +511,16 @@ def _find_being_destroyed(
 
 
 def _archive_without(job: Archiving, missing: Collection[str]) -> Archived:
-    """Archive the other keys than some optional ones that do not exist, and warn of these."""
+    """Archive the other keys than some optional ones that do not exist, and report these."""
     items = [item for item in job.items if item["key"] not in missing]
-    outcome = archive(replace(job, items=items, optional={})) if items or job.patterns else Archived()
     messages.report(*(job.optional[key] for key in sorted(missing)))
-    return outcome
+    return archive(replace(job, items=items, optional={})) if items or job.patterns else Archived()
 
 
 def _compare_locations(
     host: ManagedHost, located: Iterable[ArchiveDecision], vault_facts: KeysInVault, expected: lost_keys.ExpectedKeys
-) -> tuple[Collection[str], list[str]]:
-    """Return the locations at which a former key is back, and warnings of those and of a former name of the host.
+) -> Collection[str]:
+    """Return the locations at which a former key is back; report those, and a former name of the host.
 
     The vault keeps expecting the later key there, so that archiving does not hide its loss from the next provisioning.
     """
@@ -519,18 +530,18 @@ def _compare_locations(
         displaced_keys.FoundKey(KeyLocation.parse(key), key_id, is_accepted=True) for key, key_id in key_ids.items()
     ]
     displaced = displaced_keys.find(host, found, expected.in_task)
-    warnings = [displacement.explain_loss(host) for displacement in displaced.values()]
+    messages.report(*(displacement.explain_loss(host) for displacement in displaced.values()))
     former_names.report(host, key_ids, expected.on_host.values())
-    return displaced.keys(), warnings
+    return displaced.keys()
 
 
-def _warn_of_overwritten(host: ManagedHost, facts: _Facts) -> list[str]:
-    """Return a warning for each declared key that an unknown key has overwritten. Matches have their own warning."""
+def _report_overwritten(host: ManagedHost, facts: _Facts) -> None:
+    """Report each declared key that an unknown key has overwritten. Matches have their own message."""
     declared = facts.keys.rows[: facts.keys.declared_count]
     found = {row["key"]: row["key_id"] for row in declared if row["key_id"]}
     present_ids = {row["key_id"] for row in facts.keys.rows}
     gone = {location: key_id for location, key_id in facts.expected.in_task.items() if key_id not in present_ids}
-    return overwritten_keys.list_warnings(host, found, gone)
+    overwritten_keys.report(host, found, gone)
 
 
 def _record_locations(
@@ -702,8 +713,10 @@ def _add_records(host: ManagedHost, new_records: list[Record], event_detail: str
     return written, head
 
 
-def read_groups(params: RecoveryGroupOptions) -> tuple[tuple[RecoveryGroup, ...], dict[str, KemRecipient], list[str]]:
-    """Validate the recovery groups; return them, their agents' post-quantum keys by agent ID, and warnings.
+def read_groups(
+    params: RecoveryGroupOptions,
+) -> tuple[tuple[RecoveryGroup, ...], dict[str, KemRecipient], list[Message]]:
+    """Validate the recovery groups; return them, their post-quantum keys by agent ID, and why these are unusable.
 
     Raises:
         RecoveryGroupError: Nothing can be archived to these groups.
@@ -713,7 +726,7 @@ def read_groups(params: RecoveryGroupOptions) -> tuple[tuple[RecoveryGroup, ...]
     options = params["recovery_groups"] or []
     require_quorum(options)
     recipients, missing_layers = stored_shares.read_recipients(options, groups, now)
-    return groups, recipients, [message.format() for message in missing_layers]
+    return groups, recipients, missing_layers
 
 
 def _decode_certificates(encoded_certificates: Sequence[str]) -> tuple[bytes, ...]:
@@ -741,13 +754,13 @@ def _check_policy(
     settings: RecoveryGroupOptions,
     usages: list[str | None],
     groups: tuple[RecoveryGroup, ...],
-    layer_warnings: list[str],
-) -> list[str]:
-    """Check the recovery groups against the task's policy, and return its warnings or raise PolicyRefused.
+    missing_layers: list[Message],
+) -> list[Message]:
+    """Check the recovery groups against the task's policy, and raise PolicyRefused or return the unenforced violations.
 
     Args:
         usages: The usage of each key, or None if it is unknown.
-        layer_warnings: The warnings about secret shares that cannot get post-quantum encryption.
+        missing_layers: Why secret shares cannot get post-quantum encryption.
     """
     if host.policy is None:
         return []
@@ -755,8 +768,8 @@ def _check_policy(
     from ..._policy import policy_enforcement
 
     options = settings["recovery_groups"] or []
-    violations = policy_enforcement.check_recovery_groups(host.policy, options, usages, groups, layer_warnings)
-    return [message.format() for message in violations]
+    reasons = [message.format() for message in missing_layers]
+    return policy_enforcement.check_recovery_groups(host.policy, options, usages, groups, reasons)
 
 
 def refuse_agent_keys(
@@ -780,15 +793,15 @@ def refuse_agent_keys(
                     )
 
 
-def _summarize_warnings(warnings: list[str]) -> str:
-    """Summarize warnings for the event log. Their text comes from the host, so only a short excerpt is kept."""
-    if not warnings:
+def _summarize(reported: Sequence[Message]) -> str:
+    """Summarize messages for the event log. Their text comes from the host, so only a short excerpt is kept."""
+    if not reported:
         return ""
-    return f"{len(warnings)} warnings, first: {warnings[0][:200]}"
+    return f"{len(set(reported))} warnings, first: {reported[0].cause[:200]}"
 
 
-def _record_refusals(job: Archiving, decided: _Decided, event_detail: str) -> list[str]:
-    """Log the keys that must not be archived, add those that sign to the list of known signing keys; return warnings.
+def _record_refusals(job: Archiving, decided: _Decided, event_detail: str) -> None:
+    """Log the keys that must not be archived, and add those that sign to the list of known signing keys.
 
     Args:
         event_detail: Text for the event log.
@@ -798,9 +811,9 @@ def _record_refusals(job: Archiving, decided: _Decided, event_detail: str) -> li
     listed_count = decided.facts.keys.listed_count
     refused = archive_plans.list_refused(decisions[:listed_count])
     refused_old = archive_plans.list_refused(decisions[listed_count:])
-    warnings = [archive_results.describe_refused_predecessor(decision) for decision in refused_old]
+    messages.report(*map(archive_results.describe_refused_predecessor, refused_old))
     if host.check_mode:
-        return warnings
+        return
 
     # An old key stays for years, and its refusal would fill the log.
     old_with_alarm = [decision for decision in refused_old if decision.is_alarm]
@@ -808,9 +821,8 @@ def _record_refusals(job: Archiving, decided: _Decided, event_detail: str) -> li
 
     signing_keys = list_to_register(decisions, decided.facts.in_vault)
     if not signing_keys:
-        return warnings
+        return
     items = [job.items[decision.index] for decision in signing_keys]
     request = protocol.ProveRequest(key_ids=[decision.key_id for decision in signing_keys])
     reply = job.sealer.prove(request, items)
-    proof_warnings = refusal_records.register_signing_keys(host.required_vault, host.log, signing_keys, reply["proofs"])
-    return warnings + proof_warnings
+    refusal_records.register_signing_keys(host.required_vault, host.log, signing_keys, reply["proofs"])

@@ -24,8 +24,9 @@ from functools import partial
 
 from ....module_utils._base import messages
 from ....module_utils._base.errors import OptionError, PostQuantumLayerRefused
+from ....module_utils._base.messages import Message
 from ....module_utils._base.playbook_names import PROVISION
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import offer
 from ....module_utils._protocol import disk_keys as protocol
 from ....module_utils._protocol.key_archive import ArchiveSettings, FactsRow
 from ..._ansible.host_reply import HostFailed
@@ -83,22 +84,24 @@ def enrol(job: DiskEnrolment, volumes: object = None, rotation: Rotation | None 
     if not host.check_mode:
         state.save(host.required_vault, host.name)
 
-    facts, warnings = _read_key_facts(job, disks, rotation)
+    facts = _read_key_facts(job, disks, rotation)
     disk_plans.plan(disks, facts, rotation or Rotation())  # 2
     present = [disk for disk in disks if disk.volume["state"] == "luks2" and not disk.error]
     for disk in present:
         if disk.reason:
             _require_credential(job, disk, "a new disk key cannot be enrolled")
     _refuse_stale_vault(host, state, present)
-    warnings += _enrol(job, state, [disk for disk in present if disk.reason and not disk.error])
+    _enrol(job, state, [disk for disk in present if disk.reason and not disk.error])
     _remove_old_slots(job, state, present)
     _refuse_absent_keys(host, state, rotation or Rotation())
     if not (rotation and rotation.is_partial):
         state.exposed_ids = _find_exposed(host, state, rotation)
         notes = state.list_undeclared_notes()
-        warnings += undeclared_disks.check(host.connection.call, host.required_vault, host.name, notes, host.check_mode)
+        undeclared_disks.check(host.connection.call, host.required_vault, host.name, notes, host.check_mode)
 
-    return disk_results.build(host.name, state, disks, warnings)
+    for disk in disks:
+        disk_results.report_findings(state, disk)
+    return disk_results.build(state, disks)
 
 
 def validate(job: DiskEnrolment) -> None:
@@ -106,7 +109,7 @@ def validate(job: DiskEnrolment) -> None:
     declared_disks.validate(job.items)
     if job.host.vault is None or not job.settings["recovery_groups"]:
         remedy = offer("set keyops_vault and keyops_recovery_groups", "correct")
-        raise OptionError(f"keyops_disks: a disk key exists only in the archive, so {remedy}")
+        raise OptionError("keyops_disks: a disk key exists only in the archive", remedy)
 
 
 def _inspect(job: DiskEnrolment, volumes: object) -> HostDisks:
@@ -132,43 +135,41 @@ def _select(state: HostDisks, rotation: Rotation | None) -> list[Disk]:
     return [disk for disk in state.disks if any(note.key_id in stolen for note in state.list_notes(disk))]
 
 
-def _read_key_facts(job: DiskEnrolment, disks: Sequence[Disk], rotation: Rotation | None) -> tuple[KeyFacts, list[str]]:
-    """Return what the vault has about the disks' current keys, and warnings."""
+def _read_key_facts(job: DiskEnrolment, disks: Sequence[Disk], rotation: Rotation | None) -> KeyFacts:
+    """Return what the vault has about the disks' current keys."""
     notes = [disk.previous for disk in disks if disk.previous]
     if not notes:
-        return KeyFacts(archives={}, banned=(), released=()), []
+        return KeyFacts(archives={}, banned=(), released=())
     key_ids = [note.key_id for note in notes]
     rows = [disk_archives.describe_enrolled_key(note) for note in notes]
     prediction = _predict_archives(job, rows, on_refusal="skip")
 
     banned = standing.find_banned(job.host.vault, key_ids)
     released: list[str] = []
-    warnings = list(prediction.warnings)
     if rotation and rotation.compromised:
         banned = banned.union(rotation.compromised)
     elif rotation:
-        released, clock_warnings = _find_due_releases(job.host, disks, key_ids)
-        warnings += clock_warnings
+        released = _find_due_releases(job.host, disks, key_ids)
     archives = dict(zip(key_ids, prediction.rows))
-    return KeyFacts(archives, banned, released), warnings
+    return KeyFacts(archives, banned, released)
 
 
-def _find_due_releases(host: ManagedHost, disks: Sequence[Disk], key_ids: Sequence[str]) -> tuple[list[str], list[str]]:
-    """Return the released keys whose requests are completed, or have expired on both clocks; and warnings."""
+def _find_due_releases(host: ManagedHost, disks: Sequence[Disk], key_ids: Sequence[str]) -> list[str]:
+    """Return the released keys whose requests are completed, or have expired on both clocks."""
     host_time = disks[0].volume.get("now", "")
     due = []
-    warnings = []
     for key_id, release in released_disk_keys.find_released(host.required_vault, key_ids).items():
         if release.is_open:
             continue
         if release.expires <= host_time:
             due.append(key_id)
         else:
-            warnings.append(
-                f"{host.name}: the released disk key {key_id[:16]} is kept until its request expires at "
-                f"{release.expires} for the host too, whose clock shows {host_time}. If a clock is wrong, correct it"
+            cause = (
+                f"the released disk key {key_id[:16]} is kept until its request expires at {release.expires} for the "
+                f"host too, whose clock shows {host_time}"
             )
-    return due, warnings
+            messages.report(Message("released-disk-key-kept", cause, key_id=key_id))
+    return due
 
 
 def _refuse_absent_keys(host: ManagedHost, state: HostDisks, rotation: Rotation) -> None:
@@ -216,7 +217,7 @@ def _archive(job: DiskEnrolment, rows: Sequence[FactsRow], sealer: Sealer, on_re
 
 
 def _require_credential(job: DiskEnrolment, disk: Disk, consequence: str) -> None:
-    disk_credentials.require(disk, consequence, job.read_credential, job.host.warn)
+    disk_credentials.require(disk, consequence, job.read_credential)
 
 
 def _refuse_stale_vault(host: ManagedHost, state: HostDisks, disks: Sequence[Disk]) -> None:
@@ -237,30 +238,30 @@ def _refuse_without_layer(job: DiskEnrolment, disks: Sequence[Disk]) -> Sequence
     """
     if not disks:
         return disks
-    _groups, _recipients, layer_warnings = archiving.read_groups(job.settings)
-    if not layer_warnings:
+    _groups, _recipients, missing_layers = archiving.read_groups(job.settings)
+    if not missing_layers:
         return disks
     for disk in disks:
-        refusal = messages.Message(
+        refusal = Message(
             "disk-key-without-layer",
             "no disk key is enrolled, because the controller cannot add the post-quantum layer to its shares",
             offer("Install cryptography 48 or later, with ML-KEM, on the controller.", "correct"),
             place=disk.item["device"],
         )
         if not messages.is_accepted(refusal):
-            text = f"{refusal.cause}. {refusal.remedy} {messages.explain_acceptance(refusal)}"
-            disk.fail(text, PostQuantumLayerRefused.__name__)
+            error = refusal.build_acceptable_error(PostQuantumLayerRefused)
+            disk.fail(error.cause, type(error).__name__, error.remedy)
     return [disk for disk in disks if not disk.error]
 
 
-def _enrol(job: DiskEnrolment, state: HostDisks, disks: Sequence[Disk]) -> list[str]:
-    """Give each of the disks a new key (steps 3 to 5), and return warnings."""
+def _enrol(job: DiskEnrolment, state: HostDisks, disks: Sequence[Disk]) -> None:
+    """Give each of the disks a new key (steps 3 to 5)."""
     host = job.host
     disks = _refuse_without_layer(job, disks)
     if not disks:
-        return []
+        return
     planned = [disk_archives.describe_planned_key(disk.volume["uuid"]) for disk in disks]
-    prediction = _predict_archives(job, planned, on_refusal="fail")
+    _predict_archives(job, planned, on_refusal="fail")
     if not host.check_mode:
         _require_writable_vault(host)
 
@@ -271,13 +272,12 @@ def _enrol(job: DiskEnrolment, state: HostDisks, disks: Sequence[Disk]) -> list[
     for disk in ready:
         if not disk.error:
             disk.action = "replaced" if disk.previous else "enrolled"
-    return list(prediction.warnings)
 
 
 def _require_writable_vault(host: ManagedHost) -> None:
     if isinstance(host.vault, EmptyVault):
         remedy = offer(f"create it with {PROVISION.playbook}", "run", playbook="provision")
-        raise OptionError(f"keyops_disks: the vault does not exist. Correct keyops_vault, or {remedy}")
+        raise OptionError("keyops_disks: the vault does not exist", "Correct keyops_vault, or " + remedy)
     host.required_vault.require_writable()
 
 
@@ -285,7 +285,8 @@ def _archive_and_add(job: DiskEnrolment, state: HostDisks, disks: Sequence[Disk]
     host = job.host
     keys = [disk.new_key for disk in disks if disk.new_key]
     sealer = disk_archives.DiskSealer(host.connection, keys, job.settings)
-    _archive(job, [disk_archives.describe_new_key(key) for key in keys], sealer)  # 4
+    with messages.hold():  # the prediction has reported what applies to these keys
+        _archive(job, [disk_archives.describe_new_key(key) for key in keys], sealer)  # 4
     sealed_keys = {receipt["key_id"]: receipt["sealed_key"] for receipt in sealer.receipts}
 
     event_keys = []

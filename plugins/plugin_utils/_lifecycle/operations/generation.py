@@ -151,15 +151,14 @@ def _generate(job: Generation) -> Outcome[protocol.Row]:
 
     messages.report(*reply.messages)
     outcome: Outcome[protocol.Row] = Outcome.of_reply(reply)
-    findings, warnings = _compare_with_vault(job, reply, known, expected)
-    outcome = outcome.add_warnings(warnings)
+    findings = _compare_with_vault(job, reply, known, expected)
     if writes_vault:
         _record_token_users(job, findings)
     if host.vault is not None:
         try:
             _check_signing_keys(job, reply)  # 4
             if writes_vault:
-                outcome = outcome.add_warnings(_record_changes(job, reply.results, findings, expected))  # 5
+                _record_changes(job, reply.results, findings, expected)  # 5
             _check_bans_and_replacements(host, reply)  # 6
         except _LATE_REFUSALS as error:
             return replace(outcome, failure=Failure.of_error(error))
@@ -167,8 +166,8 @@ def _generate(job: Generation) -> Outcome[protocol.Row]:
     if findings.conflicts:  # 7
         return _fail_for_conflicts(host, findings, outcome)
     lost = expected.find_lost(reply.results)
-    ca_messages = generation_plans.explain_lost_ca_keys(job.items, lost, known.ca_keys, moved_roots)
-    outcome = lost_keys.fail_if_any(host, "provision", lost, outcome, ca_messages)
+    ca_errors = generation_plans.explain_lost_ca_keys(job.items, lost, known.ca_keys, moved_roots)
+    outcome = lost_keys.fail_if_any(host, "provision", lost, outcome, ca_errors)
     return _fail_for_displaced(host, findings.refused, outcome)
 
 
@@ -200,25 +199,23 @@ def _read_known_keys(job: Generation) -> KnownKeys:
     return generation_plans.combine_known_keys(job.items, archived, on_tokens, ca_files, if_missing)
 
 
-def _compare_with_vault(
-    job: Generation, reply: _Reply, known: KnownKeys, expected: lost_keys.ExpectedKeys
-) -> tuple[Findings, list[str]]:
-    """Compare the keys that the host has now with those that the vault knows; return the findings and warnings."""
+def _compare_with_vault(job: Generation, reply: _Reply, known: KnownKeys, expected: lost_keys.ExpectedKeys) -> Findings:
+    """Compare the keys that the host has now with those that the vault knows."""
     host = job.host
-    warnings = unarchived_keys.warn_of_new_keys(reply.results, known.former)
+    unarchived_keys.report_new_keys(reply.results, known.former)
     held = _list_held_keys(job, reply.results) if host.vault is not None else {}
     kept = _list_kept_keys(job, reply, held)
     kept_ids = {key.location.text: key.key_id for key in kept}
     former_names.report(host, kept_ids, known.recorded.values())
 
     findings = generation_plans.classify_held_keys(held, displaced_keys.find(host, kept, known.recorded))
-    warnings += [found.explain_loss(host) for found in findings.rolled_back]
+    messages.report(*(found.explain_loss(host) for found in findings.rolled_back))
 
     conflicts = _find_conflicts(job, {location: key_id for location, key_id in findings.held.items() if key_id})
     for location in expected.find_lost(reply.results):
         if location in known.if_missing:
             conflicts[location] = known.if_missing[location]
-    return replace(findings, conflicts=conflicts), warnings
+    return replace(findings, conflicts=conflicts)
 
 
 def _record_token_users(job: Generation, findings: Findings) -> None:
@@ -233,8 +230,8 @@ def _record_token_users(job: Generation, findings: Findings) -> None:
 
 def _record_changes(
     job: Generation, rows: Sequence[protocol.Row], findings: Findings, expected: lost_keys.ExpectedKeys
-) -> list[str]:
-    """Write the event, and then the locations whose keys have changed or are gone; return warnings."""
+) -> None:
+    """Write the event, and then the locations whose keys have changed or are gone."""
     host = job.host
     _write_event(host, rows, expected)
     locations = generation_plans.plan_locations(job.items, rows, findings, expected.on_host)
@@ -244,7 +241,6 @@ def _record_changes(
         overwrites.give_up(host.required_vault, host.name, accepted_losses)
     removed = [row["key"] for row in rows if row["state"] == "absent"]
     observed_keys.forget(host.vault, host.name, removed, _list_declared(job))
-    return []
 
 
 def _list_declared(job: Generation) -> list[str]:
@@ -300,7 +296,7 @@ def _fail_for_displaced(
     """Add the keys whose place a former key has taken to an outcome's lost keys and to its failure."""
     if not refused:
         return outcome
-    error = KeyLost(" ".join(str(found.explain_refusal(host)) for found in refused))
+    error = lost_keys.join_errors([found.explain_refusal(host) for found in refused])
     lost = {found.location.text: found.lost_id for found in refused}
     host.log.record_refusal("provision", sorted(lost.values()), error)
     failures = [Failure.of_error(error)]

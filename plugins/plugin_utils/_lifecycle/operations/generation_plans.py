@@ -15,6 +15,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
+from ....module_utils._base.errors import KeyLost
 from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._protocol import private_key as protocol
 from ..._custody.archive import lost_keys
@@ -169,13 +170,13 @@ def explain_lost_ca_keys(
     lost: Mapping[str, str],
     ca_keys: Collection[str],
     moved_roots: Mapping[str, KnownRoot],
-) -> dict[str, str]:
-    """Return the error message for each lost key that is a CA's, and so cannot be recovered."""
+) -> dict[str, KeyLost]:
+    """Return the error for each lost key that is a CA's, and so cannot be recovered."""
     ca_locations = {*ca_keys, *(item["key"] for item in items if item["certificate_authority"])}
-    messages = {}
+    errors = {}
     for location, key_id in lost.items():
         if location in moved_roots:
-            messages[location] = undeclared_roots.explain(location, moved_roots[location])
+            errors[location] = undeclared_roots.explain(location, moved_roots[location])
         elif location in ca_locations:
-            messages[location] = lost_keys.describe_lost_ca_key(location, key_id)
-    return messages
+            errors[location] = lost_keys.explain_lost_ca_key(location, key_id)
+    return errors

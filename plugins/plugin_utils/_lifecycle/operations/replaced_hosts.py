@@ -12,8 +12,11 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
+from ....module_utils._base import messages
 from ....module_utils._base.formats import times
 from ....module_utils._base.formats.names import escape_controls
+from ....module_utils._base.messages import Message
+from ....module_utils._base.remedies import Remedy
 from ....module_utils._protocol._people_keys import WORK_DIRECTORY
 from ..._ansible import run_notes
 from ..._ansible.managed_host import ManagedHost
@@ -24,15 +27,15 @@ from ..._state.ledger import differences, holdings, records
 _MAX_WARNINGS = 10
 
 
-def list_warnings(host: ManagedHost, decisions: Sequence[ArchiveDecision]) -> list[str]:
-    """Return a warning for each key of a former host in whose place this host archives one of its first keys."""
+def report(host: ManagedHost, decisions: Sequence[ArchiveDecision]) -> None:
+    """Report each key of a former host in whose place this host archives one of its first keys."""
     to_seal = [decision for decision in decisions if decision.state == "seal"]  # in check mode, also future keys
     owners = {new.row["key"]: new.key_owner for new in to_seal if new.key_owner != host.name}
     # No former host had a key in the working directory of a delivery.
     owners = {location: owner for location, owner in owners.items() if WORK_DIRECTORY not in location}
     former_hosts = _find_former_hosts(host, set(owners.values())) if owners else set()
     if not former_hosts:
-        return []
+        return
 
     expected = holdings.find_archived_keys(host.required_vault, former_hosts)
     key_ids = {key_id for keys in expected.values() for key_id in keys.values()}
@@ -40,13 +43,15 @@ def list_warnings(host: ManagedHost, decisions: Sequence[ArchiveDecision]) -> li
     left = differences.LeftKeys(expected, archives)
     now = times.format_time(times.now())
     found = [key for location, owner in owners.items() for key in left.match(host.name, location, owner, now)]
-    warnings = []
     for key in found[:_MAX_WARNINGS]:
         text = difference_texts.explain(key, archives[key.key_id], host.inventory)
-        warnings.append(escape_controls(f"{key.location}: {text.detail}. {text.format_remedy()}"))
+        cause = escape_controls(f"{key.location}: {text.detail}")
+        remedy = text.build_remedy()
+        remedy = Remedy(escape_controls(remedy.text), remedy.steps)
+        messages.report(Message("key-of-replaced-host", cause, remedy, key.location, key.key_id))
     if len(found) > _MAX_WARNINGS:
-        warnings.append(f"{host.name} lacks {len(found) - _MAX_WARNINGS} more keys of former hosts; run the audit")
-    return warnings
+        cause = f"it lacks {len(found) - _MAX_WARNINGS} more keys of former hosts"
+        messages.report(Message("key-of-replaced-host", cause, Remedy("run the audit")))
 
 
 def _find_former_hosts(host: ManagedHost, owners: Iterable[str]) -> set[str]:

@@ -13,8 +13,11 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
 
+from ....module_utils._base import messages
 from ....module_utils._base.locations.location import KeyLocation
+from ....module_utils._base.messages import Message
 from ....module_utils._base.playbook_names import PROVISION
+from ....module_utils._base.remedies import Remedy
 from ....module_utils._protocol.private_key import KeyItem, Row
 from ..._state.ledger import holdings
 from ..._state.vault.contract import Vault
@@ -54,14 +57,14 @@ def select_ca_keys(items: Iterable[KeyItem], former: Mapping[str, str]) -> dict[
     return {location: former[location] for location in locations if location in former}
 
 
-def warn_of_new_keys(rows: Iterable[Row], former: Mapping[str, str]) -> list[str]:
-    """Return a warning for each key that is generated in place of a missing one."""
-    warnings = []
+def report_new_keys(rows: Iterable[Row], former: Mapping[str, str]) -> None:
+    """Report each key that is generated in place of a missing one."""
     for row in rows:
-        if row["action"] == "created" and row["key"] in former:
-            warnings.append(
-                f"{row['key']}: the token no longer has the key {former[row['key']][:16]}..., so a new key is "
-                "generated. If the former token is gone for good, revoke that key's certificates at their CA. "
-                f"Otherwise attach it again, and run {PROVISION.name}"
+        key = row["key"]
+        if row["action"] == "created" and key in former:
+            cause = f"{key}: the token no longer has the key {former[key][:16]}..., so a new key is generated"
+            remedy = Remedy(
+                "If the former token is gone for good, revoke that key's certificates at their CA. Otherwise attach "
+                f"it again, and run {PROVISION.name}"
             )
-    return warnings
+            messages.report(Message("token-key-generated-again", cause, remedy, key.partition("?")[0], former[key]))

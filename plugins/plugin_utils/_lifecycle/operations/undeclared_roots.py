@@ -14,10 +14,10 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field
 
-from ....module_utils._base.errors import OptionError, record_missing_library
+from ....module_utils._base.errors import KeyLost, OptionError, record_missing_library
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.locations.location import KeyLocation
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import offer
 from ....module_utils._pki.usage import subjects
 from ....module_utils._protocol.provisioned_keys import ItemsByModule
 from ..._certificates.issuer_kinds import registry
@@ -67,8 +67,8 @@ def find(vault: Vault, declared: DeclaredRoots, missing: Collection[str]) -> dic
     return found
 
 
-def explain(location: str, root: KnownRoot) -> str:
-    """Return the error message for a root's key that is not at the location of its item."""
+def explain(location: str, root: KnownRoot) -> KeyLost:
+    """Return the error for a root's key that is not at the location of its item."""
     former = root.places[-1]
     is_movable = KeyLocation.parse(former.location).file and KeyLocation.parse(location).file
     if is_movable:
@@ -77,12 +77,13 @@ def explain(location: str, root: KnownRoot) -> str:
     else:
         bring = offer("Make that key, its certificate and its records (ca-records) available here", "correct")
     start_anew = lost_keys.offer_replacement(location, root.key_id)
-    return escape_controls(
+    cause = escape_controls(
         f"A root CA's key is lost, and no replacement was generated in its place: {location}. The vault knows a root "
         f"of this name (key {root.key_id[:16]}...) at {former.location} on {former.host}, where it is no longer "
-        f"declared. The other keys were processed. {bring}. If that key is gone for good, {start_anew}: members that "
-        "trust only the new root reject all certificates under the former one."
+        "declared. The other keys were processed"
     )
+    consequence = ": members that trust only the new root reject all certificates under the former one."
+    return KeyLost(cause, bring + ". If that key is gone for good, " + start_anew + consequence)
 
 
 def _has_subject(root: KnownRoot, option: object) -> bool:

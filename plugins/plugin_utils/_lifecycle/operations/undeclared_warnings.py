@@ -13,9 +13,12 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any
 
+from ....module_utils._base import messages
 from ....module_utils._base.errors import FormatError, KeyopsError
 from ....module_utils._base.formats.names import escape_controls, join_first
+from ....module_utils._base.messages import Message
 from ....module_utils._base.playbook_names import choose, is_apply
+from ....module_utils._base.remedies import Remedy
 from ....module_utils._protocol.presence import CHECK_PRESENCE
 from ..._ansible import late_warnings
 from ..._ansible.host_reply import explain_malformed_reply
@@ -30,14 +33,14 @@ _MAX_NAMED_FILES = 3
 _MAX_ERROR_LENGTH = 300
 
 
-def list_warnings(
+def report(
     host: ManagedHost,
     declared: Collection[Coverage],
     found_ids: Collection[str | None],
     recovery_groups: Sequence[Mapping[str, Any]],
     expected: Mapping[str, str] | None,
-) -> list[str]:
-    """Return a warning for each undeclared key that has a problem.
+) -> None:
+    """Report each undeclared key that has a problem.
 
     Args:
         declared: The locations of the task's items, including the absent ones.
@@ -45,18 +48,24 @@ def list_warnings(
         expected: The archived keys that the vault expects on the host, if the caller has read them.
     """
     if host.vault is None or isinstance(host.vault, EmptyVault) or host.explain_unreadable_lists():
-        return []
+        return
     try:
         keys = undeclared_keys.read(host.vault, host.name, declared, expected)
         keys = [key for key in keys if not any(key_id in found_ids for key_id in key.archived_ids)]
-        return _examine(host, keys, recovery_groups) if keys else []
+        if keys:
+            _examine(host, keys, recovery_groups)
     except KeyopsError as error:
-        return [escape_controls(f"{host.name}: the keys that are not in keyops_keys were not checked: {error}")]
+        report_failure(error)
 
 
-def _examine(
-    host: ManagedHost, keys: Sequence[UndeclaredKey], recovery_groups: Sequence[Mapping[str, Any]]
-) -> list[str]:
+def report_failure(error: KeyopsError) -> None:
+    """Report that an error has prevented the whole check."""
+    cause = escape_controls(f"the keys that are not in keyops_keys were not checked: {error.cause}")
+    remedy = Remedy(escape_controls(error.remedy.text), error.remedy.steps)
+    messages.report(Message("undeclared-keys-not-checked", cause, remedy))
+
+
+def _examine(host: ManagedHost, keys: Sequence[UndeclaredKey], recovery_groups: Sequence[Mapping[str, Any]]) -> None:
     # Not at the top: few hosts have such keys, and it would add about 100 ms to each run.
     from ..._custody.recoverability import single_keys
 
@@ -66,8 +75,7 @@ def _examine(
     )
     due_crls = undeclared_keys.describe_due_crls(host.required_vault, keys)
     files = [key.file for key in keys if key.file and (key.archived_ids or key.location in due_crls)]
-    exists, obstacle = _check_presence(host, files)
-    warnings = _report_unchecked(host.name, [file for file in files if file not in exists], obstacle)
+    exists = _check_presence(host, files)
 
     for key in keys:
         is_gone = exists.get(key.location) is False
@@ -79,16 +87,25 @@ def _examine(
             problems.append(f"today's agents cannot recover it: {causes[0]}")
         if not is_gone and key.location in due_crls:
             problems.append(due_crls[key.location])
-        if problems:
-            warning = escape_controls(f"{host.name}: {_format_warning(host, key, problems, is_gone)}")
-            warnings += late_warnings.report_undeclared(host.name, key.location, "problem", warning)
-    return warnings
+        if not problems:
+            continue
+
+        cause = escape_controls(f"{key.location} is not in this run's keyops_keys, and {', and '.join(problems)}")
+        remedy = Remedy(escape_controls(_advise(host, key, is_gone)))
+        place = key.location.partition("?")[0]
+        if is_gone and key.archived_ids:
+            message = Message("undeclared-key-lost", cause, remedy, place)
+        elif causes:
+            message = Message("undeclared-key-unrecoverable", cause, remedy, place)
+        else:
+            message = Message("undeclared-ca-needs-crl", cause, remedy, place)
+        late_warnings.report_undeclared(host.name, key.location, "problem", message)
 
 
-def _check_presence(host: ManagedHost, files: list[str]) -> tuple[Mapping[str, bool], str]:
-    """Return whether each file exists, and the cause and the remedy for any that the host could not check."""
+def _check_presence(host: ManagedHost, files: list[str]) -> Mapping[str, bool]:
+    """Return whether each file exists, and report any that the host could not check."""
     if not files:
-        return {}, ""
+        return {}
     # Not at the top: it imports Ansible, which the agents' CLI lacks.
     from ..._ansible.lifecycle_action import CallFailed
 
@@ -104,28 +121,28 @@ def _check_presence(host: ManagedHost, files: list[str]) -> tuple[Mapping[str, b
     except (CallFailed, KeyopsError) as error:  # the task may have had no other reason to contact the host
         cause = str(error)[:_MAX_ERROR_LENGTH].rstrip(". \n")
         remedy = "To check it, correct that error, so that this run can log in to the host and run modules there"
-    return exists, f"{cause}. {remedy}"
+    _report_unchecked(host.name, [file for file in files if file not in exists], cause, Remedy(remedy))
+    return exists
 
 
-def _report_unchecked(host: str, files: Sequence[str], obstacle: str) -> list[str]:
-    def explain(names: str) -> str:
-        return escape_controls(f"{host}: a key that is not in keyops_keys was not checked ({names}): {obstacle}")
+def _report_unchecked(host: str, files: Sequence[str], obstacle: str, remedy: Remedy) -> None:
+    def explain(names: str, place: str) -> Message:
+        cause = escape_controls(f"a key that is not in keyops_keys was not checked ({names}): {obstacle}")
+        return Message("undeclared-keys-not-checked", cause, remedy, place)
 
-    if not is_apply():
-        return [explain(join_first(files, _MAX_NAMED_FILES))] if files else []
-    warnings = []
-    for file in files:  # another call may declare only some of them
-        warnings += late_warnings.report_undeclared(host, file, "unchecked", explain(file))
-    return warnings
+    if is_apply():
+        for file in files:  # another call may declare only some of them
+            late_warnings.report_undeclared(host, file, "unchecked", explain(file, file))
+    elif files:
+        messages.report(explain(join_first(files, _MAX_NAMED_FILES), files[0]))
 
 
-def _format_warning(host: ManagedHost, key: UndeclaredKey, problems: Sequence[str], is_gone: bool) -> str:
-    problem = f"{key.location} is not in this run's keyops_keys, and {', and '.join(problems)}"
+def _advise(host: ManagedHost, key: UndeclaredKey, is_gone: bool) -> str:
     # Any archiver can store a location, and Ansible would evaluate a template in the printed command.
     if is_apply() and is_gone and key.archived_ids and "{" not in key.location:
         command = lost_keys.read_request_command(host, key.location, key.archived_ids[0])
         return (
-            f"{problem}. Request it with: {command} (a later call of apply, which has not run, may declare it). When "
+            f"Request it with: {command} (a later call of apply, which has not run, may declare it). When "
             f"the agents have approved, {RECOVER_IN_PLAY}. If no call declares it, add it to keyops_keys first. To "
             "give it up, set state: absent in its item"
         )
@@ -134,4 +151,4 @@ def _format_warning(host: ManagedHost, key: UndeclaredKey, problems: Sequence[st
     if is_gone:
         action = choose("provision", "add")
         remedy += f", which prints how to recover it. To give it up, {action} an item for it with state: absent"
-    return f"{problem}. {remedy}. {advise_on_role()}"
+    return f"{remedy}. {advise_on_role()}"

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
+from ....module_utils._base import messages
 from ....module_utils._base.locations import spellings
 from ....module_utils._base.locations.location import KeyLocation
 from ..._custody.archive import displaced_keys, lost_keys
@@ -36,7 +37,7 @@ def check(state: RotationState) -> None:
             state.progress.fail(location, displacement.explain_refusal(host))
             continue
         if displacement and displacement.lost_id != state.planned[location].row["next_key_id"]:
-            state.warnings.append(displacement.explain_loss(host))
+            messages.report(displacement.explain_loss(host))
         if displacement and key.is_accepted:
             continue  # the sharers of a restored HSM are still recorded with the lost key
 

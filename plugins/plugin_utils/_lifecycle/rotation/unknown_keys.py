@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ....module_utils._base import option_specs
+from ....module_utils._base import messages, option_specs, remedies
 from ....module_utils._base.algorithms import SIGNING
 from ....module_utils._protocol import private_key
 from ....module_utils._protocol.key_archive import SigningKeyFacts
@@ -84,14 +84,15 @@ def _register(state: RotationState, keys: Sequence[PlannedKey]) -> None:
         request = private_key.ProveRequest(prove=[str(key.row["key_id"]) for key in some])
         reply = state.connection.call(private_key.PROVE, request, keys=list(items)).relay
         facts = [_describe(key, reply) for key in some]
-        return Outcome(warnings=late_registration.register(state.host, facts, reply["proofs"]))
+        late_registration.register(state.host, facts, reply["proofs"])
+        return Outcome()
 
     isolated = isolation.run_isolated(Outcome, [_build_item(key) for key in keys], register_some)
     state.absorb(isolated.outcome)
     if isolated.is_fatal:
         raise HostFailed(isolated.outcome.build_result())
     for location, error in isolated.errors.items():
-        state.warnings.append(late_registration.explain_unregistered(location, error["message"]))
+        messages.report(late_registration.explain_unregistered(location, error["message"], remedies.read(error)))
 
 
 def _build_item(key: PlannedKey) -> private_key.KeyItem:

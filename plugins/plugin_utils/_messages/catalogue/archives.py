@@ -6,6 +6,164 @@
 
 from __future__ import annotations
 
-from .entry import Entry
+from .entry import Entry, Kind
 
-ENTRIES: tuple[Entry, ...] = ()
+ENTRIES = (
+    Entry(
+        "evidence-not-examined",
+        Kind.ADVICE,
+        "A file or directory that may show a key's usage was not read",
+    ),
+    Entry(
+        "refused-keys-skipped",
+        Kind.ADVICE,
+        "With `on_refusal: skip`, keys that may not be archived were left out",
+    ),
+    Entry(
+        "old-keys-not-examined",
+        Kind.ADVICE,
+        "The old keys that a rotation has left cannot be read, so they do not follow a change of agents",
+        "Correct the cause, and run this again",
+    ),
+    Entry(
+        "old-key-refused",
+        Kind.ADVICE,
+        "An old key that a rotation has left may not be archived to the current groups",
+    ),
+    Entry(
+        "signing-key-not-compared",
+        Kind.ADVICE,
+        "A declared signing key cannot be read, so it was not compared with the signing register",
+        "Correct the cause, and run this again",
+    ),
+    Entry(
+        "signing-key-not-registered",
+        Kind.ADVICE,
+        "A signing key could not be added to the signing register",
+    ),
+    Entry(
+        "receipts-name-missing-events",
+        Kind.ADVICE,
+        "A host's receipts name events that the vault's log lacks",
+        "Check it with lifecycle_log_info and against copies kept elsewhere",
+    ),
+    Entry(
+        "archived-key-overwritten",
+        Kind.ADVICE,
+        "An unknown key has overwritten a declared, archived key",
+        "Recover the former key, or set `lost: replace` for one run",
+    ),
+    Entry(
+        "former-key-is-back",
+        Kind.ADVICE,
+        "A key that a rotation had replaced is back at its location, and the later key is lost",
+    ),
+    Entry(
+        "key-of-replaced-host",
+        Kind.ADVICE,
+        "A host that has left the inventory had a key at the same location for the same owner",
+        "Recover that key, or retire the former host",
+    ),
+    Entry(
+        "token-key-generated-again",
+        Kind.ADVICE,
+        "A token has lost a key that is not archived, and a new one is generated",
+        "Revoke the former key's certificates, or attach its token again",
+    ),
+    Entry(
+        "match-has-other-format",
+        Kind.ADVICE,
+        "Recovery would write a pattern's matches in another format than they have",
+        "Set `format` in the item",
+    ),
+    Entry(
+        "match-has-other-alias",
+        Kind.ADVICE,
+        "Recovery would give the key in a matched keystore another alias",
+        "Set `alias` in the item",
+    ),
+    Entry(
+        "trusted-certificates-not-archived",
+        Kind.ADVICE,
+        "A matched keystore also has trusted certificates, which are not archived",
+        "Keep them in a separate truststore",
+    ),
+    Entry(
+        "match-is-no-key-file",
+        Kind.ADVICE,
+        "A pattern matches a link, a directory or a file without a private key",
+    ),
+    Entry(
+        "matches-only-in-subdirectories",
+        Kind.ADVICE,
+        "A pattern matches no key, but would match in subdirectories",
+        "Give both levels in `match`",
+    ),
+    Entry(
+        "match-has-unusable-path",
+        Kind.ADVICE,
+        "A recovery request could not name the path of a matched key",
+        "Rename the file",
+    ),
+    Entry(
+        "matched-keys-are-gone",
+        Kind.ADVICE,
+        "Archived keys that a pattern had matched are no longer on the host",
+        "To recover one, run the playbook request with its path in keyops_request_places",
+    ),
+    Entry(
+        "matched-keys-overwritten",
+        Kind.ADVICE,
+        "Other keys have overwritten archived keys that a pattern had matched",
+        "To recover one, request it with keyops_request_key_ids, and recover it with keyops_recover_into, which "
+        "needs a passphrase of its own",
+    ),
+    Entry(
+        "undeclared-key-lost",
+        Kind.ADVICE,
+        "An archived key has no item, and its file is gone",
+        "Add an item for it, with `state: absent` to give it up",
+    ),
+    Entry(
+        "undeclared-key-unrecoverable",
+        Kind.ADVICE,
+        "An archived key has no item, and today's agents cannot recover it",
+        "Add it to `keyops_keys`",
+    ),
+    Entry(
+        "undeclared-ca-needs-crl",
+        Kind.ADVICE,
+        "A CA's key has no item, and its CRL is due",
+        "Add it to `keyops_keys`",
+    ),
+    Entry(
+        "undeclared-keys-not-checked",
+        Kind.ADVICE,
+        "A host's keys without an item could not be checked",
+        "Correct the cause, and run this again",
+    ),
+    Entry(
+        "import-list-not-utf8",
+        Kind.ADVICE,
+        "An import's list is not in UTF-8",
+        "if names or passwords are wrong, save it as CSV UTF-8",
+    ),
+    Entry(
+        "import-list-world-readable",
+        Kind.ADVICE,
+        "Every user of the host can read the passwords in an import's list",
+        "Run `chmod o-r` on it",
+    ),
+    Entry(
+        "import-has-dual-use-keys",
+        Kind.ADVICE,
+        "An import has left out keys that both decrypt and sign",
+        "keep the old archive for them",
+    ),
+    Entry(
+        "import-has-refused-keys",
+        Kind.ADVICE,
+        "An import has refused keys that may decrypt data",
+        "keep the old archive for them",
+    ),
+)

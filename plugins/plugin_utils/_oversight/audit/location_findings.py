@@ -260,4 +260,4 @@ def _report_difference(
     else:
         kind = finding_kinds.KEY_MISSING
     text = key_differences.explain(difference, vault.survey, vault.departed, inventory)
-    return Finding(kind, difference.host, difference.location, key_id, text.detail, remedy=text.format_remedy())
+    return Finding(kind, difference.host, difference.location, key_id, text.detail, remedy=text.build_remedy())

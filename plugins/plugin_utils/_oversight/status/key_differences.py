@@ -82,7 +82,7 @@ def describe(
         is_archived = difference.is_noted or difference.key_id in survey.archives
         needs_item = difference.cause is differences.Cause.DISPLACED or not is_archived  # a request needs none
         if needs_item and not items.declares(difference.host, difference.location):
-            text = text._replace(advice=f"Add it to keyops_keys. {DECLARE_ROLE}", command=None)
+            text = text._replace(advice=Remedy(f"Add it to keyops_keys. {DECLARE_ROLE}"), command=None)
         row = DifferenceRow(
             cause=difference.cause.value,
             host=difference.host,
@@ -90,8 +90,8 @@ def describe(
             key_id=difference.key_id,
             former_host=difference.former_host or None,
             text=text.detail,
-            remedy=str(text.advice),
+            remedy=text.advice.text,
             command=text.command,
         )
-        rows.append((row, Remedy() + text.advice))
+        rows.append((row, text.advice))
     return rows

@@ -141,16 +141,18 @@ def test_a_host_that_gives_up_a_shared_key_gives_up_its_successor(shared_hsm, he
 
 
 @pytest.mark.parametrize(
-    ("is_ca_item", "ca_keys", "moved_roots", "message"),
+    ("is_ca_item", "ca_keys", "moved_roots", "error"),
     [
         (False, [], {}, None),
-        (True, [], {}, lost_keys.describe_lost_ca_key(KEY, "lost")),
-        (False, [KEY], {}, lost_keys.describe_lost_ca_key(KEY, "lost")),
+        (True, [], {}, lost_keys.explain_lost_ca_key(KEY, "lost")),
+        (False, [KEY], {}, lost_keys.explain_lost_ca_key(KEY, "lost")),
         (True, [KEY], {KEY: ROOT}, undeclared_roots.explain(KEY, ROOT)),
     ],
     ids=["no CA", "declared CA", "recorded CA", "moved root"],
 )
-def test_a_lost_ca_key_has_its_own_message(is_ca_item, ca_keys, moved_roots, message):
+def test_a_lost_ca_key_has_its_own_message(is_ca_item, ca_keys, moved_roots, error):
     items = [build_item(certificate_authority=is_ca_item)]
 
-    assert generation_plans.explain_lost_ca_keys(items, {KEY: "lost"}, ca_keys, moved_roots).get(KEY) == message
+    errors = generation_plans.explain_lost_ca_keys(items, {KEY: "lost"}, ca_keys, moved_roots)
+
+    assert repr(errors.get(KEY)) == repr(error)
