@@ -266,25 +266,20 @@ class LifecycleAction(ModuleRunner):
             try:
                 result = self._run_and_catch_errors()
             except Exception:  # a host that becomes unreachable still has its messages
-                self._display_warnings(task_messages.publish({}, reported, host))
+                self._display_warnings(task_messages.publish({}, reported, host, self._hides_result))
                 raise
         if self._host_vaults is not None:
             is_selected = SELECTOR in self._variables
             result = vault_remedies.redirect_with_messages(result, reported, self._host_vaults, is_selected)
         if not self._is_check_mode:  # what a predicting call has assumed does not matter: the real call checks it
             reported = [message for message in reported if message.id != predictions.MISSING_PREREQUISITE]
-        result = task_messages.publish(result, reported, host)
+        result = task_messages.publish(result, reported, host, self._hides_result)
         if not self.is_called:  # otherwise the calling task has them in its result
             self._display_warnings(result)
         return result
 
     def _display_warnings(self, result: TaskResult) -> None:
-        """Display them at once: Ansible hides those of a task that is ok with ``display_ok_hosts=false``.
-
-        Ansible displays each text only once. With ``no_log``, it decides what is shown.
-        """
-        if self._hides_result:
-            return
+        """Display them at once: Ansible hides those of a task that is ok with ``display_ok_hosts=false``."""
         for warning in result.get("warnings") or ():
             self._warn(warning)
 

@@ -48,6 +48,7 @@ from . import (
     scheduled_run,
     step_deadlines,
     sudo_settings,
+    task_messages,
 )
 from .ansible_internals import evaluate
 from .variable_names import REUSE_PROCESS, STEP_TIMEOUT
@@ -338,7 +339,7 @@ class ModuleRunner(ActionBase):
 
     def _warn(self, text: str) -> None:
         """Display an Ansible warning immediately, while the task continues."""
-        self._display.warning(text)
+        task_messages.warn_at_once(self._display, text)
 
     def _show(self, line: str) -> None:
         """Display a line to the user immediately, while the task continues. It never becomes part of JSON output."""

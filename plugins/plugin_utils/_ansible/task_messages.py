@@ -7,12 +7,15 @@
 - An invalid ``keyops_audit_accepted`` is a problem and accepts nothing. It stops no work.
 - A host cannot accept anything: the list is invalid if it uses the host's facts.
 - A host chooses the texts of its own messages, so they are escaped and bounded.
+- Ansible displays warnings despite ``no_log``, so such a task's messages have only the catalogue's words.
 """
 
 from __future__ import annotations
 
 import contextlib
+import contextvars
 from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import replace
 from typing import Any
 
 from ...module_utils._base import messages, remedies
@@ -39,7 +42,7 @@ def collect(templar: Any, variables: Mapping[str, Any]) -> Iterator[list[Message
         yield collector.reported
 
 
-def publish(result: TaskResult, reported: Iterable[Message], host: str) -> TaskResult:
+def publish(result: TaskResult, reported: Iterable[Message], host: str, is_hidden: bool = False) -> TaskResult:
     """Note the problems for the run's end. Return the result with the advice as warnings, and with its remedies."""
     distinct = dict.fromkeys(reported)
     if not distinct:
@@ -51,6 +54,9 @@ def publish(result: TaskResult, reported: Iterable[Message], host: str) -> TaskR
     for message in distinct:
         listed = entries.BY_ID[message.id]
         complete = entries.complete(message)
+        if is_hidden:
+            cause = f"{listed.title} (no_log hides the details)"
+            complete = replace(message, cause=cause, remedy=Remedy(listed.remedy), place="", key_id="")
         if listed.kind is entry.Kind.ADVICE:
             prefix = f"{host}: " if host and listed.is_about_host else ""
             warnings.append(prefix + remedies.break_lines(complete.format()))
@@ -66,7 +72,15 @@ def display(reported: Iterable[Message], host: str = "") -> None:
     from ansible.utils.display import Display  # not at the top: the agents' CLI lacks Ansible
 
     for warning in publish({}, reported, host).get("warnings", ()):
-        Display().warning(warning)
+        warn_at_once(Display(), warning)
+
+
+def warn_at_once(screen: Any, text: str) -> None:
+    """Have Ansible's ``Display`` show a warning, unless it has shown that text already.
+
+    Since 2.19, a context variable diverts a task's warnings to its result, which ``display_ok_hosts=false`` hides.
+    """
+    contextvars.Context().run(screen.warning, text)
 
 
 def read_from_host(rows: object) -> list[Message]:
