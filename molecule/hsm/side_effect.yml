@@ -54,6 +54,11 @@
         name: keyops.lifecycle.provision
       vars:
         keyops_keys: []
+        keyops_audit_accepted:
+          - id: missing-used-token
+            place: "{{ keyops_tokens[0].uri.partition('?')[0] }}"
+            reason: its keys are recovered into a new token
+            expires: "{{ '%Y-%m-%d' | strftime(now().timestamp() + 2 * 86400) }}"
 
 - name: Ask for the lost keys
   hosts: story

@@ -67,7 +67,7 @@ options:
       - If it is set, even to an empty list, a token is kept with a warning if it holds one of these keys, their
         successors or predecessors, or a key that O(vault) knows to be in use on any host. A vault that is known to be
         rolled back or migrated is then refused. The role C(provision) sets it.
-      - With it, a new token gets a warning if O(vault) knows keys of this host on a token with the same label.
+      - With it, no token is initialised if O(vault) knows keys of this host on a missing token with the same label.
       - With it, a token that fails does not stop the others, unless it was to be erased. See RV(failed_tokens).
       - Without it, O(vault) is not used.
     type: list

@@ -58,9 +58,12 @@ class Contents(TypedDict):
 
 
 class ApplyRequest(TypedDict):
-    """By the URI of each token that may be erased despite ``protected_keys``, the IDs of its unused keys."""
+    """What the controller has found out for a task with ``protected_keys``."""
 
+    #: By the URI of each token that may be erased, the IDs of its unused keys.
     erasable: dict[str, list[str]]
+    #: The URIs of the tokens on which the host should have keys, and which must therefore exist already.
+    expected: list[str]
 
 
 #: Changes nothing. It has a row for each existing token with ``reinitialize``.

@@ -22,7 +22,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, Literal
 
-from .._base import mistaken_secrets, receipt_files, rejected_pins
+from .._base import messages, mistaken_secrets, receipt_files, rejected_pins
 from .._base.errors import (
     KeyopsError,
     OptionError,
@@ -35,6 +35,8 @@ from .._base.errors import (
 )
 from .._base.host_task import AnyFlowResult, FlowResult, HostTask
 from .._base.locations import uri
+from .._base.messages import Message
+from .._base.remedies import offer
 from .._lifecycle.key_access.key_files import choose_lock_directory
 from .._lifecycle.key_access.token_items import build_token_facts_row
 from .._pki.tokens import calls, objects, session
@@ -121,15 +123,18 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
         if task.step == protocol.INSPECT.name:
             inspected = [_inspect(spec, protected or []) for spec in specs]
             return FlowResult(False, [contents for contents in inspected if contents])
+        request = task.read_relay(protocol.APPLY) or protocol.ApplyRequest(erasable={}, expected=[])
         if protected is not None:
-            request = task.read_relay(protocol.APPLY) or protocol.ApplyRequest(erasable={})
             specs = [_limit_erasure(spec, protected, request["erasable"].get(spec.text)) for spec in specs]
 
         failures = _Failures(is_isolating=protected is not None)
         decisions = []
         for spec in specs:  # 2
             with failures.isolate(spec):
-                decisions.append(_decide(spec))
+                decision = _decide(spec)
+                if spec.text in request["expected"] and not decision.facts.initialized:
+                    messages.refuse(_explain_missing_token(spec), TokenMissing)
+                decisions.append(decision)
         for decision in decisions:
             _refuse_mistaken_secrets(decision)
 
@@ -280,6 +285,18 @@ def _decide_for_new_token(spec: _TokenSpec, tokens: list[tuple[TokenFacts, Any]]
         _require_pin(spec, name, "to initialise the token")
     facts, token = candidates[0]
     return _Decision(spec, "initialize", facts, token)
+
+
+def _explain_missing_token(spec: _TokenSpec) -> Message:
+    cause = (
+        f"there is no token {spec.label!r}, although this host has had keys on a token with this label. No new token "
+        "is initialised in its place"
+    )
+    remedy = offer("Attach that token or mount its store, and run this again", "correct") + (
+        ". If it is gone for good, set lost: replace in the items of its keys; or, to recover them into a new token, "
+        "accept this"
+    )
+    return Message("missing-used-token", cause, remedy, place=spec.text.partition("?")[0])
 
 
 def _require_pin(spec: _TokenSpec, name: _PinName, purpose: str) -> None:

@@ -7,14 +7,12 @@
 1. The host lists the keys of these tokens.
 2. A token is kept, with a warning, if it holds a protected key, or one that any host is known to have on a token.
 3. No key is erased on the word of a vault that is known to be rolled back or migrated.
-4. The host erases the other tokens, unless they have received a key since.
-5. A new token gets a warning if the host has had keys on a token with its label.
-6. If a token has failed, the task fails after the others are done.
+4. The host erases the other tokens, unless they have received a key since. It initializes no new token in place of one
+   on which it should have keys, because that one's store may only be unmounted.
+5. If a token has failed, the task fails after the others are done.
 """
 
 from __future__ import annotations
-
-from collections.abc import Collection, Sequence
 
 from ...module_utils._base import messages
 from ...module_utils._base.errors import FormatError
@@ -23,7 +21,6 @@ from ...module_utils._base.formats.names import escape_controls
 from ...module_utils._base.locations import spellings
 from ...module_utils._base.locations.location import KeyLocation
 from ...module_utils._base.messages import Message
-from ...module_utils._base.playbook_names import PROVISION
 from ...module_utils._base.remedies import Remedy
 from ...module_utils._protocol import hsm_token as protocol
 from ...module_utils._protocol.common import TaskResult
@@ -40,13 +37,9 @@ _Task = ControllerTask[protocol.Options, Vault | None]
 
 def run(task: _Task) -> TaskResult:
     """Initialize tokens and set their PINs."""
-    if not _is_guarded(task.params):
-        reply = task.call(protocol.APPLY, None)
-        _report_replaced_tokens(task, reply.results, erased=())  # 5
-        return _require_no_failures(reply.raw)  # 6
-
+    inspected = task.call(protocol.INSPECT, None).results if _is_guarded(task.params) else []  # 1
     erasable = {}
-    for contents in task.call(protocol.INSPECT, None).results:  # 1
+    for contents in inspected:
         reason = _find_reason_to_keep(task, contents)  # 2
         if reason:
             messages.report(_explain_keeping(contents, reason))
@@ -54,9 +47,8 @@ def run(task: _Task) -> TaskResult:
         _require_current_vault(task, contents)  # 3
         erasable[contents["uri"]] = contents["key_ids"]
 
-    reply = task.call(protocol.APPLY, protocol.ApplyRequest(erasable=erasable))  # 4
-    _report_replaced_tokens(task, reply.results, erasable)  # 5
-    return _require_no_failures(reply.raw)  # 6
+    request = protocol.ApplyRequest(erasable=erasable, expected=_list_expected_tokens(task))
+    return _require_no_failures(task.call(protocol.APPLY, request).raw)  # 4, 5
 
 
 def _require_no_failures(result: TaskResult) -> TaskResult:
@@ -75,26 +67,15 @@ def _is_error_row(value: object) -> bool:
     return isinstance(value, dict) and isinstance(value.get("class"), str) and isinstance(value.get("message"), str)
 
 
-def _report_replaced_tokens(task: _Task, rows: Sequence[protocol.Row], erased: Collection[str]) -> None:
-    """Report each token that is initialized in place of one that had keys of the host."""
-    initialized = [row["uri"] for row in rows if row["action"] == "initialized"]  # a failed token has no row
-    declared = [item["uri"] for item in task.params["tokens"] if item["uri"] not in erased]
-    created = [uri for uri in declared if uri in initialized]
-    if task.vault is None or not created:
-        return
-
-    used = holdings.list_used_stores(task.vault, task.host, task.expected or ())
-    replaced = [uri for uri in created if KeyLocation.parse(uri).store_identity in used]
-    messages.report(*(_explain_replacement(task.host, uri) for uri in replaced))
-
-
-def _explain_replacement(host: str, uri: str) -> Message:
-    cause = f"{uri}: a new, empty token is initialised, although {host} has had keys on a token with this label"
-    remedy = Remedy(
-        "Unless it replaces a broken one, attach the former token or mount its store, remove the new one, and run "
-        f"{PROVISION.name} again"
-    )
-    return Message("replaced-token", escape_controls(cause), remedy, place=uri)
+def _list_expected_tokens(task: _Task) -> list[str]:
+    """Return the URIs of the tokens on which the host should have a key whose item lacks ``lost: replace``."""
+    if task.vault is None:
+        return []
+    declared = task.list_declared_keys(["lost"])
+    given_up = {item.location.identity_in_use for item in declared if item.options.get("lost") == "replace"}
+    known = map(KeyLocation.parse, holdings.list_key_locations(task.vault, task.host, task.expected or ()))
+    stores = {location.store_identity for location in known if location.identity_in_use not in given_up}
+    return [item["uri"] for item in task.params["tokens"] if KeyLocation.parse(item["uri"]).store_identity in stores]
 
 
 def _is_guarded(params: protocol.Options) -> bool:

@@ -23,6 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import TokenError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import paths, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.rotation import TokenRotation
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import variable_names
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import holders, holdings, location_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import observed_keys, token_users
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.key_evidence import KeyEvidence
@@ -78,9 +79,17 @@ class Host:
         directory.mkdir()
         return moved
 
-    def create_token(self, *items: dict) -> dict:
+    def try_to_create_token(self, variables: dict | None = None, check_mode: bool = False) -> dict:
         token = {"uri": self.bench.token.store.uri("ops"), "pin": self.declare()["pin"], "so_pin": "officer-pin"}
-        return self.bench.succeed("hsm_token", tokens=[token], protected_keys=[item["key"] for item in items])
+        return self.bench.run("hsm_token", {"tokens": [token], "protected_keys": []}, variables, check_mode)
+
+    def create_token(self) -> dict:
+        """Initialize a token, even in place of one that had keys."""
+        expires = f"{datetime.date.today() + datetime.timedelta(days=2)}"
+        entry = {"id": "missing-used-token", "place": "pkcs11:token=ops", "reason": "it is broken", "expires": expires}
+        result = self.try_to_create_token({"keyops_audit_accepted": [entry]})
+        assert not result.get("failed"), result["msg"]
+        return result
 
     def open_vault(self):
         return closing(open_vault({"path": str(self.bench.vault_path)}))
@@ -218,13 +227,12 @@ def test_a_new_token_gets_no_ca_key_unasked(host, has_journal):
     if not has_journal:
         host.forget("signing/token/", "signing/user/")
     host.unmount()
-    created = host.create_token(ca, www)
+    host.create_token()
 
     result = host.provision(ca, www)
     assert result["error_class"] == "KeyLost" and f"(key {ca_id[:16]}...)" in result["msg"]
     assert len(host.store.list_all()) == 1
     if has_journal:
-        assert "has had keys on a token with this label" in created["warnings"][0]
         (warning,) = result["warnings"]
         assert warning.startswith(www["key"]) and www_id[:16] in warning
     assert host.provision(host.respell(ca))["error_class"] == "KeyLost"
@@ -245,10 +253,33 @@ def test_a_ca_key_that_was_removed_on_purpose_is_not_lost(host, has_journal):
     assert not result.get("failed") and not result.get("warnings")
 
 
+@pytest.mark.system(except_first=1)
+@pytest.mark.parametrize("remedy", ["mount", "give_up", "accept"])
+def test_no_token_is_created_in_place_of_one_with_keys(host, remedy):
+    item = host.declare("www", "signature")
+    host.generate(item)
+    unmounted = host.unmount()
+
+    for check_mode in (True, False):
+        refused = host.try_to_create_token(check_mode=check_mode)
+        assert refused["error_class"] == "TokenMissing" and "(missing-used-token)" in refused["msg"]
+    assert not list(unmounted.with_name("tokens").iterdir())
+
+    if remedy == "mount":
+        shutil.copytree(unmounted, unmounted.with_name("tokens"), dirs_exist_ok=True)
+        result = host.try_to_create_token()
+    elif remedy == "give_up":
+        declared = [{**item, "lost": "replace"}]
+        result = host.try_to_create_token({"keyops_keys": declared, variable_names.KEYS_OF_ROLE: declared})
+    else:
+        result = host.create_token()
+    assert not result.get("failed") and result["changed"] == (remedy != "mount")
+
+
 @pytest.mark.system
 def test_a_first_token_gets_no_warning(host):
     host.unmount()
-    result = host.create_token(host.declare())
+    result = host.try_to_create_token()
     assert result["changed"] and not result.get("warnings")
 
 

@@ -135,9 +135,9 @@ ENTRIES: tuple[Entry, ...] = (
         "Remove `reinitialize` and `destroy_objects` from its item",
     ),
     Entry(
-        "replaced-token",
-        Kind.ADVICE,
-        "A new token is initialised with the label of one that had keys",
-        "Attach the former token",
+        "missing-used-token",
+        Kind.REFUSAL,
+        "No token is initialised in place of a missing one on which the vault knows keys of the host",
+        "Attach the token or mount its store. If it is gone, set `lost: replace`, or accept this to recover its keys",
     ),
 )

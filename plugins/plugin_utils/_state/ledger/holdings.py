@@ -15,7 +15,6 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
 from ....module_utils._base.locations import spellings
-from ....module_utils._base.locations.location import KeyLocation
 from ..vault.contract import Vault
 from . import location_notes, signing_register, slot_notes, standing
 from .entries import key_notes, observed_keys, token_users
@@ -158,12 +157,10 @@ def find_registered_keys(
     return keys
 
 
-def list_used_stores(vault: Vault, host: str, expected: Iterable[str]) -> frozenset[str]:
-    """Return the identities of the tokens on which a host should have keys. ``expected`` locates the archived ones."""
-    locations = [location for location, key_id in find_token_keys(vault, host).current.items() if key_id]
-    locations += expected
-    locations += _read_certified(vault, host)
-    return frozenset(KeyLocation.parse(location).store_identity for location in locations)
+def list_key_locations(vault: Vault, host: str, expected: Iterable[str]) -> set[str]:
+    """Return the locations at which a host should have keys. ``expected`` locates the archived ones."""
+    on_tokens = [location for location, key_id in find_token_keys(vault, host).current.items() if key_id]
+    return {*on_tokens, *expected, *_read_certified(vault, host)}
 
 
 def release_all(vault: Vault, host: str) -> None:

@@ -6,7 +6,9 @@
 
 from __future__ import annotations
 
+import datetime
 from collections.abc import Iterable
+from dataclasses import replace
 
 from simulation import faults, token_reader, tokens
 from simulation.choices import Choices, NotApplicable
@@ -143,6 +145,12 @@ def replace_token(simulation: Simulation, choices: Choices) -> None:
     _record_losses(simulation, host, TOKEN_KEYS)
     host.token.remove()
     run = _declare_token(simulation, host)
+    expires = f"{simulation.world.clock.now() + datetime.timedelta(days=2):%Y-%m-%d}"
+    acceptance = {"id": "missing-used-token", "reason": "it is broken", "expires": expires}
+    sharers = [other for other in simulation.world.hosts if other.token is host.token]
+    accepted = [{**acceptance, "host": other.name, "place": other.locate().partition("?")[0]} for other in sharers]
+    accepted += simulation.world.variables.get("keyops_audit_accepted", ())
+    run = replace(run, variables={"keyops_audit_accepted": accepted})
     simulation.run(run, manner)
     if manner.fault:
         simulation.run(run)
