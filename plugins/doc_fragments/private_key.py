@@ -206,10 +206,10 @@ options:
           - Generate a V(certificate_signing) key on a token as extractable, so that the vendor's backup can include it.
             Anyone with the PIN may then be able to wrap the key. This collection neither archives nor exports it.
           - It takes effect only if O(policy) sets C(usages.certificate_signing.extractable) to V(allowed). Otherwise,
-            and for other signing keys, no key is generated. For an existing key or a successor, it causes a warning.
+            and for other signing keys, no key is generated. An existing key or a successor is only reported.
+          - A CA's key on a YubiHSM 2 needs V(true) or V(false), because its backup omits unextractable keys.
           - Ignored for key files, and for nonsigning keys, which follow O(keys[].archive).
         type: bool
-        default: false
         version_added: 1.3.0
       accept_findings:
         description:

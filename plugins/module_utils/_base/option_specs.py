@@ -287,7 +287,7 @@ KEY_ON_TOKEN = {
     **_CERTIFICATE_ON_TOKEN,
     "request": {"type": "dict", "options": CSR_CONTENT},
     "accept_findings": {"type": "list", "elements": "str", "default": []},
-    "extractable": {"type": "bool", "default": False},
+    "extractable": {"type": "bool"},
     "sealed": {"type": "bool", "default": True},
     "shared_hsm": {"type": "str"},
 }

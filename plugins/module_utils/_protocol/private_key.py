@@ -37,7 +37,7 @@ class KeyItem(ExistingKeyItem):
     certificate_on_token: bool
     request: RequestOptions | None
     accept_findings: list[str]
-    extractable: bool
+    extractable: bool | None
     sealed: bool
     shared_hsm: str | None
 

@@ -12,9 +12,20 @@ from hsm import devices
 from hsm.token_site import TokenSite, get_key_id
 from plays import story
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_problems
+
 ALLOWED = {"usages": {"certificate_signing": {"extractable": "allowed", "export": "token"}}}
 FORBIDDEN = {"usages": {"certificate_signing": {"extractable": "never"}}}
 NO_EFFECT = "extractable has no effect"
+
+
+@pytest.fixture(name="problems")
+def _problems(monkeypatch):
+    """The causes of the problems that the tasks leave for the end of the run."""
+    causes = []
+    monkeypatch.setattr(run_problems, "add", lambda _host, message, _is_acceptable: causes.append(message.cause))
+    return causes
 
 
 class RootSite(TokenSite):
@@ -62,26 +73,28 @@ def test_the_option_alone_generates_no_key(site, policy, usage):
 
 
 @pytest.mark.system
-def test_an_older_key_is_kept_and_its_successors_are_extractable(site):
+def test_an_older_key_is_kept_and_its_successors_are_extractable(site, problems):
     site.item["extractable"] = False
     key_id = get_key_id(site.provision(policy=ALLOWED))
     site.item.update(extractable=True, regenerate="full_idempotence")
-    assert NO_EFFECT in read_messages(site.provision(policy=ALLOWED))
+    site.provision(policy=ALLOWED)
+    assert NO_EFFECT in problems[0]
     assert site.list_extractable() == [False]
 
     for _rotation in range(2):
         options = {"keys": [site.item], "issuer": site.issuer, "key_ids": [key_id], "policy": ALLOWED}
         assert "the switch would destroy it" in site.run("rotated_keys", options)["msg"]
+        problems.clear()
         site.rotate_under(ALLOWED, key_id)
         again = site.provision(policy=ALLOWED)
-        assert not again["generated"]["changed"] and NO_EFFECT not in read_messages(again)
+        assert not again["generated"]["changed"] and not problems
         assert get_key_id(again) != key_id
         assert site.list_extractable() == [True]
         key_id = get_key_id(again)
 
 
 @pytest.mark.system
-def test_a_withdrawn_permission_destroys_nothing_and_applies_to_the_successor(site):
+def test_a_withdrawn_permission_destroys_nothing_and_applies_to_the_successor(site, problems):
     key_id = get_key_id(site.provision(policy=ALLOWED))
     refused = site.run("provisioned_keys", {"keys": [site.item], "issuer": site.issuer, **site.archiving})
     assert refused["error_class"] == "KeyExists" and "extractable: allowed" in refused["msg"]
@@ -89,7 +102,9 @@ def test_a_withdrawn_permission_destroys_nothing_and_applies_to_the_successor(si
     site.item["regenerate"] = "full_idempotence"
     assert get_key_id(site.provision()) == key_id
 
-    assert NO_EFFECT in read_messages(site.rotate_under(FORBIDDEN, key_id))
+    problems.clear()
+    site.rotate_under(FORBIDDEN, key_id)
+    assert NO_EFFECT in problems[0]
     assert site.list_extractable() == [False]
 
 
@@ -129,7 +144,7 @@ def test_the_option_is_ignored_for_a_key_file(site):
 
 
 @pytest.mark.full
-def test_a_yubihsm_warns_once_for_each_key_that_its_backup_omits(tmp_path):
+def test_a_yubihsm_gets_no_first_key_that_its_backup_omits_unasked(tmp_path):
     host = story.Scene(tmp_path).machine("ca1")
     with devices.yubihsm(tmp_path) as device:
         host.store = device.store
@@ -145,8 +160,15 @@ def test_a_yubihsm_warns_once_for_each_key_that_its_backup_omits(tmp_path):
         def rotate() -> int:
             return count_warnings("rotated_keys", key_ids=[get_key_id(host.run("provisioned_keys", **options))])
 
-        assert count_warnings("provisioned_keys", check_mode=True) == 1
-        assert count_warnings("provisioned_keys") == 1
+        for check_mode in (True, False):
+            with pytest.raises(OptionError, match="undecided-ca-backup"):
+                host.run("provisioned_keys", **options, check_mode=check_mode)
+        assert not device.list_objects("key")
+
+        item["extractable"] = False
+        assert [count_warnings("provisioned_keys"), rotate()] == [0, 0]
+
+        del item["extractable"]
         assert count_warnings("provisioned_keys") == 0
         assert rotate() == 1
         assert not any(key.is_exportable for key in device.list_objects("key"))

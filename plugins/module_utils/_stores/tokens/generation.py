@@ -296,7 +296,7 @@ class TokenStorage(GeneratingStore):
                 token.require_owner_access()
         if decision.action not in ("create", "replace"):
             return
-        vendor_backup.report_new_key(token, spec)
+        vendor_backup.check_new_key(token, spec)
         with key_in_errors(spec.key):
             token.require_owner_access()
             if memory_draft.is_needed(token, spec):

@@ -34,7 +34,7 @@ class TokenSpec:
         is_shared: Other hosts use the same token, and need the key's CSR too.
         certificate_on_token: The key's certificate must be on the token.
         through_memory: If the token cannot wrap keys, the key is generated in memory and imported (memory_keys.py).
-        asks_extractable: The item has ``extractable``, whether or not that takes effect.
+        extractable: The item's option, whether or not it takes effect; None if the item lacks it.
     """
 
     uri: TokenUri
@@ -48,7 +48,7 @@ class TokenSpec:
     certificate_on_token: bool = False
     allows_backup: bool = False
     through_memory: bool = False
-    asks_extractable: bool = False
+    extractable: bool | None = None
 
 
 def get_options(spec: KeySpec) -> TokenSpec:
@@ -109,8 +109,8 @@ def read(item: KeyItem, uri: TokenUri) -> TokenSpec:
 
     pin = session.choose_pin(item.get("pin"), uri)
     is_shared = bool(item.get("shared_hsm"))
-    asks_extractable = bool(item.get("extractable"))
-    allows_backup = asks_extractable and usage == "certificate_signing"
+    extractable = item.get("extractable")
+    allows_backup = bool(extractable) and usage == "certificate_signing"
     return TokenSpec(
         uri,
         pin,
@@ -123,7 +123,7 @@ def read(item: KeyItem, uri: TokenUri) -> TokenSpec:
         certificate_on_token,
         allows_backup,
         through_memory,
-        asks_extractable,
+        extractable,
     )
 
 

@@ -38,7 +38,7 @@ def check(token: OpenToken, spec: KeySpec) -> None:
 
 def report_ignored_option(spec: KeySpec) -> None:
     """Report that the item of a key that is about to be imported has ``extractable``."""
-    if get_options(spec).asks_extractable:
+    if get_options(spec).extractable:
         cause = (
             f"{spec.key}: extractable has no effect, because through_memory imports the key as unextractable. The "
             "vendor's backup may omit it, but the agents can recover it from its archive"

@@ -1,7 +1,7 @@
 # Copyright: keyops.lifecycle contributors
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Warn of a CA's key that its device's own backup may omit. It is never archived, so it has no other backup.
+"""Keep a CA's key from being left out of its device's backup unasked. It is never archived, so it has no other.
 
 The controller passes the option ``extractable`` for such a key only if the policy allows it
 (plugin_utils/_lifecycle/operations/extractable_keys.py). The key still signs, so this collection never wraps it.
@@ -10,8 +10,10 @@ The controller passes the option ``extractable`` for such a key only if the poli
 from __future__ import annotations
 
 from ..._base import messages
+from ..._base.errors import OptionError
+from ..._base.locations.location import KeyLocation
 from ..._base.messages import Message
-from ..._base.remedies import Remedy
+from ..._base.remedies import Remedy, offer
 from ..._lifecycle.generation.store import ExistingKey, KeySpec
 from ..._lifecycle.key_access.open_tokens import OpenToken
 from .generation_options import get_options, get_pair
@@ -20,21 +22,24 @@ from .generation_options import get_options, get_pair
 SETTINGS = "extractable: true in its item and usages.certificate_signing.extractable: allowed in the policy"
 
 
-def report_new_key(token: OpenToken, spec: KeySpec) -> None:
-    """Report a CA's key that is about to be generated so that no backup can include it."""
-    if spec.usage != "certificate_signing" or get_options(spec).allows_backup:
+def check_new_key(token: OpenToken, spec: KeySpec) -> None:
+    """Raise OptionError if no backup could include a CA's new key, unless its item says so.
+
+    A successor is only reported, because a CA's replacement must not wait for that.
+    """
+    if spec.usage != "certificate_signing" or get_options(spec).extractable is not None:
         return
     if not token.capabilities.backs_up_only_extractable_keys:
         return
-    cause = (
-        f"{spec.key}: no backup can include this new CA key, because the device backs up only keys that were generated "
-        "as extractable. If the device fails, you need a new CA"
-    )
-    remedy = Remedy(
-        f"For a key with a backup, set {SETTINGS}, and replace the key before clients trust it "
-        "(docs/how-to/run-a-ca.md)"
-    )
-    messages.report(Message("ca-key-without-backup", cause, remedy, place=spec.key))
+    reason = "the device backs up only keys that were generated as extractable. If the device fails, you need a new CA"
+    remedy = offer(f"For a key with a backup, set {SETTINGS}", "correct")
+    decline = ". For a key without one, set extractable: false (docs/how-to/run-a-ca.md)"
+    if not KeyLocation.parse(spec.key).is_successor:
+        cause = f"{spec.key} was not generated: no backup could include this CA key, because {reason}"
+        raise Message("undecided-ca-backup", cause, remedy + decline, place=spec.key).build_error(OptionError)
+    cause = f"{spec.key}: no backup can include this new CA key, because {reason}"
+    rotate = Remedy(f"{remedy.text}, and rotate the key again{decline}")
+    messages.report(Message("ca-successor-without-backup", cause, rotate, place=spec.key))
 
 
 def report_unextractable(spec: KeySpec, key: ExistingKey | None) -> None:
@@ -46,4 +51,4 @@ def report_unextractable(spec: KeySpec, key: ExistingKey | None) -> None:
         "vendor's backup may omit it"
     )
     remedy = Remedy("If the key is older than the option, rotate it; otherwise remove the option")
-    messages.report(Message("unextractable-ca-key", cause, remedy, spec.key, key.facts.key_id))
+    messages.report(Message("unextractable-ca-key", cause, remedy, spec.key.partition("?")[0], key.facts.key_id))

@@ -5,7 +5,7 @@
 """Decide whether the option ``extractable`` reaches the host for a signing key on a token.
 
 It does only for a CA's key, and only if the policy allows it explicitly. Otherwise no first key is generated, since
-it could never be backed up. An existing key and its successors only cause a warning, so that a withdrawn permission
+it could never be backed up. An existing key and its successors are only reported, so that a withdrawn permission
 stops no rotation (the rule ``extractable`` in docs/reference/policy.md).
 """
 
@@ -32,14 +32,18 @@ class _Obstacle(NamedTuple):
 def restrict(policy_option: object, items: Iterable[KeyItem]) -> tuple[list[KeyItem], list[Message]]:
     """Return the items to send to the host, and a message for each whose option ``extractable`` is ignored."""
     restricted = []
-    advice = []
+    found = []
     for item in items:
         obstacle = _find_obstacle(policy_option, item) if _asks_for_extractable_signing_key(item) else None
         if obstacle:
             cause = f"{item['key']}: extractable has no effect, because {obstacle.cause}"
-            advice.append(Message("ignored-extractable", cause, Remedy(obstacle.remedy), place=item["key"]))
+            place = item["key"].partition("?")[0]
+            if item["usage"] == _CA_USAGE:
+                found.append(Message("unextractable-ca-key", cause, Remedy(obstacle.remedy), place))
+            else:
+                found.append(Message("ignored-extractable", cause, Remedy(obstacle.remedy), place))
         restricted.append(_remove_option(item) if obstacle else item)
-    return restricted, advice
+    return restricted, found
 
 
 def find_refusals(policy_option: object, items: Iterable[KeyItem]) -> dict[str, Refusal]:

@@ -121,14 +121,14 @@ class _NamesakesFound(Exception):
 def generate(job: Generation) -> Outcome[protocol.Row]:
     """Have the host generate, keep, replace or remove its keys, and record the changes in the vault."""
     refusals = {**extractable_keys.find_refusals(job.host.policy, job.items), **job.refusals}
-    items, advice = extractable_keys.restrict(job.host.policy, job.items)
+    items, ineffective = extractable_keys.restrict(job.host.policy, job.items)
     job = replace(job, items=items, refusals=refusals)
     try:
         outcome = _generate(job)
     except _NamesakesFound as found:
         placement = replace(job.placement, other_locations=[*job.placement.other_locations, *found.locations])
         outcome = _generate(replace(job, placement=placement, knows_namesakes=True))
-    messages.report(*advice)
+    messages.report(*ineffective)
     return outcome
 
 

@@ -104,15 +104,23 @@ ENTRIES: tuple[Entry, ...] = (
     Entry("ignored-extractable", Kind.ADVICE, "An item's `extractable` has no effect on its key", "Remove the option"),
     Entry(
         "unextractable-ca-key",
-        Kind.ADVICE,
-        "A CA's key is not extractable as its item asks, so the vendor's backup may omit it",
-        "Rotate the key, or remove the option",
+        Kind.PROBLEM,
+        "A CA's item has `extractable`, but the vendor's backup may omit its key",
+        "Allow it in the policy and rotate the key, or remove the option",
+        is_acceptable=False,
     ),
     Entry(
-        "ca-key-without-backup",
+        "undecided-ca-backup",
+        Kind.REFUSAL,
+        "A CA's key is not generated on a device whose backup would omit it",
+        "Set `extractable: true` and allow that in the policy, or set `extractable: false`",
+        is_acceptable=False,
+    ),
+    Entry(
+        "ca-successor-without-backup",
         Kind.ADVICE,
-        "No backup of its device can include a CA's new key",
-        "Set `extractable: true`, allow that in the policy, and replace the key",
+        "A rotation gives a CA another key that its device's backup omits",
+        "Set `extractable: true`, allow that in the policy, and rotate again; or set `extractable: false`",
     ),
     Entry(
         "skipped-token-rehearsal", Kind.ADVICE, "Check mode skips the rehearsal on a token, because it generates keys"
