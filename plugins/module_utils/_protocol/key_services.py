@@ -214,6 +214,8 @@ class TrustRequest(TypedDict):
     needed: list[str] | None
     #: Those of them for which the controller prints the warning.
     explained: list[str]
+    #: The key IDs of the former roots that the vault knows as banned or as a declared CA's.
+    removable_roots: list[str]
 
 
 class FormerEntry(TypedDict):

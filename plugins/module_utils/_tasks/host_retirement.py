@@ -33,6 +33,7 @@ _DIRECTORIES = (
     "refused",
     "replaced",
     "requests",
+    "roots",
     "rotations",
     "agreed",
     "served",

@@ -38,20 +38,46 @@ def report_theft(fleet, **expected):
     return stolen, fleet.run("compromise", keyops_compromised_certificate=stolen, keyops_reason="theft", **expected)
 
 
-def test_a_root_that_is_dropped_is_named_and_kept_in_a_copy(fleet, tmp_path):
+@pytest.fixture
+def partner(fleet, tmp_path):
+    """A root that the user has put into the first member's file."""
     key_options = ("-newkey", "ed25519", "-nodes", "-keyout", tmp_path / "partner.key")
-    partner = openssl("req", "-x509", *key_options, "-subj", "/CN=Partner")
+    root = openssl("req", "-x509", *key_options, "-subj", "/CN=Partner")
     path = Path(fleet.members[0]["ca_file"])
     path.parent.mkdir()
-    path.write_bytes(b"\xef\xbb\xbfOur partner\r\n" + partner.replace(b"\n", b"\r\n"))
-    before = path.read_bytes()
+    path.write_bytes(b"\xef\xbb\xbfOur partner\r\n" + root.replace(b"\n", b"\r\n"))
+    return root.decode()
 
+
+def test_a_root_that_the_user_wrote_stays_until_it_is_deleted(fleet, partner):
+    fleet.run("provision", fails_with="keeps the root CN=Partner")
+    assert partner in fleet.read("ca_file") and fleet.verify() == "OK"
+    outcome = fleet.run("provision", check_mode=True, fails_with="keeps the root CN=Partner")
+    assert [problem.id for problem in outcome.problems] == ["foreign-trusted-root"]
+
+    Path(fleet.members[0]["ca_file"]).write_text(fleet.read("ca_file").replace(partner, ""))
+    fleet.run("provision")
+
+
+def test_a_root_that_was_listed_is_dropped_with_its_entry(fleet, partner):
+    del fleet.members[0]["crl_file"], fleet.members[1]["crl_file"]
+    fleet.run("provision", keyops_trusted_roots=[*fleet.variables["keyops_trusted_roots"], partner])
     assert "no longer has the root CN=Partner" in fleet.run("provision").screen
+
+
+def test_a_root_that_is_dropped_is_named_and_kept_in_a_copy(fleet, partner, tmp_path):
+    path = Path(fleet.members[0]["ca_file"])
+    before = path.read_bytes()
+    expires = f"{datetime.date.today() + datetime.timedelta(days=2)}"
+    accepted = [{"id": "foreign-trusted-root", "place": str(path), "reason": "a former partner", "expires": expires}]
+
+    assert "no longer has the root CN=Partner" in fleet.run("provision", keyops_audit_accepted=accepted).screen
 
     [copy] = (tmp_path / "web1/state/dropped").iterdir()
     assert copy.read_bytes() == before
     assert fleet.verify() == "OK"
-    outcome = fleet.run("provision", check_mode=True, keyops_trusted_roots=[partner.decode()], fails_with="no CRL of")
+    shutil.rmtree(tmp_path / "web1/state/roots")  # as after an upgrade; the vault knows a declared root
+    outcome = fleet.run("provision", check_mode=True, keyops_trusted_roots=[partner], fails_with="no CRL of")
     assert "would lose the root CN=Example root" in outcome.screen
 
 

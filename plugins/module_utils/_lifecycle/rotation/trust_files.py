@@ -4,6 +4,7 @@
 """Write the files ``ca_file`` and ``crl_file``, with which a host's services verify their peers.
 
 - trust_contents.py decides what they contain. A file that loses an unexpired entry is copied first.
+- A root that the inventory has never supplied stays, unless it is banned or the operator accepts its removal.
 - Items may share a file. All of them become pending before it is written, so a kill loses no notification.
 - CRLs are written first, so that a service never finds a new root without its CRL.
 - A problem with one file or one CA does not affect the others.
@@ -16,7 +17,7 @@ import contextlib
 import datetime
 import os
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Literal, TypeVar
 
 from ..._base import messages, remedies
@@ -34,7 +35,7 @@ from ..._protocol import key_services as protocol
 from ..._protocol.common import Diff, ErrorRow
 from ..certification import certificate_copies
 from ..key_access.key_files import choose_next_protection
-from . import served_keys, served_notes, service_updates, trust_contents
+from . import served_keys, served_notes, service_updates, supplied_roots, trust_contents
 from .served_keys import ServedKey
 
 if TYPE_CHECKING:
@@ -236,7 +237,10 @@ class _Update:
             return
 
         needed = self._request["needed"] or []
-        entries = content.list_entries(needed)
+        if file.option == "ca_file":
+            entries = self._list_roots(plan, needed)
+        else:
+            entries = content.list_entries(needed)
         if entries:
             self._write(plan, entries)
         for entry in content.list_kept(set(needed).difference(self._request["explained"])):
@@ -260,6 +264,29 @@ class _Update:
             self._fail(file, plan.gap["error"])
         if file.option == "crl_file" and entries:
             self._examine_crls(plan, entries)
+
+    def _list_roots(self, plan: _Plan, needed: Sequence[str]) -> list[Entry]:
+        """Return the entries of a ``ca_file``, with the user's own roots, and record the supplied ones."""
+        content = plan.content
+        supplied = [entry.key_id for entry in (*content.current, *content.list_kept(needed))]
+        if not self._task.check_mode:
+            supplied_roots.add(self._state_dir, supplied)
+
+        removable = {*supplied, *self._request["banned"], *self._request["removable_roots"]}
+        foreign = [
+            entry
+            for entry in trust_entries.list_missing(content.present, content.list_entries(needed))
+            if not (
+                entry.has_expired or entry.key_id in removable or supplied_roots.contains(self._state_dir, entry.key_id)
+            )
+        ]
+        kept = []
+        for entry in foreign:
+            refusal = _explain_foreign_root(plan.file.path, entry)
+            if not messages.is_accepted(refusal):
+                messages.report(refusal)
+                kept.append(entry)
+        return replace(content, awaited=[*content.awaited, *kept]).list_entries(needed)
 
     def _report_problems(self, plan: _Plan) -> None:
         for problem in plan.content.problems:
@@ -361,6 +388,12 @@ class _Update:
             if steps:
                 joined["remedies"] = steps
             row["error"] = joined
+
+
+def _explain_foreign_root(path: str, root: Entry) -> Message:
+    cause = f"{path} keeps {root.description}, which is not in keyops_trusted_roots and may have been added by hand"
+    remedy = offer("Add it to keyops_trusted_roots, or delete it from the file", "correct")
+    return Message("foreign-trusted-root", cause, remedy, path, root.key_id)
 
 
 def _read(file: _File) -> safe_files.ExistingFile | None:

@@ -22,7 +22,7 @@ from ....module_utils._pki.ca import trusted_cas
 from ....module_utils._protocol.key_services import FormerEntry, TrustRequest
 from ..._ansible.host_reply import explain_malformed_reply
 from ..._ansible.managed_host import ManagedHost
-from ..._state.ledger import known_roots, presence
+from ..._state.ledger import known_roots, presence, standing
 from ..._state.ledger.ca_dependence import CaDependence, InstalledRoot, Need
 from ..._state.ledger.presence import RunHosts
 
@@ -94,6 +94,16 @@ def _warn_of_unknown_hosts(entry: FormerEntry, hosts: Collection[str]) -> str:
         "Members keep that entry until it expires or those certificates do"
     )
     return remedies.format_line(*presence.explain_unknown(hosts, consequence))
+
+
+def list_removable_roots(host: ManagedHost, entries: Sequence[FormerEntry]) -> list[str]:
+    """Return the key IDs of the roots that are banned or were declared. ``select_kept`` has validated the entries."""
+    vault = host.vault
+    if vault is None:
+        return []
+    key_ids = [entry["key_id"] for entry in entries if entry["key_id"]]
+    banned = standing.find_banned(vault, key_ids)
+    return [key_id for key_id in key_ids if key_id in banned or known_roots.list_origins(vault, [key_id])]
 
 
 def _is_unlisted_namesake(root: FormerEntry, installed: Iterable[InstalledRoot], cas: Sequence[DeclaredCa]) -> bool:

@@ -136,6 +136,7 @@ class Member:
             kept = former_entries.select_kept(self._host, request, reply.relay, self._locate_cas(reports))
             request["needed"] = kept.needed
             request["explained"] = kept.for_unknown_hosts
+            request["removable_roots"] = former_entries.list_removable_roots(self._host, reply.relay)
             warnings += kept.warnings
             reply = self._host.connection.call(protocol.TRUST, request)
 

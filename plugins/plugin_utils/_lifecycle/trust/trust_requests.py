@@ -94,6 +94,7 @@ def build(
         replaced_keys=[],
         needed=None,
         explained=[],
+        removable_roots=[],
     )
     for ca in cas:
         report = reports[ca.name]

@@ -149,4 +149,10 @@ ENTRIES: tuple[Entry, ...] = (
         "Remove it from the list",
         is_about_host=False,
     ),
+    Entry(
+        "foreign-trusted-root",
+        Kind.REFUSAL,
+        "A root that the inventory has never supplied is not dropped from a `ca_file`",
+        "Add it to `keyops_trusted_roots`, or delete it from the file",
+    ),
 )
