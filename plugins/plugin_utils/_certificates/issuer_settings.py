@@ -9,7 +9,7 @@ import os
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any, cast
 
-from ...module_utils._base import masking, option_specs
+from ...module_utils._base import masking, messages, option_specs
 from ...module_utils._base.errors import OptionError
 from ...module_utils._base.messages import Message
 from ...module_utils._base.remedies import Remedy
@@ -18,17 +18,27 @@ from ...module_utils._protocol.signed_certificates import Options
 from .._ansible import controller_paths, validation
 
 
-def read_options(spec: ArgumentSpec, options: dict[str, Any]) -> dict[str, Any]:
-    """Return an issuer's options with their defaults. Raise OptionError if one is invalid."""
+def read_options(spec: ArgumentSpec, options: dict[str, Any], is_used: bool = False) -> dict[str, Any]:
+    """Return an issuer's options with their defaults. Raise OptionError if one is invalid.
+
+    The advice about them is reported only if the issuer ``is_used`` to issue or revoke.
+    """
     try:
-        return validation.read(spec, options)[0]
+        params, advice = validation.read(spec, options)
     except OptionError as error:
         raise OptionError(f"issuer: {error.cause}", error.remedy) from error
+    if is_used:
+        messages.report(*advice)
+    return params
 
 
-def read_ca_options(settings: Mapping[str, Any], playbook_dir: str, csrs: Sequence[str] = ()) -> Options:
-    """Return the options of signed_certificates for a CA on the controller."""
-    validated = read_options(option_specs.SIGNING_CA, {**settings, "requests": list(csrs), "on_refusal": "skip"})
+def read_ca_options(
+    settings: Mapping[str, Any], playbook_dir: str, csrs: Sequence[str] = (), is_used: bool = False
+) -> Options:
+    """Return the options of signed_certificates for a CA on the controller. See ``read_options``."""
+    validated = read_options(
+        option_specs.SIGNING_CA, {**settings, "requests": list(csrs), "on_refusal": "skip"}, is_used
+    )
     params = cast(Options, validated)
     if params["certificate"]:
         params["certificate"] = controller_paths.resolve_near_playbook(params["certificate"], playbook_dir)
@@ -36,16 +46,11 @@ def read_ca_options(settings: Mapping[str, Any], playbook_dir: str, csrs: Sequen
         records = controller_paths.resolve_near_playbook(params["records"], playbook_dir)
         # The path stays relative, because the CA signs no first CRL in a directory that depends on the run.
         params["records"] = os.path.relpath(records, controller_paths.resolve(os.curdir))
+        if is_used:
+            cause = "issuer.authority.records: a run from another directory would not find the CA's records"
+            remedy = Remedy(f"set it to {records}")
+            messages.report(Message("relative-records-path", cause, remedy, place=params["certificate"]))
     return params
-
-
-def check_records_path(params: Options) -> list[Message]:
-    """Return advice if the option ``records`` of a CA on the controller is a relative path."""
-    if not params["records"] or os.path.isabs(params["records"]):
-        return []
-    cause = "issuer.authority.records: a run from another directory would not find the CA's records"
-    remedy = Remedy(f"set it to {os.path.normpath(controller_paths.resolve(params['records']))}")
-    return [Message("relative-records-path", cause, remedy, place=params["certificate"])]
 
 
 def describe_ca(params: Options) -> str:

@@ -26,6 +26,7 @@ from issuers.scripted_acme import identify_for_renewal, run_module, start_script
 from plays import own_plays, story
 from plays.local_play import Controller, parse_changed_counts
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import messages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
@@ -223,13 +224,15 @@ def test_the_preferred_chain(pebble: Pebble, tmp_path: Path) -> None:
     alternate.write_text(pebble.read_root(1))
     name = x509.load_pem_x509_certificate(alternate.read_bytes()).subject.rfc4514_string().removeprefix("CN=")
 
-    chosen = issue_directly({**pebble.settings, "preferred_chain": name}, csr)
-    assert "stdin: OK" in verify_with_openssl(alternate, chosen["results"][0]["issued"]) and "warnings" not in chosen
+    with messages.hold() as advice:
+        chosen = issue_directly({**pebble.settings, "preferred_chain": name}, csr)
+    assert "stdin: OK" in verify_with_openssl(alternate, chosen["results"][0]["issued"]) and not advice
 
-    default = issue_directly({**pebble.settings, "preferred_chain": "No Such Root"}, csr)
+    with messages.hold() as advice:
+        default = issue_directly({**pebble.settings, "preferred_chain": "No Such Root"}, csr)
     assert "stdin: OK" in verify_with_openssl(pebble.root, default["results"][0]["issued"])
-    (warning,) = default["warnings"]
-    assert "no chain to 'No Such Root'" in warning and name in warning
+    (warning,) = advice
+    assert "no chain to 'No Such Root'" in warning.cause and name in warning.cause
 
 
 @pytest.mark.full(except_first=1)

@@ -30,15 +30,16 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.serv
 pytestmark = pytest.mark.full
 
 
-def test_an_expired_crl_is_reported_and_other_mounts_are_ignored(tmp_path, monkeypatch):
+def test_an_expired_crl_is_reported_and_other_mounts_are_ignored(tmp_path, monkeypatch, reported):
     with start_pki_server(tmp_path / "pki") as server:
         server.cluster.mount("keyops")
         issued = server.write("pki/issue/web", common_name="www.example.com", key_type="ec", key_bits=256)
         observed = observed_keys.ObservedKey(observed_certificates.read_certificate(issued["certificate"]))
         options, _warnings = validation.read(VAULT, {"vault": server.settings["vault"]})
         vault = open_vault(options["vault"], False, False)
-        assert observed_keys.update(vault, "web1", lambda keys: keys.update({"/tls.key": observed})) == []
-        assert engine_dates.record_mounts(vault, ["pki", "elsewhere", "../sys"]) == []
+        observed_keys.update(vault, "web1", lambda keys: keys.update({"/tls.key": observed}))
+        engine_dates.record_mounts(vault, ["pki", "elsewhere", "../sys"])
+        assert not reported
 
         (today,) = certificate_states.read_report(vault, ["web1"]).summary["cas"]
         next_week = times.now() + datetime.timedelta(days=7)
@@ -51,7 +52,7 @@ def test_an_expired_crl_is_reported_and_other_mounts_are_ignored(tmp_path, monke
     assert (today["crl_state"], later["crl_state"]) == ("valid", "expired")
 
 
-def test_a_revocation_is_published_at_once_or_causes_a_warning(tmp_path):
+def test_a_revocation_is_published_at_once_or_causes_a_warning(tmp_path, reported):
     with start_pki_server(tmp_path / "pki") as server:
         server.write("pki/config/crl", auto_rebuild=True)
         pem = server.write("pki/issue/web", common_name="www.example.com", key_type="ec", key_bits=256)["certificate"]
@@ -64,9 +65,10 @@ def test_a_revocation_is_published_at_once_or_causes_a_warning(tmp_path):
             with contextlib.closing(Server(read_server_options(options["vault"], {}))) as client:
                 return pki_revocation.revoke(client, "pki", [pem], check_mode=False)
 
-        (warning,) = revoke(server.cluster.token("released-issuer", policy))["warnings"]
-        assert "bao read pki/crl/rotate" in warning
+        revoke(server.cluster.token("released-issuer", policy))
+        assert "bao read pki/crl/rotate" in reported.pop().format()
         assert not server.is_revoked(pem)
 
-        assert not revoke(server.cluster.root_token).get("warnings")
+        revoke(server.cluster.root_token)
+        assert "engine-crl-not-rebuilt" not in str(reported)
         assert server.is_revoked(pem)

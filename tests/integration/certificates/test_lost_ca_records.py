@@ -22,6 +22,7 @@ from rotation.estate import Estate
 from rotation.renewing import Roles
 
 from ansible_collections.keyops.lifecycle.plugins.filter.revocation_offers import revocation_offers
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import messages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import StateError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.ca.crl import Crl
@@ -53,8 +54,11 @@ class Site:
         return self.estate.item(name, algorithm="ec-p256")
 
     def provision(self, name, check_mode=False):
+        """Return the text of the run's messages."""
         options = {"keys": [self.item(name)], "issuer": self.estate.issuer, "key_owner": "web1"}
-        return " ".join(self.host.run("provisioned_keys", check_mode, **options)["warnings"])
+        with messages.hold() as found:
+            self.host.run("provisioned_keys", check_mode, **options)
+        return " ".join(message.format() for message in found)
 
     def rotate(self, name, **options):
         return self.roles.rotate([self.item(name)], issuer=self.estate.issuer, key_owner="web1", **options)
@@ -127,7 +131,7 @@ def test_new_records_are_announced_once(site):
         assert CREATED in " ".join(site.refresh(check_mode=check_mode)["warnings"])
 
 
-def test_the_ca_issues_and_nothing_signs_a_crl(lost):
+def test_the_ca_issues_and_nothing_signs_a_crl(lost, reported):
     serial = story.openssl("x509", "-noout", "-serial", stdin=lost.read("stolen").encode())[7:-1].decode()
     named = f"serial {int(serial, 16):x} (CN=www)"
     for check_mode in (True, False):
@@ -142,8 +146,11 @@ def test_the_ca_issues_and_nothing_signs_a_crl(lost):
 
     shutil.rmtree(lost.records)
     csr = Path(lost.item("www")["request"]["path"]).read_text()
+    reported.clear()
     signed = lost.controller.run("signed_certificates", requests=[csr], **lost.settings)
-    assert signed["results"][0]["issued"] and named in " ".join(signed["warnings"])
+    assert signed["results"][0]["issued"] and any(
+        message.id == "forgotten-revocation" and named in message.cause for message in reported
+    )
     assert len(list(lost.records.glob("*/issued/*"))) == 1
 
     before = lost.read("www")

@@ -114,7 +114,7 @@ class AcmeIssuer(Issuer):
     def _read_settings(self) -> AcmeSettings:
         """Return the validated settings with their defaults."""
         settings = dict(issuer_settings.require_dictionary(self.settings))
-        acme: AcmeSettings = issuer_settings.read_options(option_specs.ACME, {"acme": settings})["acme"]
+        acme: AcmeSettings = issuer_settings.read_options(option_specs.ACME, {"acme": settings}, is_used=True)["acme"]
         return acme
 
 

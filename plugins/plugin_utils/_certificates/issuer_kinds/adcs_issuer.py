@@ -44,7 +44,7 @@ class AdcsIssuer(Issuer):
         return f"adcs {adcs_settings.read_url(self.settings['url']).lower()} {self.settings['template']}"
 
     def check(self, context: CheckContext) -> None:
-        self._read_settings(dict(self.settings))
+        self._read_settings(dict(self.settings), is_used=False)
 
     def issue(self, orders: Sequence[Order], context: IssuerContext) -> TaskResult:
         settings = self._read_settings(dict(self.settings))
@@ -66,6 +66,6 @@ class AdcsIssuer(Issuer):
 
         return adcs_revocation.report_commands(settings, certificates, reason)
 
-    def _read_settings(self, given: dict[str, object]) -> adcs_settings.AdcsSettings:
-        params = cast(adcs_settings.Options, issuer_settings.read_options(self.options, given))
+    def _read_settings(self, given: dict[str, object], is_used: bool = True) -> adcs_settings.AdcsSettings:
+        params = cast(adcs_settings.Options, issuer_settings.read_options(self.options, given, is_used))
         return adcs_settings.read(params)

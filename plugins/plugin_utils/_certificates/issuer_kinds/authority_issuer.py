@@ -122,8 +122,7 @@ class AuthorityIssuer(Issuer):
         from .. import revocation_notes
 
         csrs = [order["request"] for order in orders]
-        params = issuer_settings.read_ca_options(self.settings, context.playbook_dir, csrs)
-        messages.report(*issuer_settings.check_records_path(params))
+        params = issuer_settings.read_ca_options(self.settings, context.playbook_dir, csrs, is_used=True)
         params["possession_verified"] = True  # see relies_on_challenge
         params["renewals"] = csrs  # check_signing_key has already refused the first certificates that it must
 
@@ -141,8 +140,7 @@ class AuthorityIssuer(Issuer):
     def revoke(self, certificates: Sequence[str], reason: str, context: IssuerContext) -> TaskResult:
         """Revoke, and sign a new CRL. The settings that concern only new certificates need not be valid."""
         settings = issuer_settings.select(self.settings, option_specs.CA)
-        params = issuer_settings.read_ca_options(settings, context.playbook_dir)
-        messages.report(*issuer_settings.check_records_path(params))
+        params = issuer_settings.read_ca_options(settings, context.playbook_dir, is_used=True)
         crl_context = CrlContext(context.vault, context.playbook_dir, context.check_mode)
         return authority_crls.revoke(params, certificates, reason, crl_context)
 

@@ -83,7 +83,7 @@ class PkiIssuer(Issuer):
 
         csrs = [order["request"] for order in orders]
         given = {**self.settings, "requests": csrs}
-        params = cast(_SigningOptions, issuer_settings.read_options(option_specs.PKI_ENGINE, given))
+        params = cast(_SigningOptions, issuer_settings.read_options(option_specs.PKI_ENGINE, given, is_used=True))
         with _connect(params["vault"], context) as server:
             return pki_engine.sign(server, params)
 
@@ -92,7 +92,9 @@ class PkiIssuer(Issuer):
         from .. import pki_revocation
 
         spec = {name: self.options[name] for name in ("vault", "mount")}
-        params = cast(_Engine, issuer_settings.read_options(spec, issuer_settings.select(self.settings, spec)))
+        params = cast(
+            _Engine, issuer_settings.read_options(spec, issuer_settings.select(self.settings, spec), is_used=True)
+        )
         with _connect(params["vault"], context) as server:
             return pki_revocation.revoke(server, params["mount"], certificates, context.check_mode)
 

@@ -309,9 +309,9 @@ def test_check_mode_without_a_key_looks_at_the_names(host: Host) -> None:
             host.request({**later, **names}, check_mode=True)
 
 
-def test_check_mode_before_the_archive(host: Host) -> None:
+def test_check_mode_before_the_archive(host: Host, reported: list) -> None:
     result = host.request({"key": host.key("rsa-2048", "key_transport")}, check_mode=True)
-    assert result.changed and len(result.warnings) == 1
+    assert result.changed and [message.id for message in reported] == ["csr-awaits-archive"]
 
 
 # --- refusals: nothing is written -------------------------------------------------------------------------------------

@@ -47,13 +47,13 @@ def test_a_removed_working_directory_is_named(work: Path) -> None:
         controller_paths.resolve("a")
 
 
-def test_files_of_a_ca_next_to_the_playbook_take_precedence(work: Path) -> None:
+def test_files_of_a_ca_next_to_the_playbook_take_precedence(work: Path, reported: list) -> None:
     (work.parent / "records").mkdir()
     settings = {"key": "/ca.key", "certificate": "ca.pem", "records": "records"}
-    params, warnings = issuer_settings.read_ca_options(settings, str(work.parent))
+    params = issuer_settings.read_ca_options(settings, str(work.parent), is_used=True)
     assert params["certificate"] == str(work / "ca.pem")
     assert Path(params["records"]).resolve() == work.parent / "records"
-    assert f"set it to {work.parent}/records" in warnings[0]
+    assert f"set it to {work.parent}/records" in reported[0].format()
 
 
 def test_task_files_next_to_the_playbook_take_precedence_but_not_those_of_the_collection(work: Path) -> None:

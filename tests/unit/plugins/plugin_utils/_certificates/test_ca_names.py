@@ -135,7 +135,7 @@ def test_a_permitted_address_is_not_mistaken_for_a_host_name(bench, limited, opt
 
 def test_an_address_outside_the_constraints_is_refused(bench, limited):
     item = declare(bench, "tls_server", build_issuer(limited), names=["192.0.2.7"])
-    assert "name constraints do not permit 192.0.2.7;" in provision(bench, item)["msg"]
+    assert "name constraints do not permit 192.0.2.7." in provision(bench, item)["msg"]
 
 
 @pytest.mark.parametrize(
@@ -154,7 +154,7 @@ def test_a_common_name_that_a_verifier_rejects_causes_one_warning(bench, limited
     result = provision(bench, item)
     assert not result.get("failed"), result["msg"]
     found = [text.partition(",")[0] for text in result.get("warnings", []) if "name constraints" in text]
-    assert found == ([f"{item['key']}: its certificate is rejected by {verifier}"] if verifier else [])
+    assert found == ([f"mail1: {item['key']}: its certificate is rejected by {verifier}"] if verifier else [])
     assert "name constraints" not in str(provision(bench, item).get("warnings"))
 
 

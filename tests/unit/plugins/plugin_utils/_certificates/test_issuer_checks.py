@@ -123,7 +123,7 @@ def test_the_check_fails_like_the_order(
         check(issuer)
     reply = order(ca, issuer)
     assert reply.error_class == raised.type.__name__
-    assert str(raised.value).startswith(reply.error)
+    assert reply.error.startswith(raised.value.cause)
     assert "battery staple" not in str(raised.value)
 
 
@@ -155,7 +155,7 @@ def test_a_ca_on_a_host_that_the_inventory_lacks_causes_a_warning() -> None:
     for host, warning_count in (("ca1", 0), ("localhost", 0), ("ca2", 1)):
         issuer = {"authority": {**settings, "host": host}}
         check(issuer)
-        assert len(registry.load(issuer).warn_of_unknown_host(["ca1"])) == warning_count
+        assert len(registry.load(issuer).check_host(["ca1"])) == warning_count
 
 
 def test_the_policy_limits_days(ca: CaFiles, tmp_path: Path) -> None:
@@ -217,8 +217,8 @@ def test_the_expiry_of_the_chain_is_announced_months_ahead(ca: CaFiles, tmp_path
     assert not_after is not None
     assert inspect_issuer(issuer, "/", not_after - datetime.timedelta(days=47 + 91)) == IssuerStatus(not_after)
     for days_left, text in ((47 + 89, "CN=ca expires at"), (-1, "CN=ca expired at")):
-        (warning,) = inspect_issuer(issuer, "/", not_after - datetime.timedelta(days=days_left)).warnings
-        assert text in warning
+        (warning,) = inspect_issuer(issuer, "/", not_after - datetime.timedelta(days=days_left)).advice
+        assert text in warning.cause
 
 
 def test_an_unknown_expiry_raises_nothing(ca: CaFiles) -> None:
@@ -226,7 +226,7 @@ def test_an_unknown_expiry_raises_nothing(ca: CaFiles) -> None:
         assert inspect_issuer(issuer, "/", times.now()) == IssuerStatus()
     ca.certificate.unlink()
     status = inspect_issuer(build_issuer(ca), "/", times.now())
-    assert status.not_after is None and status.warnings
+    assert status.not_after is None and status.advice
     assert renew_crl(build_issuer(ca), "/", False) == []
     with pytest.raises(FileMissing):
         renew_crl(build_issuer(ca, crl_url=CRL_URL), "/", False)
@@ -277,7 +277,7 @@ def test_relative_records_get_no_first_crl(
 ) -> None:
     monkeypatch.chdir(tmp_path)
     assert order(ca, build_issuer(ca, records="records")).issued
-    assert [message.id for message in reported] == ["relative-ca-records"]
+    assert [message.id for message in reported] == ["relative-records-path", "relative-ca-records", "new-ca-records"]
     with pytest.raises(StateError, match="absolute path"):
         renew_crl(build_issuer(ca, records="records"), "/", False)
     assert not list(tmp_path.glob("records/*/crl.pem"))
@@ -287,11 +287,11 @@ def test_relative_records_get_no_first_crl(
     assert renew_crl(build_issuer(ca, records="records"), "/", False), "an existing CRL must not expire"
 
 
-def test_an_unused_ca_gets_no_records(ca: CaFiles) -> None:
+def test_an_unused_ca_gets_no_records(ca: CaFiles, reported: list[messages.Message]) -> None:
     context = CrlContext(None, "/", False)
     assert registry.load(build_issuer(ca, crl_url=CRL_URL)).renew_crl(context) == []
     assert not (ca.folder / "ca-records").exists()
-    assert "so its CRL is not renewed" in context.warnings[0]
+    assert "so its CRL is not renewed" in reported[0].cause
 
 
 def test_one_of_many_workers_signs(ca: CaFiles, monkeypatch: pytest.MonkeyPatch) -> None:

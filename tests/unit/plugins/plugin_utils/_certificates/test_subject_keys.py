@@ -79,7 +79,7 @@ def test_only_the_right_answer_lets_a_csr_wait_for_a_ca_on_another_host(host, ca
     with pytest.raises(OptionError, match="must answer a challenge"):
         host.run("key_certificate", keys=[{**item, "key": None}])
 
-    answers = [{"answer": "0" * 64, "problem": "", "is_skipped": True}]  # such a key is never excused
+    answers = [{"answer": "0" * 64, "problem": "", "remedies": [], "is_skipped": True}]  # such a key is never excused
     host.on_reply = lambda step, rows, relay: (answers if step == "prove" else rows, relay)
     with pytest.raises(PossessionNotProven) as raised:
         host.run("key_certificate", keys=[item])

@@ -175,8 +175,8 @@ def test_both_paths_are_installed(web: Web, next_name: str, tmp_path: Path) -> N
     assert "is due" not in web.provision()
     web.rotate()
     assert web.certificate.read_text() == installed
-    (warning,) = CertificateAuthority(web.ca.certificate.read_bytes()).list_expiry_warnings(300, times.now())
-    assert "another of the CA's paths" in warning
+    (warning,) = CertificateAuthority(web.ca.certificate.read_bytes()).check_expiry(300, times.now(), "ca.pem")
+    assert "another of the CA's paths" in warning.cause
 
 
 def test_an_expiring_cross_signed_root_does_not_renew_on_every_run(web: Web, tmp_path: Path) -> None:
@@ -236,7 +236,7 @@ def test_ml_dsa_is_verified_and_an_unknown_algorithm_proves_nothing(tmp_path: Pa
 
     unknown_root = root.replace(ML_DSA_65, SLH_DSA)
     (warning,) = validate(unknown_leaf, unknown_root)
-    assert "cannot verify this algorithm" in warning
+    assert "cannot verify this algorithm" in warning.cause
     assert kept_chains.complete_chain([unknown_leaf], [unknown_root]) == [unknown_leaf, unknown_root]
 
 

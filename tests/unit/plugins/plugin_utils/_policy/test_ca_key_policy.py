@@ -16,6 +16,7 @@ from rotation.estate import Estate
 from rotation.renewing import Roles
 
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import messages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
     FileError,
     IssuerRefused,
@@ -148,7 +149,9 @@ def test_key_on_a_token_is_evaluated_by_its_uri(site: Site) -> None:
     uri = "pkcs11:token=ca;object=ca?module-path=/usr/lib/token.so"
     issuer = registry.load({"authority": {"key": uri, "certificate": str(site.ca.certificate)}})
     strict = {"usages": {"certificate_signing": {"protection": ["token"], "encrypted_file": "required"}}}
-    assert issuer.check_signing_key(strict, "/", is_first=True) == []
+    with messages.hold() as advice:
+        issuer.check_signing_key(strict, "/", is_first=True)
+    assert not advice
     with pytest.raises(PolicyRefused, match="stored on a token"):
         issuer.check_signing_key({"usages": {"certificate_signing": {"protection": ["file"]}}}, "/", is_first=True)
 
@@ -167,7 +170,8 @@ def test_unwritable_records_refuse_only_a_first_certificate(
             site.provision(check_mode=check_mode)
     site.issuer["authority"]["records"] = str(tmp_path / "records")
     site.provision()
-    assert not reported
+    assert {message.id for message in reported} == {"new-ca-records"}
+    reported.clear()
 
     del site.issuer["authority"]["records"]
     assert site.certify(None, renew=True)["changed"]

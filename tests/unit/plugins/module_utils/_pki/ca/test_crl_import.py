@@ -84,8 +84,10 @@ def test_a_revoked_certificate_stays_revoked(ca: CaFiles, tmp_path: Path, form: 
     (ca.folder / "list").write_bytes(crl)
     os.mkfifo(ca.folder / "fifo.crl")
 
-    done = run("signed_certificates", ca, requests=[csr])
-    assert done.warnings == [f"1 revocation(s) imported from the CA's CRL {ca.folder}/list"]
+    with messages.hold() as advice:
+        done = run("signed_certificates", ca, requests=[csr])
+
+    assert [message.cause for message in advice] == [f"1 revocation(s) imported from the CA's CRL {ca.folder}/list"]
     check = ("-crl_check", "-CRLfile", str(find_crl(ca)))
     assert "certificate revoked" in verify_with_openssl(ca.certificate, stolen, *check)
     assert "certificate revoked" not in verify_with_openssl(ca.certificate, done.results[0]["issued"], *check)
@@ -107,10 +109,12 @@ def test_dates_reasons_and_the_number_are_kept(ca: CaFiles) -> None:
     assert show_entries(find_crl(ca).read_bytes()) == show_entries(earlier)
 
 
-def test_entries_that_no_crl_may_have(ca: CaFiles) -> None:
+def test_entries_that_no_crl_may_have(ca: CaFiles, reported: list[messages.Message]) -> None:
     entries = {"00": REVOKED_AT, "11": "480101000000Z", "12": f"{REVOKED_AT},removeFromCRL"}
     (ca.folder / "crl.pem").write_bytes(write_crl(ca, entries))
-    assert "serial number(s) 0," in " ".join(run("revoked_certificates", ca).warnings)
+    run("revoked_certificates", ca)
+
+    assert "serial number(s) 0," in str(reported)
     (entry,) = show_entries(find_crl(ca).read_bytes())
     assert entry.startswith("11 ") and "2048" not in entry
 
@@ -153,9 +157,10 @@ def test_a_damaged_crl_stops_neither_issuance_nor_the_record_of_a_revocation(
 ) -> None:
     earlier = openssl("crl", "-outform", "DER", stdin=write_crl(ca, {"1A": REVOKED_AT}))
     (ca.folder / "earlier.crl").write_bytes(earlier[:-9])
-    assert registry.load({"authority": {"key": str(ca.key), "certificate": str(ca.certificate)}}).predict_warnings("/")
+    registry.load({"authority": {"key": str(ca.key), "certificate": str(ca.certificate)}}).predict_messages("/")
     (row,) = run("signed_certificates", ca, requests=[authorities.create_csr(tmp_path, "laptop", USAGE)]).results
-    predicted, real = reported
+    predicted, new_records, real = reported
+    assert new_records.id == "new-ca-records"
     assert predicted == real and (real.id, real.place) == ("unread-earlier-crl", str(ca.folder / "earlier.crl"))
     assert run("revoked_certificates", ca, certificates=[row["issued"]]).results[0]["recorded"]
     assert not list(ca.folder.glob("ca-records/*/crl.*"))

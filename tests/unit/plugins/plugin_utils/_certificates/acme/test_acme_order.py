@@ -25,6 +25,7 @@ from issuers.scripted_acme import Script, run_module, start_scripted_server
 from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import messages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
     KeyNotFound,
     KeyUnreadable,
@@ -222,11 +223,11 @@ def revoke(settings: dict, leaf: x509.Certificate, count: int = 1) -> dict:
     return run_module("acme_revocation", acme=settings, certificates=certificates, reason="keyCompromise")
 
 
-def test_revocation(server: Script, settings: dict, leaf: x509.Certificate) -> None:
+def test_revocation(server: Script, settings: dict, leaf: x509.Certificate, reported: list) -> None:
     server.answers["/revokeCert"] = [problem(400, "badRevocationReason")]
     result = revoke(settings, leaf)
     assert (result["error_class"], result["results"][0]["state"]) == ("NotRevoked", "failed")
-    assert "warnings" not in result
+    assert not reported
 
     server.seen.clear()
     server.answers["/dir"][0][1]["renewalInfo"] = f"{server.url}/ari"
@@ -234,11 +235,13 @@ def test_revocation(server: Script, settings: dict, leaf: x509.Certificate) -> N
     assert not server.list_payloads("/revokeCert"), "what the server does not know is not sent"
 
 
-def test_a_refused_reason_is_omitted_and_reported(server: Script, settings: dict, leaf: x509.Certificate) -> None:
+def test_a_refused_reason_is_omitted_and_reported(
+    server: Script, settings: dict, leaf: x509.Certificate, reported: list
+) -> None:
     server.answers["/revokeCert"] = [problem(400, "badRevocationReason"), (200, {}, {})]
     result = revoke(settings, leaf)
     assert [payload.get("reason") for payload in server.list_payloads("/revokeCert")] == [1, None]
-    assert result["changed"] and f"{leaf.serial_number:x} was revoked without a reason" in result["warnings"][0]
+    assert result["changed"] and f"{leaf.serial_number:x} was revoked without a reason" in reported[0].cause
 
 
 @pytest.mark.system(except_first=1)
@@ -285,16 +288,18 @@ def test_only_an_unreachable_server_stops_everything(
         problem(503, "", 3600),
     ],
 )
-def test_bad_renewal_information_is_a_warning(server: Script, leaf: x509.Certificate, answer: tuple) -> None:
+def test_bad_renewal_information_is_a_warning(
+    server: Script, leaf: x509.Certificate, answer: tuple, reported: list
+) -> None:
     server.answers["/dir"][0][1]["renewalInfo"] = f"{server.url}/ari"
     server.answers[f"/ari/{renewal_information.identify_certificate(leaf)}"] = [answer]
     row = {"key": "/a.key", "leaf": leaf.public_bytes(Encoding.DER).hex(), "not_after": "2900-01-01T00:00:00Z"}
     item = {"acme": {"directory": f"{server.url}/dir", "ca_cert": server.ca_cert}, "issuer_id": "acme"}
     rows = [{**row, "issuer_id": "acme"}]
-    after, warnings = renewal_information.add_renewal_times(rows, [item], datetime.datetime.now(datetime.timezone.utc))
+    after = renewal_information.add_renewal_times(rows, [item], datetime.datetime.now(datetime.timezone.utc))
     if answer[0] == 503:  # the order can still name the certificate
         assert after[0].pop("renewal_id") == renewal_information.identify_certificate(leaf)
-    assert after == rows and len(warnings) == 1 and server.seen[-1][0].startswith("/ari/")
+    assert after == rows and len(reported) == 1 and server.seen[-1][0].startswith("/ari/")
 
 
 def test_hosts_get_no_credentials(settings: dict) -> None:
@@ -378,19 +383,21 @@ def test_old_delay_files_are_removed(server: Script, settings: dict) -> None:
     assert len(list_delay_files()) == 1 and not old.exists()
 
 
-def test_unusable_state_is_only_a_warning(server: Script, settings: dict, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_unusable_state_is_only_a_warning(
+    server: Script, settings: dict, reported: list, monkeypatch: pytest.MonkeyPatch
+) -> None:
     server.answers["/newOrder"][:0] = [problem(429, "rateLimited", 3600)]
     order(settings)
     (path,) = list_delay_files()
     path.write_text("{")
     result = order(settings)
-    assert "failed" not in result and str(path) in result["warnings"][0]
+    assert "failed" not in result and str(path) in reported[0].cause
 
     monkeypatch.setenv("XDG_STATE_HOME", str(path))
     server.answers["/newOrder"][:0] = [problem(429, "rateLimited", 3600)]
     result = order(settings)
     assert "rateLimited" in result["msg"] and "delete" not in result["msg"]
-    assert "set XDG_STATE_HOME" in result["warnings"][-1]
+    assert reported[-1].id == "unwritable-acme-state"
 
 
 def build_authorization(server: Script, status: str = "pending", **challenge: object) -> dict:
@@ -464,7 +471,7 @@ def test_an_order_that_stays_missing_is_refused(server: Script, settings: dict, 
 
 @pytest.mark.system
 def test_an_unusable_alternate_chain_loses_no_certificate(
-    server: Script, settings: dict, leaf: x509.Certificate
+    server: Script, reported: list, settings: dict, leaf: x509.Certificate
 ) -> None:
     urls = [f"{server.url}/missing", f"{server.url}/other", f"{server.url}/busy", "/relative"]
     orders, issued = script_issuance(server, settings, Link=", ".join(f'<{url}>;rel="alternate"' for url in urls))
@@ -474,7 +481,7 @@ def test_an_unusable_alternate_chain_loses_no_certificate(
     result = run_module("acme_certificates", acme={**settings, "preferred_chain": "ca"}, orders=orders)
 
     assert result["results"] == [{"issued": issued}]
-    assert "it offers 'Root'" in result["warnings"][0] and result["warnings"][0].count("an unusable chain") == 4
+    assert "it offers 'Root'" in reported[0].cause and reported[0].cause.count("an unusable chain") == 4
 
 
 def test_a_profile_must_be_offered(server: Script, settings: dict) -> None:
@@ -601,14 +608,15 @@ def test_the_delay_of_an_internal_error_is_obeyed(server: Script, settings: dict
 WINDOW = {"suggestedWindow": {"start": "2020-01-01T00:00:00Z", "end": "2020-01-02T00:00:00Z"}}
 
 
-def ask_for_window(server: Script, leaf: x509.Certificate, answer: tuple) -> tuple[list, list[str]]:
+def ask_for_window(server: Script, leaf: x509.Certificate, answer: tuple) -> tuple[list, list[messages.Message]]:
     offer_renewal_information(server)
     server.answers[f"/ari/{renewal_information.identify_certificate(leaf)}"] = [answer]
     server.seen.clear()
     der = leaf.public_bytes(Encoding.DER)
     row = {"key": "/a.key", "leaf": der.hex(), "not_after": "2900-01-01T00:00:00Z", "issuer_id": "acme"}
     item = {"acme": {"directory": f"{server.url}/dir", "ca_cert": server.ca_cert}, "issuer_id": "acme"}
-    return renewal_information.add_renewal_times([row], [item], times.now())
+    with messages.hold() as advice:
+        return renewal_information.add_renewal_times([row], [item], times.now()), advice
 
 
 @pytest.mark.system(except_first=2)
@@ -626,7 +634,7 @@ def test_renewal_information_is_not_fetched_again_before_its_delay(
 ) -> None:
     start = times.now()
 
-    def ask_after(seconds: int) -> tuple[list, list[str]]:
+    def ask_after(seconds: int) -> tuple[list, list[messages.Message]]:
         monkeypatch.setattr(times, "now", lambda: start + datetime.timedelta(seconds=seconds))
         return ask_for_window(server, leaf, answer)
 
@@ -648,8 +656,8 @@ def test_unusable_stored_renewal_information_is_only_a_warning(
     (path,) = (get_state_directory() / "acme-renewals").iterdir()
     path.write_text("{")
     rows, warnings = ask_for_window(server, leaf, answer)
-    assert rows == expected_rows and str(path) in warnings[0]
+    assert rows == expected_rows and str(path) in warnings[0].cause
 
     monkeypatch.setenv("XDG_STATE_HOME", str(path))
     rows, warnings = ask_for_window(server, leaf, answer)
-    assert rows == expected_rows and "set XDG_STATE_HOME" in warnings[-1]
+    assert rows == expected_rows and warnings[-1].id == "unwritable-acme-state"

@@ -109,11 +109,11 @@ def test_an_immediate_denial_names_the_template_and_the_reason(adcs, csr, langua
 
 @pytest.mark.parametrize("page", ["certnew.cer", "certnew.p7b"])
 @pytest.mark.parametrize("fault", [HANG_UP, Reply("Busy", 503), Reply("<P>Maintenance")])
-def test_a_failed_download_keeps_the_number(adcs, csr, page, fault):
+def test_a_failed_download_keeps_the_number(adcs, csr, page, fault, reported):
     adcs.faults[page] = fault
     result = issue(adcs, csr)
     assert result["results"] == [{"issued": None, "pending": "1"}]
-    assert "request 1 is issued" in result["warnings"][0]
+    assert "request 1 is issued" in reported[0].cause
 
     adcs.faults.clear()
     assert issue_one(adcs, csr, reference="1")["issued"]
