@@ -129,7 +129,6 @@ def run(task: _Task) -> TaskResult:
         first_pass = people_run
         people_run = _prepare(task, notes)
         people_run.progress = first_pass.progress
-        people_run.warnings += first_pass.warnings
         people_run.changed = True
         requests = _carry_out(people_run, task)
     if any(requests.values()):
@@ -203,7 +202,7 @@ def _prepare(task: _Task, notes: observation.PeopleNotes) -> PeopleRun:
     staff = StaffList([], [], [])
     with obstacles:
         staff = staff_list.read(params["people"], params["columns"], domains)
-    settings, warnings = _read_settings(task, obstacles)
+    settings = _read_settings(task, obstacles)
     messages.report(*staff.advice)
 
     people = notes.read_people([row.normalized_id for row in staff.rows])
@@ -245,7 +244,7 @@ def _prepare(task: _Task, notes: observation.PeopleNotes) -> PeopleRun:
     progress = params["previous"] or protocol.Progress(events={}, problems={}, instructions=[])
     send = partial(task.send, key_owner=task.host)
     plan = plans.plan(wanted, observed)
-    people_run = PeopleRun(host, send, settings, wanted, observed, plan, progress, warnings=warnings)
+    people_run = PeopleRun(host, send, settings, wanted, observed, plan, progress)
     obstacles.report(people_run)
     return people_run
 
@@ -265,11 +264,10 @@ def _read_orders(params: protocol.Options) -> dict[Cause, list[str]]:
     return names
 
 
-def _read_settings(task: _Task, obstacles: Obstacles) -> tuple[Settings, list[str]]:
-    """Return the settings, which are incomplete if there is an obstacle, and warnings."""
+def _read_settings(task: _Task, obstacles: Obstacles) -> Settings:
+    """Return the settings, which are incomplete if there is an obstacle."""
     params = task.params
     entries: list[key_entries.KeyEntry] = []
-    warnings: list[str] = []
     recipient = None
     page_text = ""
     profile = profiles.DEFAULT
@@ -287,10 +285,7 @@ def _read_settings(task: _Task, obstacles: Obstacles) -> tuple[Settings, list[st
         vouched_certificates=[],
     )
     by_name = {entry.name: entry for entry in entries}
-    settings = Settings(
-        by_name, params["issuer"], archive_settings, recipient, page_text, profile, params["trusted_roots"]
-    )
-    return settings, warnings
+    return Settings(by_name, params["issuer"], archive_settings, recipient, page_text, profile, params["trusted_roots"])
 
 
 def _require_current_vault(task: _Task) -> None:
@@ -385,7 +380,7 @@ def _report(people_run: PeopleRun, requests: Requests) -> TaskResult:
         assumed_valid=ca_revocations.list_assumed_valid(people_run),
         problem=failure.dump() if failure else None,
     )
-    result: TaskResult = {"changed": people_run.changed, "warnings": list(dict.fromkeys(people_run.warnings)), **values}
+    result: TaskResult = {"changed": people_run.changed, **values}
     if failure and failure.remedies:
         result["remedies"] = list(failure.remedies)
     events = people_run.progress["events"]

@@ -91,8 +91,7 @@ def _has_vault(task: _Task) -> TypeGuard[ControllerTask[protocol.Options]]:
 def _decrypt_with_recovery_request(task: ControllerTask[protocol.Options], request_id: str) -> TaskResult:
     """Have the host decrypt its data with the keys of a recovery request, log the event, and close the request.
 
-    The host receives the archive records, encrypted keys and agents' approvals. Its result is returned with added
-    warnings.
+    The host receives the archive records, encrypted keys and agents' approvals.
     """
     task, request_id = key_recovery.expand_request_id(task, request_id)
     with task.log.refusals_recorded("recover_data", []):

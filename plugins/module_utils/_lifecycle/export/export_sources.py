@@ -150,7 +150,7 @@ def read_exports(
             with failures.catch(spec.position):
                 exports.append(_read_export(spec, evidence, request, state_dir, missing_ok))
     causes = [f"not examined for usage evidence: {text}" for text in gathered.not_looked_at]
-    return exports, [Message("export-evidence-not-examined", cause) for cause in causes]
+    return exports, [Message("evidence-not-examined", cause) for cause in causes]
 
 
 def _read_export(

@@ -93,8 +93,7 @@ def read(package: Package, directory: str, state_dir: str) -> tuple[list[Checked
 
     checked_keys = []
     advice = [
-        Message("export-evidence-not-examined", f"not examined for usage evidence: {text}")
-        for text in gathered.not_looked_at
+        Message("evidence-not-examined", f"not examined for usage evidence: {text}") for text in gathered.not_looked_at
     ]
     for item, key, evidence in zip(items, keys, gathered.evidence):
         checked_keys.append(_check(item, key, evidence, is_history))

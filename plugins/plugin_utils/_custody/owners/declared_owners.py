@@ -101,7 +101,7 @@ def read_requested_names(item: Declaration, has_owner: bool) -> certified_names.
     if not has_owner and "@" not in str(given):  # most items concern no person, and need not be validated twice
         return certified_names.CertifiedNames()
     try:
-        options, _warnings = validation.read(_CSR_SPEC, given)
+        options, _advice = validation.read(_CSR_SPEC, given)
         return certified_names.read_csr_options(options, options["usage"])
     except OptionError:  # key_certificate examines the CSR itself, if one can be written
         return certified_names.CertifiedNames()

@@ -26,11 +26,6 @@ ENTRIES: tuple[Entry, ...] = (
         "An export violates a rule that the policy does not enforce",
     ),
     Entry(
-        "export-evidence-not-examined",
-        Kind.ADVICE,
-        "A file that may show the usage of a key to deliver was not examined",
-    ),
-    Entry(
         "export-addresses-not-checked",
         Kind.ADVICE,
         "The addresses in the exported certificates are not checked, because an item is invalid",

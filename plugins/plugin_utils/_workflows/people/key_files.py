@@ -40,7 +40,7 @@ def remove(
     items = [
         {"key": location, "state": "absent", "destroy_unarchived": location in unarchived} for location in removals
     ]
-    params, _warnings = validation.read(option_specs.NEW_KEYS, {"keys": items})
+    params, _advice = validation.read(option_specs.NEW_KEYS, {"keys": items})
     host = replace(run.host, connection=ProvisioningConnection(run.send, []), policy=None)
     groups = run.settings.archiving["recovery_groups"] or []
 
@@ -50,7 +50,6 @@ def remove(
 
     isolated = isolation.run_isolated(Outcome, params["keys"], remove_some)
     outcome: Outcome[private_key.Row] = isolated.outcome
-    run.warnings += outcome.warnings
     removed = {row["key"] for row in outcome.rows if row["state"] == "absent"}
     if isolated.is_fatal and outcome.failure:
         return dict.fromkeys(removals, outcome.failure.build_row())

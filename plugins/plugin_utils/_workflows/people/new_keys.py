@@ -104,10 +104,8 @@ def provision(
     placement = Placement(location_notes.find_expected(host.required_vault, host.name))
     settings = PassSettings(run.settings.archiving, placement)
     outcome = first_pass.provision(first_pass.Provisioning(host, connection, lists, settings)).outcome
-    run.warnings += connection.warnings
     for operation in outcome.list_all():
         run.changed |= operation.changed
-        run.warnings += operation.warnings
 
     key_ids = {row["key"]: row["key_id"] for row in outcome.generated.rows if row["key_id"]}
     if not outcome.fatal:

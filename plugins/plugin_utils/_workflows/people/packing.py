@@ -65,7 +65,6 @@ def write(run: PeopleRun, parcels: Sequence[Parcel]) -> list[Written]:
     )
     reply = run.host.connection.call(protocol.PACK, request)  # 1
     run.changed = True
-    run.warnings += reply.warnings
     with explain_malformed_reply("its files"):
         for row in reply.results:
             canonical.check_fields(row, _ROW_FIELDS, "a file")

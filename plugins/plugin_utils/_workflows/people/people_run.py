@@ -65,7 +65,6 @@ class PeopleRun:
     plan: Plan
     progress: protocol.Progress
     people: dict[str, Person] = field(init=False)
-    warnings: list[str] = field(default_factory=list)
     changed: bool = False
 
     def __post_init__(self) -> None:
@@ -117,7 +116,6 @@ class PeopleRun:
         if self.host.check_mode:
             return {}
         reply = self.host.connection.call(protocol.CHANGE, request)
-        self.warnings += reply.warnings
         with explain_malformed_reply("its files"):
             canonical.check_fields(reply.relay, {"errors": dict}, "the reply")
         return reply.relay["errors"]
