@@ -67,7 +67,7 @@ ENTRIES: tuple[Entry, ...] = (
         "key-stays-with-leaver",
         Kind.ADVICE,
         "An item names a new owner, but its key stays archived for a person who has left",
-        "Replace the key with `rotate`, or remove it with `state: absent`",
+        "Replace the key, or remove it with `state: absent`",
     ),
     Entry(
         "items-not-decrypted",

@@ -265,7 +265,7 @@ ENTRIES: tuple[Entry, ...] = (
         "copy-of-leaver-remains",
         Kind.ADVICE,
         "A person has left, but a copy of their key may still exist on a host",
-        "Give it an item with state: absent, and run provision",
+        "Give it an item with `state: absent`, and apply that",
         is_about_host=False,
     ),
     Entry(

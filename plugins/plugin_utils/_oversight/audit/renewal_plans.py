@@ -261,8 +261,8 @@ class Planner:
         )
 
 
-def _explain_departure(key: ObservedKey) -> str:
-    return f"Its owner has left, so it is not renewed. {declared_owners.offer_removal(key.path)}."
+def _explain_departure(key: ObservedKey) -> Remedy:
+    return "Its owner has left, so it is not renewed. " + declared_owners.offer_removal(key.path) + "."
 
 
 def _explain_manual_renewal(usage: str | None) -> Remedy:

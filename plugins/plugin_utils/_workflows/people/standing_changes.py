@@ -136,7 +136,8 @@ def _record_departure(run: PeopleRun, person: Person, known: KnownKeys) -> None:
     for copy in outcome.copies:
         if not _is_in_work_directory(run, copy, known):
             cause = f"{person.id} has left, but {copy.describe()} may still exist"
-            messages.report(Message("copy-of-leaver-remains", cause, place=person.id, key_id=copy.key_id))
+            remedy = Remedy("Give it an item with state: absent, and run provision")
+            messages.report(Message("copy-of-leaver-remains", cause, remedy, place=person.id, key_id=copy.key_id))
     texts = [*outcome.revoked.to_revoke, *outcome.revoked.to_confirm]
     certificates = unexpired_certificates.parse_unexpired(map(revocation_outcomes.read_leaf, texts))
     revocations = [Revocation(certificate.key_id, CESSATION, certificate.digest) for certificate in certificates]
