@@ -154,7 +154,7 @@ def test_export_once_allows_a_signing_entry_and_an_unenforced_rule_warns() -> No
     assert key_entries.read([MAIL, SIGNING], "self_signed", policy)[1] == []
     policy = build_policy("signature", {"value": "never", "enforce": False})
     [warning] = key_entries.read([SIGNING], "self_signed", policy)[1]
-    assert "export: once" in warning.cause
+    assert "export: once" in warning.format()
 
 
 @pytest.mark.parametrize("policy", [build_policy("key_transport", "once"), {"all_usages": {"export": "once"}}])
