@@ -191,6 +191,7 @@ class VaultFacts:
         is_successor_fresh: The successor is known to have been generated after the key was banned.
         using_hosts: The other hosts that decrypt with the same key.
         former_hosts: The other hosts that did so, and have replaced it.
+        unknown_hosts: The hosts that have or had the key, and are neither in the inventory nor retired.
         token_refusal: Why a key on a token may not be replaced (token_removal.py); set only if it otherwise would be.
     """
 
@@ -202,6 +203,7 @@ class VaultFacts:
     is_successor_fresh: bool = False
     using_hosts: tuple[str, ...] = ()
     former_hosts: tuple[str, ...] = ()
+    unknown_hosts: tuple[str, ...] = ()
     token_refusal: KeyopsError | None = None
     archive_defect: ArchiveDefect | None = None
 

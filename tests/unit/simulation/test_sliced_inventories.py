@@ -199,28 +199,27 @@ def share_decryption_key(fleet, is_cloned=False):
     return items
 
 
-def test_each_slice_warns_when_it_replaces_a_shared_key(fleet):
-    first, second = share_decryption_key(fleet)
+def test_a_slice_replaces_a_shared_key_only_with_split_shared(fleet):
+    first, _second = share_decryption_key(fleet)
     shared_id = key_id(first["key"])
-    other_slice = remove_hosts(fleet, "web2")
+    remove_hosts(fleet, "web2")
 
-    screen = fleet.run("rotate", keyops_rotate_key_ids=[shared_id]).screen
+    message = fleet.run("rotate", UNKNOWN_WEB2, keyops_rotate_key_ids=[shared_id]).message
 
-    assert UNKNOWN_WEB2 in screen and "slicing" in screen and "retire_host" in screen
+    assert "slicing" in message and "retire_host" in message
+    assert key_id(first["key"]) == shared_id
+
+    first["split_shared"] = True
+    fleet.run("rotate", keyops_rotate_key_ids=[shared_id])
     assert key_id(first["key"]) != shared_id
-    assert UNKNOWN_WEB2 not in fleet.run("rotate").screen
-
-    fleet.hosts = other_slice
-    assert "The inventory lacks web1" in fleet.run("rotate", keyops_rotate_key_ids=[shared_id]).screen
-    assert key_id(second["key"]) != shared_id
 
 
 @pytest.mark.parametrize("is_cloned", [False, True])
-def test_retiring_a_deleted_host_ends_the_warning_for_a_shared_key(fleet, is_cloned):
+def test_retiring_a_deleted_host_frees_a_shared_key(fleet, is_cloned):
     first, _second = share_decryption_key(fleet, is_cloned)
     named = {"keyops_rotate_key_ids": [key_id(first["key"])]}
     remove_hosts(fleet, "web2")
-    assert UNKNOWN_WEB2 in fleet.run("rotate", check_mode=True, **named).screen
+    fleet.run("rotate", UNKNOWN_WEB2, check_mode=True, **named)
 
     retire(fleet, "web2")
 

@@ -16,7 +16,7 @@
 - A successor that existed when its key was stolen may have been stolen with it, and is never activated.
 - A key on a token that undeclared hosts use is not replaced, but its certificate is still renewed.
 - So is that of a key whose location could not select a successor. If the key is due, the plan names what to change.
-- So is that of a decryption key whose successor could not be archived.
+- So is that of a decryption key whose successor could not be archived, or that an unknown host may use.
 - A key whose token can neither copy nor relabel gets no successor. It fails unless only its certificate is due.
 """
 
@@ -54,6 +54,7 @@ from ..._certificates.key_facts import (
     SuppliedCertificate,
     VaultFacts,
 )
+from ..._state.ledger import presence
 from ..._state.ledger.archive_defects import ArchiveDefect
 from ..._state.ledger.certificate_standing import RevocationCause
 from ..._state.ledger.commands import format_rotation_option
@@ -89,6 +90,7 @@ class KeyPlan:
         renews_successor: The successor's certificate is from another issuer than the desired one.
         renewable_reasons: Those of the reasons that the run could end with a new certificate for the key in use.
         messages: What the run that executes the plan reports.
+        withheld: Why a key that was to be replaced only gets a new certificate. That fails the run at its end.
     """
 
     state: str
@@ -101,6 +103,7 @@ class KeyPlan:
     renews_successor: bool = False
     is_banned: bool = False
     renewable_reasons: tuple[Reason, ...] = ()
+    withheld: Message | None = None
 
     @property
     def needs_order(self) -> bool:
@@ -260,6 +263,8 @@ def _plan_replaceable_key(
         return replace(plan, state="shared", problem=_explain_sharing(options, vault))
     if options.is_unarchivable:
         return _plan_unarchivable_key(plan, options)
+    if vault.unknown_hosts and may_split_shared_key(options, host.usage) and not defects.is_unusable:
+        return _plan_key_of_unknown_hosts(plan, options, vault.unknown_hosts)
     return _unless_obstructed(replace(plan, state="due", step=NextStep.PREPARE), host)
 
 
@@ -268,6 +273,16 @@ def _plan_unarchivable_key(plan: KeyPlan, options: KeyOptions) -> KeyPlan:
     if plan.renewable_reasons:
         return replace(plan, state="renew", step=NextStep.CERTIFY)
     return replace(plan, state="due", problem=unarchivable_keys.explain_not_generated(options.key, is_successor=True))
+
+
+def _plan_key_of_unknown_hosts(plan: KeyPlan, options: KeyOptions, hosts: tuple[str, ...]) -> KeyPlan:
+    """Plan a due decryption key that hosts outside the inventory may still use."""
+    cause, retire = presence.explain_unknown(hosts, f"{options.key} is not replaced, because it was shared with it")
+    remedy = retire + ". To give this host its own key anyway, " + _offer_split(options)
+    message = Message("unknown-sharer", cause, remedy, place=options.key)
+    if plan.renewable_reasons:
+        return replace(plan, state="renew", step=NextStep.CERTIFY, withheld=message)
+    return replace(plan, state="shared", problem=message.build_error(RotationRefused))
 
 
 def _asks_for_new_key(reasons: Iterable[Reason]) -> bool:
@@ -535,9 +550,13 @@ def _unless_obstructed(plan: KeyPlan, host: HostFacts) -> KeyPlan:
     return replace(plan, step=NextStep.NONE, problem=RotationRefused(host.obstacle, host.obstacle_remedy))
 
 
+def _offer_split(options: KeyOptions) -> Remedy:
+    return offer("set split_shared: true", "set_option", key=options.key, option="split_shared", value="true")
+
+
 def _explain_sharing(options: KeyOptions, vault: VaultFacts) -> RotationRefused:
     """Return the refusal to give this host a decryption key of its own."""
-    remedy = offer("set split_shared: true", "set_option", key=options.key, option="split_shared", value="true")
+    remedy = _offer_split(options)
     if vault.former_hosts:
         return RotationRefused(
             f"{options.key} was shared with {', '.join(vault.former_hosts)}, which now has a new key",

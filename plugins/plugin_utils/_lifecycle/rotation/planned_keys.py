@@ -435,13 +435,13 @@ def _plan(
     )
     sharers = sharers or key.sharers
     if sharers:
-        vault = replace(vault, using_hosts=sharers.using, former_hosts=sharers.replaced)
+        vault = replace(vault, using_hosts=sharers.using, former_hosts=sharers.replaced, unknown_hosts=sharers.unknown)
 
     host = _build_host_facts(key)
     plan = key_plans.plan_key(key.options, host, vault, criteria)
     old = predecessor_plans.plan_predecessors(row, key.item, records, criteria)
     found = list(plan.messages)
-    if sharers and sharers.unknown and plan.step is key_plans.NextStep.PREPARE:
+    if sharers and sharers.unknown and plan.step is key_plans.NextStep.PREPARE:  # it is banned or revoked
         found.append(_describe_unknown_sharers(row["key"], key_id, sharers.unknown))
     if host.certificate and not plan.describe_reasons():
         found += due_dates.check_expiry_before_next_run(

@@ -65,6 +65,7 @@ def prepare(state: RotationState) -> None:
         return
 
     planned = [state.planned[key] for key in keys]
+    messages.report(*(key.plan.withheld for key in planned if key.plan.withheld))
     state.prepared.update(keys)
     _correct_locations(state, planned)
     items = _concatenate([lists[key] for key in keys])

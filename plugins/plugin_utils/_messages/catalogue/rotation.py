@@ -98,9 +98,16 @@ ENTRIES: tuple[Entry, ...] = (
         "Rotate it without batches, or set `split_shared: true` in its item",
     ),
     Entry(
+        "unknown-sharer",
+        Kind.REFUSAL,
+        "A decryption key is not replaced, because a host that the inventory lacks may still use it",
+        "Run `retire_host` for that host if it is gone, or set `split_shared: true` in the item",
+        is_acceptable=False,
+    ),
+    Entry(
         "unusable-shared-key-replaced",
         Kind.ADVICE,
-        "A shared decryption key is replaced, although a host that the inventory lacks may still use it",
+        "A banned or revoked decryption key is replaced, although a host that the inventory lacks may still use it",
         "Share the new key with that host, or run `retire_host` for it if it is gone",
     ),
     Entry(

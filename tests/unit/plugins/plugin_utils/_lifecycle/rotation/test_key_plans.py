@@ -281,3 +281,11 @@ def test_delivered_key_is_named_only_if_its_certificate_was_to_be_renewed():
     assert "delivered to its owner" in requested.messages[0].format()
     assert not plan(delivered, 6).messages
     assert not plan(delivered, 6, KeyOptions("/k/jwt.key"), renew_before=day(5)).messages
+
+
+def test_a_key_of_an_unknown_host_gets_only_a_certificate_unless_it_is_banned():
+    host = replace(facts(), usage="key_agreement")
+    vault = VaultFacts(unknown_hosts=("mail2",))
+    renewed = plan(host, 70, vault=vault)
+    assert (renewed.step, renewed.problem, renewed.withheld.id) == (NextStep.CERTIFY, None, "unknown-sharer")
+    assert plan(host, 70, vault=replace(vault, banned=day(1))).step is NextStep.PREPARE
