@@ -355,6 +355,10 @@ class RotationRefused(Refusal):
     """The key is due, but replacing it would break a service or split a key that hosts share."""
 
 
+class SharingRefused(Refusal):
+    """The host must share another host's key and lacks it, or has one that must not be shared."""
+
+
 class IssuerRefused(Refusal):
     """The issuer's constraints or rules forbid the requested certificate."""
 

@@ -154,7 +154,7 @@ def _run_for_keys(
     _record_managed_keys(task)
     _record_observations(task, provisioned, certificates, owned)
     compare_addresses(task, [*task.params["generate"], *task.params["certify"]])
-    _warn_of_clones(task, outcome, certificates)
+    cloned_keys.report(cloned_keys.Context.of(task), task.params["generate"], outcome, certificates)
     _record_owners(task, owned, outcome)
     return outcome, {**result, **values}
 
@@ -232,6 +232,7 @@ def _build_job(
         adopts_keys=True,
         unarchivable=unarchivable,
         owned=[item for item in owned if item.location not in rotating],
+        clones=cloned_keys.Context.of(task),
     )
     return Provisioning(host, connection, items, settings)
 
@@ -369,13 +370,6 @@ def _record_observations(
     service_rows = {row["key"]: row for row in services.results} if services else {}
     observations = PassObservations(task.params, provisioned.outcome, certificates, service_rows)
     observations.record(task.vault, task.host, task.playbook_dir, owned)
-
-
-def _warn_of_clones(task: _Task, outcome: PassOutcome, certificates: Mapping[str, str]) -> None:
-    context = cloned_keys.Context(
-        task.vault, task.host, task.hosts, task.inventory, task.list_key_locations, task.read_shared_keys
-    )
-    cloned_keys.warn(context, task.params["generate"], outcome, certificates)
 
 
 def compare_addresses(task: ControllerTask[object, Vault | None], items: Iterable[Mapping[str, object]]) -> None:

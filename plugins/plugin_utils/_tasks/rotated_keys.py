@@ -30,6 +30,7 @@ from dataclasses import replace
 from functools import partial
 
 from ...module_utils._base import messages, remedies
+from ...module_utils._base.algorithms import SIGNING
 from ...module_utils._base.errors import KeyopsError, PolicyRefused
 from ...module_utils._base.formats.names import escape_controls
 from ...module_utils._base.formats.record import check_id
@@ -54,7 +55,7 @@ from .._items import declarations, refused_items
 from .._items.declarations import Declaration
 from .._lifecycle.declaration import required_archives, unarchivable_keys
 from .._lifecycle.operations import disk_enrolment, hsm_sharers, passphrase_changes, undeclared_warnings
-from .._lifecycle.provisioning import service_reloads
+from .._lifecycle.provisioning import cloned_keys, service_reloads
 from .._lifecycle.rotation import (
     absent_tokens,
     apply_plans,
@@ -217,6 +218,7 @@ def _advance(task: _Task, state: RotationState, peers: Peers) -> None:
         absent_tokens.skip_current_keys(state)
         _record_findings(task, state)
         role_keys.skip_uncertified(state)
+        _check_clones(task, state)
     ca_passes.update_findings(state)
     state.accept_plans(state.planned)
     shared_switches.begin_task(state, peers, task.lockstep)
@@ -234,6 +236,19 @@ def _advance(task: _Task, state: RotationState, peers: Peers) -> None:
     if state.progress.disks is None:
         disks = Outcome[disk_keys.Row].attempt(lambda: _rotate_disks(task, state))  # 7
         _record_disks(state, disks)
+
+
+def _check_clones(task: _Task, state: RotationState) -> None:
+    """Refuse the first certificate of a signing key that is another host's. Its renewal is a problem."""
+    if state.criteria.compromised:
+        return
+    staying = [key for key in state.select(NextStep.CERTIFY) if not key.inspected.item["shared_hsm"]]
+    key_ids = {key.key: str(key.row["key_id"]) for key in staying if key.row["usage"] in SIGNING}
+    for key, message in cloned_keys.find_signing_clones(cloned_keys.Context.of(task), key_ids).items():
+        if state.planned[key].row["leaf"]:
+            messages.report(message)
+        else:
+            state.progress.fail(key, cloned_keys.refuse(message))
 
 
 def _list_skipped(task: _Task) -> list[str]:

@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 import copy
+import datetime
 import shutil
 from pathlib import Path
 
@@ -74,6 +75,7 @@ class Host:
     Attributes:
         items: By the name of each key, its item of ``keyops_keys``.
         variables: The host's other variables.
+        shared_signing_keys: The paths of the signing keys whose copies on other hosts the operators have accepted.
         is_out_of_service: Whether the operators have begun to retire it, or know that it is compromised.
         is_post_quantum: Whether its new items have ML-DSA and ML-KEM keys.
         uses_short_form: Whether its inventory has ``purpose`` and ``names`` where it can.
@@ -93,6 +95,7 @@ class Host:
         self.keys_dir = self.disk / "keys"
         self.items: dict[str, dict] = {}
         self.variables: dict = {}
+        self.shared_signing_keys: set[str] = set()
         self.volume: Volume | None = None
         self.token: Token | None = None
         self.spelling = Spelling()
@@ -276,6 +279,18 @@ class Host:
         self.uses_short_form |= source.uses_short_form  # without a purpose, a copied placeholder would stay
         if is_self_signed(source.items[name]):
             item["issuer"] = "self_signed"
+        if name not in DECRYPTION_KEYS:
+            self.shared_signing_keys.add(item["key"])
+            source.shared_signing_keys.add(source.items[name]["key"])
+
+    def list_acceptances(self, now: datetime.datetime) -> list[dict]:
+        """Return the entries of ``keyops_audit_accepted`` for the signing keys that it shares on purpose."""
+        entry = {
+            "id": "cloned-signing-key",
+            "reason": "one cluster",
+            "expires": str(now.date() + datetime.timedelta(days=300)),
+        }
+        return [{**entry, "place": path} for path in sorted(self.shared_signing_keys)]
 
     def declare(self, name: str, item: dict) -> None:
         """Put an item into the inventory, with the service that uses a key of this name."""

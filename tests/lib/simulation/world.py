@@ -218,6 +218,10 @@ class World:
             **self.policy.build_variables(),
             **self.variables,
         }
+        for host in self.list_all_hosts():
+            if host.shared_signing_keys and host.name in hosts:
+                accepted = {**shared, **hosts[host.name]}.get("keyops_audit_accepted", [])
+                hosts[host.name]["keyops_audit_accepted"] = [*accepted, *host.list_acceptances(self.clock.now())]
         environments = {name: token.environment for name, token in self._find_tokens().items()}
         libraries = frozenset(host.spelling.library for host in self.hosts)
         return Site(

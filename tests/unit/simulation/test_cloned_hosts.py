@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""A host with another host's keys causes a warning, whose command gives it its own."""
+"""A host with another host's keys causes a failure or a warning, whose command gives it its own."""
 
 import json
 import re
@@ -24,6 +24,13 @@ def run(simulation, playbook, limit=None, **variables):
     return outcome.screen
 
 
+def find_commands(simulation, name, limit=None, check_mode=False):
+    """Provision with a clone, which fails for a signing key, and return the printed commands."""
+    outcome = simulation.run(Run("provision", limit=limit, check_mode=check_mode))
+    assert outcome.succeeded == (name == "mail"), outcome.message
+    return set(COMMAND.findall(outcome.screen))
+
+
 def add_original(simulation, name):
     simulation.world.variables["keyops_strict"] = True
     original = simulation.world.add_host(name)
@@ -34,6 +41,8 @@ def add_original(simulation, name):
 def add_clone(simulation, original, name):
     clone = simulation.world.add_host()
     clone.copy_key(original, name)
+    clone.shared_signing_keys.clear()
+    original.shared_signing_keys.clear()
     if name == "mail":
         clone.items[name]["request"]["subject_alt_name"] = [f"email:{clone.name}@example.com"]
     return clone
@@ -60,7 +69,7 @@ def test_the_command_separates_a_clone_and_spares_the_original(simulation, name,
     key = read_key(original, name)
     clone = add_clone(simulation, original, name)
 
-    ((key_id, limit),) = set(COMMAND.findall(run(simulation, "provision", clone.name)))
+    ((key_id, limit),) = find_commands(simulation, name, clone.name)
     assert audit_copies(simulation) == [severity]
     run(simulation, "rotate", limit, keyops_rotate_key_ids=key_id)
     assert read_key(original, name) == key != read_key(clone, name)
@@ -76,12 +85,12 @@ def test_clones_are_compared_with_each_other_once_the_original_has_a_new_key(sim
     original = add_original(simulation, "www")
     first = add_clone(simulation, original, "www")
     second = add_clone(simulation, original, "www")
-    commands = COMMAND.findall(simulation.run(Run("provision", check_mode=True)).screen)
+    commands = find_commands(simulation, "www", check_mode=True)
     assert {limit for _key_id, limit in commands} == {first.name, second.name}
 
-    key_id = commands[0][0]
+    key_id = min(commands)[0]
     run(simulation, "rotate", original.name, keyops_rotate_key_ids=key_id)
-    assert set(COMMAND.findall(run(simulation, "provision"))) == {(key_id, second.name)}
+    assert find_commands(simulation, "www") == {(key_id, second.name)}
 
 
 @pytest.mark.full
@@ -97,25 +106,25 @@ def test_the_original_of_a_decryption_key_is_not_split_from_its_copy(simulation)
 @pytest.mark.parametrize("name", ["www", "mail"])
 def test_the_comparison_costs_the_original_nothing_and_each_clone_the_same(simulation, monkeypatch, name):
     original = add_original(simulation, name)
-    warn = cloned_keys.warn
+    find = cloned_keys._find_clones
     counts = {}
 
     def count_reads(context, *arguments):
         spies = {method: mock.Mock(wraps=getattr(context.vault, method)) for method in ("_read", "_exists", "_list")}
         with mock.patch.multiple(context.vault, **spies):
-            warnings = warn(context, *arguments)
+            found = find(context, *arguments)
         assert not spies["_list"].called
         calls = spies["_read"].call_args_list + spies["_exists"].call_args_list
         counts[context.host] = counts.get(context.host, 0) + sum(len(call.args[0]) for call in calls)
-        return warnings
+        return found
 
-    monkeypatch.setattr(cloned_keys, "warn", count_reads)
+    monkeypatch.setattr(cloned_keys, "_find_clones", count_reads)
     first = add_clone(simulation, original, name)
-    run(simulation, "provision")
+    find_commands(simulation, name)
     cost = counts[first.name]
     add_clone(simulation, original, name)
     last = add_clone(simulation, original, name)
-    run(simulation, "provision")
+    find_commands(simulation, name)
     assert counts[original.name] == 0
     assert 0 < counts[last.name] <= cost
 
@@ -130,3 +139,39 @@ def test_hosts_with_a_common_address_share_their_key(simulation):
     assert "clone," not in run(simulation, "provision")
     outcome = simulation.run(Run("rotate", {"keyops_rotate_key_ids": key_id}, sharer.name))
     assert "also in use on" in outcome.message
+
+
+@pytest.mark.parametrize("change", ["no certificate", "other names"])
+def test_a_cloned_signing_key_is_not_certified_until_it_is_replaced(simulation, change):
+    clone = add_clone(simulation, add_original(simulation, "www"), "www")
+    certificate = Path(clone.items["www"]["certificate"])
+    copied = certificate.read_bytes()
+    if change == "no certificate":
+        certificate.unlink()
+        assert "gets no new certificate" in simulation.run(Run("rotate", limit=clone.name)).message
+    else:
+        clone.items["www"]["request"]["subject_alt_name"] = ["DNS:clone.example.com"]
+
+    for check_mode in (True, False):
+        outcome = simulation.run(Run("provision", limit=clone.name, check_mode=check_mode))
+        assert [failure["error_class"] for failure in outcome.failures] == ["SharingRefused"]
+    assert not certificate.exists() or certificate.read_bytes() == copied
+
+    ((key_id, limit),) = set(COMMAND.findall(outcome.screen))
+    run(simulation, "rotate", limit, keyops_rotate_key_ids=key_id)
+    run(simulation, "provision", limit)
+
+
+def test_a_cloned_signing_key_is_still_renewed_and_can_be_accepted(simulation):
+    clone = add_clone(simulation, add_original(simulation, "www"), "www")
+    item = clone.items["www"]
+    item["reuse_key"] = True
+    copied = Path(item["certificate"]).read_bytes()
+    simulation.world.clock.advance(days=65)
+
+    outcome = simulation.run(Run("rotate", limit=clone.name))
+    assert {problem.id for problem in outcome.problems} == {"cloned-signing-key"}
+    assert Path(item["certificate"]).read_bytes() != copied
+
+    clone.shared_signing_keys.add(item["key"])
+    run(simulation, "provision", clone.name)

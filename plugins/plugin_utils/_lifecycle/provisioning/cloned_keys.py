@@ -2,7 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Warn if hosts have one signing key, or certify one decryption key for different names, as a cloned machine does.
+"""Find hosts that have one signing key, or certify one decryption key for different names, as a cloned machine does.
+
+A clone's signing key gets no certificate for new names. The certificate that it has is still renewed, with a problem.
 
 A host is compared with one other: the key's original host, which the vault names, or else a host of this run. So the
 requests do not grow with the fleet, and clones are found even if their original is gone, or there is no vault.
@@ -11,19 +13,20 @@ requests do not grow with the fleet, and clones are found even if their original
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, replace
 
 from ....module_utils._base import messages
-from ....module_utils._base.errors import CertificateRefused, FormatError, VaultError
+from ....module_utils._base.errors import CertificateRefused, FormatError, SharingRefused, VaultError
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._base.messages import Message
 from ....module_utils._base.playbook_names import choose
-from ....module_utils._base.remedies import Remedy
+from ....module_utils._base.remedies import offer
 from ....module_utils._pki.usage import usages
 from ....module_utils._protocol import private_key
 from ..._ansible import run_notes
+from ..._ansible.controller_task import ControllerTask
 from ..._ansible.hsm_keys import ReadSharedKeys
 from ..._ansible.managed_host import ListLocations
 from ..._certificates import issued
@@ -46,6 +49,11 @@ class Context:
     list_key_locations: ListLocations
     read_shared_keys: ReadSharedKeys
 
+    @classmethod
+    def of(cls, task: ControllerTask[object, Vault | None]) -> Context:
+        """Return those of a task."""
+        return cls(task.vault, task.host, task.hosts, task.inventory, task.list_key_locations, task.read_shared_keys)
+
 
 @dataclass(frozen=True)
 class _Use:
@@ -62,24 +70,67 @@ class _Use:
         return self.signs or certified_names.are_different(self.names, names)
 
 
-def warn(
+@dataclass(frozen=True)
+class _Clone:
+    """A use of the key that belongs to ``original``. The task's host is one of the two, and has it at ``place``."""
+
+    use: _Use
+    original: str
+    place: str
+
+
+def report(
     context: Context, items: Sequence[private_key.KeyItem], outcome: PassOutcome, certificates: Mapping[str, str]
 ) -> None:
     """Report each key of a pass that is cloned. ``certificates`` has the installed ones, by location."""
     if len(context.hosts) < 2:
         return
     uses = _list_signing_keys(context.host, items, outcome) + _list_decryption_keys(context.host, outcome, certificates)
-    skipped = {item["key"] for item in items if item["shared_hsm"] or item["state"] != "present"}
-    skipped.update(row["key"] for row in outcome.generated.rows if row["action"] in ("created", "replaced"))
-    uses = [use for use in uses if use.location not in skipped and _should_be_unique(context, use)]
+    skipped = {*_list_exempt(items, outcome), *outcome.refused_clones}
+    uses = [use for use in uses if use.location not in skipped]
+    messages.report(*(_explain(context, clone) for clone in _find_clones(context, uses)))
+
+
+def find_refusals(
+    context: Context, items: Sequence[private_key.KeyItem], outcome: PassOutcome, needs_new_names: Callable[[str], bool]
+) -> dict[str, SharingRefused]:
+    """Return, by location, the refusal of each cloned signing key that a pass would certify for new names."""
+    exempt = _list_exempt(items, outcome)
+    key_ids = {use.location: use.key_id for use in _list_signing_keys(context.host, items, outcome)}
+    found = find_signing_clones(context, {key: key_id for key, key_id in key_ids.items() if key not in exempt})
+    return {key: refuse(message) for key, message in found.items() if needs_new_names(key)}
+
+
+def find_signing_clones(context: Context, key_ids: Mapping[str, str]) -> dict[str, Message]:
+    """Return, by location, a message for each of these signing keys that is another host's and not accepted as such."""
+    if len(context.hosts) < 2:
+        return {}
+    uses = [_Use(context.host, location, key_id, signs=True) for location, key_id in key_ids.items()]
+    found = [_explain(context, clone) for clone in _find_clones(context, uses) if clone.use.host == context.host]
+    return {message.place: message for message in found if not messages.is_accepted(message)}
+
+
+def refuse(message: Message) -> SharingRefused:
+    """Return the error for a cloned signing key that is not certified."""
+    return replace(message, cause=f"{message.cause}. It gets no new certificate").build_acceptable_error(SharingRefused)
+
+
+def _list_exempt(items: Sequence[private_key.KeyItem], outcome: PassOutcome) -> set[str]:
+    """Return the locations of a pass that cannot have a cloned key."""
+    exempt = {item["key"] for item in items if item["shared_hsm"] or item["state"] != "present"}
+    return exempt.union(row["key"] for row in outcome.generated.rows if row["action"] in ("created", "replaced"))
+
+
+def _find_clones(context: Context, uses: Sequence[_Use]) -> list[_Clone]:
+    uses = [use for use in uses if _should_be_unique(context, use)]
     try:
         originals = _find_originals(context.vault, uses)
         found = [_compare(context, use, originals.get(use.key_id)) for use in uses]
     except VaultError as error:
         cause = f"its keys were not compared with those of other hosts: {error.cause}"
         messages.report(Message("keys-not-compared", cause, error.remedy))
-        return
-    messages.report(*filter(None, found))
+        return []
+    return [clone for clone in found if clone]
 
 
 def _list_signing_keys(host: str, items: Sequence[private_key.KeyItem], outcome: PassOutcome) -> list[_Use]:
@@ -130,14 +181,14 @@ def _find_originals(vault: Vault | None, uses: Sequence[_Use]) -> dict[str, str]
     return key_origins.find_originals(vault, signing_ids, decryption_ids)
 
 
-def _compare(context: Context, use: _Use, original: str | None) -> Message | None:
+def _compare(context: Context, use: _Use, original: str | None) -> _Clone | None:
     if original == use.host:
         return None
     if context.vault is not None and original is not None and original in context.hosts:
         declared = _list_declared(context, original)
         names = key_origins.find_names_in_use(context.vault, original, use.key_id, use.location, declared)
         if names is not None:
-            return _explain(context, use, original) if use.conflicts_with(names) else None
+            return _Clone(use, original, use.location) if use.conflicts_with(names) else None
     return _compare_within_run(context, use)
 
 
@@ -149,7 +200,7 @@ def _list_declared(context: Context, host: str) -> list[str] | None:
     return [location for location in declared if isinstance(location, str)]
 
 
-def _compare_within_run(context: Context, use: _Use) -> Message | None:
+def _compare_within_run(context: Context, use: _Use) -> _Clone | None:
     """Compare with the hosts that this run has provisioned. The one that is first in the inventory keeps the key."""
     topic = f"provisioned key {use.key_id}"
     # Each host writes before it reads, so of two that run at once, at least one sees the other.
@@ -165,10 +216,12 @@ def _compare_within_run(context: Context, use: _Use) -> Message | None:
     positions = {host: position for position, host in enumerate(context.hosts)}
     first, second, *_rest = sorted([use, *others], key=lambda other: (positions.get(other.host, -1), other.host))
     clone = second if first is use else use
-    return _explain(context, clone, first.host)
+    return _Clone(clone, first.host, use.location)
 
 
-def _explain(context: Context, clone: _Use, original: str) -> Message:
+def _explain(context: Context, found: _Clone) -> Message:
+    clone = found.use
+    original = found.original
     if clone.signs:
         problem = f"has the same signing key as {original}, so each can sign as the other"
     else:
@@ -181,12 +234,13 @@ def _explain(context: Context, clone: _Use, original: str) -> Message:
             "and run"
         )
         command = format_key_run(context.inventory, "provision", limit=[clone.host])
+        instruction = offer(escape_controls(f"{remedy}: {command}"), "correct")
     else:
         remedy = f"If {clone.host} is a clone, give it its own key{choose('', ' by running')}"
         selection = format_variable("keyops_rotate_key_ids", clone.key_id)
         command = format_key_run(context.inventory, "rotate", selection, limit=[clone.host])
+        instruction = offer(escape_controls(f"{remedy}: {command}"), "replace_key", key_id=clone.key_id)
     cause = escape_controls(f"{clone.location} on {clone.host} {problem} ({_PAGE})")
-    instruction = Remedy(escape_controls(f"{remedy}: {command}"))
     if clone.signs:
-        return Message("cloned-signing-key", cause, instruction, clone.location, clone.key_id)
-    return Message("cloned-decryption-key", cause, instruction, clone.location, clone.key_id)
+        return Message("cloned-signing-key", cause, instruction, found.place, clone.key_id)
+    return Message("cloned-decryption-key", cause, instruction, found.place, clone.key_id)

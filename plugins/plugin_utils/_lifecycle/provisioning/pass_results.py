@@ -76,6 +76,7 @@ class PassOutcome:
         errors: By key reference, the first problem of each key that has failed.
         fatal: The outcome that has stopped the pass, if any.
         new_passphrases: The keys whose passphrase was changed before the pass.
+        refused_clones: The keys whose error is that they are another host's.
     """
 
     generated: Outcome[private_key.Row] = field(default_factory=Outcome)
@@ -86,6 +87,7 @@ class PassOutcome:
     errors: dict[str, ErrorRow] = field(default_factory=dict)
     fatal: Outcome[Any] | None = None
     new_passphrases: Sequence[str] = ()
+    refused_clones: Sequence[str] = ()
 
     @property
     def request_rows(self) -> Sequence[csr.Row]:

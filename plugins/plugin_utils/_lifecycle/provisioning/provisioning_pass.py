@@ -48,7 +48,7 @@ from ..operations.batch_connection import BatchConnection, QueuedWriteFailed, Wr
 from ..operations.certification import Certified
 from ..operations.isolation import HOST_WIDE, Isolated
 from ..operations.undeclared_roots import DeclaredRoots, MayDeclare
-from . import csr_drafts, pass_results
+from . import cloned_keys, csr_drafts, pass_results, role_items
 from .pass_inspections import PassInspections
 from .pass_results import PassOutcome
 
@@ -79,6 +79,7 @@ class PassSettings:
         unarchivable: The decryption keys that lack an item for step 2 only because there is no recovery group.
         owned: The items that fail after step 1 if their keys are another person's.
         is_rotation: See ``Generation``.
+        clones: If set, the signing keys that are another host's fail after step 1, unless they keep their names.
     """
 
     archiving: key_archive.ArchiveSettings = field(repr=False)
@@ -90,6 +91,7 @@ class PassSettings:
     unarchivable: Collection[str] = ()
     owned: Sequence[OwnedItem] = ()
     is_rotation: bool = False
+    clones: cloned_keys.Context | None = field(default=None, repr=False)
 
 
 class ProvisioningPass:
@@ -166,6 +168,7 @@ class ProvisioningPass:
         self.exclude_keys(generated.errors.keys() - missing.intersection(outcome.generated.lost_keys))
         self.exclude_keys(generated.errors, ("csr", "key_certificate"))
         self._refuse_takeovers()
+        self._refuse_clones()
 
         self._inspections.draft_while_sealing()
         archived = self._archive()  # 2
@@ -190,6 +193,29 @@ class ProvisioningPass:
         if errors:
             self._outcome.fail_keys(errors, Failure.of_keys(errors))
             self.exclude_keys(errors)
+
+    def _refuse_clones(self) -> None:
+        """Fail the signing keys that are another host's, if they would be certified for new names."""
+        outcome = self._outcome
+        if self._settings.clones is None:
+            return
+        refusals = cloned_keys.find_refusals(
+            self._settings.clones, self._items["private_key"], outcome, self._needs_new_names
+        )
+        errors = {key: refusal.build_row() for key, refusal in refusals.items()}
+        if errors:
+            outcome.refused_clones = list(errors)
+            outcome.fail_keys(errors, Failure.of_keys(errors))
+            self.exclude_keys(errors)
+
+    def _needs_new_names(self, key: str) -> bool:
+        """Return whether the pass would obtain a key's first certificate, or one with other names."""
+        order = next((item for item in self._items["key_certificate"] if item["key"] == key), None)
+        if order is None:
+            return False
+        (row,) = self._connection.call(key_certificate.INSPECT, None, keys=[order]).results
+        csrs = [item for item in self._items["csr"] if item["key"] == key]
+        return not row["certificate"] or any(role_items.has_other_names(row, item, order["issuer_id"]) for item in csrs)
 
     def _send_receipts(self) -> None:
         """Send the queued receipts that no earlier call to the host has included."""

@@ -113,14 +113,15 @@ def _explain_skipping(item: Declaration, specs: _Specs, facts: _Facts) -> Messag
 
     row = facts.inspections.get(item.key)
     if row and (row["certificate"] or row["error"]):
-        has_other_names = _has_other_names(row, specs.csrs[item.key], specs.orders[item.key]["issuer_id"])
-        return role_names.explain_kept_names(item) if has_other_names else None
+        differs = has_other_names(row, specs.csrs[item.key], specs.orders[item.key]["issuer_id"])
+        return role_names.explain_kept_names(item) if differs else None
     if is_missing and (row or not is_archived):
         return role_names.explain_missing(item, "key")
     return role_names.explain_missing(item, "certificate") if row else None
 
 
-def _has_other_names(row: key_certificate.InspectionRow, item: csr.KeyItem, issuer_id: str | None) -> bool:
+def has_other_names(row: key_certificate.InspectionRow, item: csr.KeyItem, issuer_id: str | None) -> bool:
+    """Return whether an installed certificate is known to have other names than its item requests."""
     try:
         return role_names.differ(issued.read(row["certificate"]), row["asked"], item, issuer_id)
     except KeyopsError:  # the pass reports an invalid item or file

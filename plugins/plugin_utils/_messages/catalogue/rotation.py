@@ -189,10 +189,9 @@ ENTRIES: tuple[Entry, ...] = (
     ),
     Entry(
         "cloned-signing-key",
-        Kind.ADVICE,
-        "Two hosts have the same signing key, so each can sign as the other",
-        "Give the clone its own key with `rotate`",
-        is_about_host=False,
+        Kind.REFUSAL,
+        "Two hosts have the same signing key. The clone's gets no first certificate, and none for other names",
+        "Give the clone its own key",
     ),
     Entry(
         "cloned-decryption-key",

@@ -4,7 +4,8 @@
 
 """Tell a key's original host from its clones. The original is the first host that registered or archived the key.
 
-The answers rest on unverified claims. They cause a warning, or permit a rotation that keeps the old key.
+The answers rest on unverified claims. They can fail a run and withhold a certificate for new names, or permit a
+rotation that keeps the old key.
 """
 
 from __future__ import annotations
