@@ -361,7 +361,11 @@ class DeclaredKey(TypedDict, total=False):
     ]
     split_shared: Annotated[
         bool,
-        Option("Allow rotating this copy of a decryption key that other hosts share.", ["key_rotation"], "replacement"),
+        Option(
+            "Let this host have its own decryption key, although other hosts share its key, address or owner.",
+            ["key_rotation"],
+            "replacement",
+        ),
     ]
     pin: Annotated[
         str,

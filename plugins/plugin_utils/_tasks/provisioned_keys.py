@@ -20,7 +20,7 @@ from dataclasses import replace
 from typing import Any
 
 from ...module_utils._base import messages
-from ...module_utils._base.errors import OptionError, PolicyRefused
+from ...module_utils._base.errors import OptionError, PolicyRefused, SharingRefused
 from ...module_utils._base.formats import times
 from ...module_utils._base.formats.names import escape_controls
 from ...module_utils._base.locations.location import KeyLocation
@@ -45,7 +45,7 @@ from .._custody.owners import declared_owners, former_owners
 from .._items import refused_items
 from .._items.declarations import Declaration
 from .._lifecycle.declaration import unarchivable_keys
-from .._lifecycle.operations import archiving, disk_enrolment, passphrase_changes
+from .._lifecycle.operations import archiving, disk_enrolment, passphrase_changes, replaced_hosts
 from .._lifecycle.operations.isolation import HOST_WIDE
 from .._lifecycle.provisioning import ca_order, cloned_keys, first_pass, pass_results, role_items, split_addresses
 from .._lifecycle.provisioning.first_pass import Provisioned, Provisioning
@@ -153,7 +153,7 @@ def _run_for_keys(
     _warn_of_due_certificates(task, connection.certificates, outcome, ahead)  # 3
     _record_managed_keys(task)
     _record_observations(task, provisioned, certificates, owned)
-    compare_addresses(task, [*task.params["generate"], *task.params["certify"]])
+    compare_addresses(task, [*task.params["generate"], *task.params["certify"]], declared)
     cloned_keys.report(cloned_keys.Context.of(task), task.params["generate"], outcome, certificates)
     _record_owners(task, owned, outcome)
     return outcome, {**result, **values}
@@ -174,7 +174,7 @@ def _provision(
     passphrases = passphrase_changes.change(task.describe_host(connection), connection, declared, keys)
     task = _without_keys(task, list(passphrases.errors))
     unarchivable = _list_unarchivable(task, declared)
-    provisioned = first_pass.provision(_build_job(task, connection, cas, unarchivable, owned))
+    provisioned = first_pass.provision(_build_job(task, connection, declared, cas, unarchivable, owned))
     for row in provisioned.outcome.generated.rows:
         if row["key"] in unarchivable and row["key_id"]:
             unarchivable_keys.report_existing(row["key"])
@@ -203,6 +203,7 @@ def _find_refused(task: _Task, declared: Sequence[Declaration]) -> dict[str, Err
 def _build_job(
     task: _Task,
     connection: ProvisioningConnection,
+    declared: Sequence[Declaration],
     cas: DeclaredCas | None,
     unarchivable: Sequence[str],
     owned: Sequence[declared_owners.OwnedItem],
@@ -233,8 +234,24 @@ def _build_job(
         unarchivable=unarchivable,
         owned=[item for item in owned if item.location not in rotating],
         clones=cloned_keys.Context.of(task),
+        refusals=_refuse_second_keys(task, declared, expected),
     )
     return Provisioning(host, connection, items, settings)
+
+
+def _refuse_second_keys(
+    task: _Task, declared: Sequence[Declaration], expected: Mapping[str, str]
+) -> dict[str, SharingRefused]:
+    """Return, by location, why a missing key must be another host's instead of a new one."""
+    if task.vault is None:
+        return {}
+    keys = {item["key"] for item in task.params["generate"] if item["state"] == "present"}
+    items = [item for item in declared if item.key in keys]
+    archived = [item for item in items if item.is_archived and not item.options.get("shared_hsm")]
+    return {
+        **replaced_hosts.find_refusals(task.describe_host(), archived, task.params["key_owner"], expected),
+        **split_addresses.find_refusals(_build_address_context(task, task.vault), items),
+    }
 
 
 def _archive_matches(
@@ -372,9 +389,13 @@ def _record_observations(
     observations.record(task.vault, task.host, task.playbook_dir, owned)
 
 
-def compare_addresses(task: ControllerTask[object, Vault | None], items: Iterable[Mapping[str, object]]) -> None:
+def compare_addresses(
+    task: ControllerTask[object, Vault | None], items: Iterable[Mapping[str, object]], declared: Sequence[Declaration]
+) -> None:
     """Report each of the host's email addresses for which another host has another decryption key."""
-    if task.vault is None:
-        return
-    context = split_addresses.Context(task.vault, task.host, task.hosts, task.inventory, task.check_mode)
-    split_addresses.warn(context, items)
+    if task.vault is not None:
+        split_addresses.report(_build_address_context(task, task.vault), items, declared)
+
+
+def _build_address_context(task: ControllerTask[object, Vault | None], vault: Vault) -> split_addresses.Context:
+    return split_addresses.Context(vault, task.host, task.hosts, task.inventory, task.check_mode)

@@ -120,7 +120,10 @@ def run(
 
     rotation_observations.record(state)
     _check_undeclared_keys(state)  # 8
-    provisioned_keys.compare_addresses(task, state.items.rotated.values())
+    # An incident replaces a shared key on each host, and must be able to end. The next ordinary run fails.
+    provisioned_keys.compare_addresses(
+        task, state.items.rotated.values(), () if task.params["compromised"] else declared
+    )
     values, failure = rotation_results.conclude(state)
     # The playbook compromise updates these files itself, after its revocations.
     if not task.params["compromised"] and any(item.has_trust_files for item in declared):

@@ -140,12 +140,16 @@ def _rotate_tls_key(team: Team, workflow: Workflow) -> dict:
 
 
 def _replace_host_under_new_name(team: Team, workflow: Workflow) -> None:
-    """Replace web1 with web2, which has the same paths and key owner. The audit's remedy requests the former key."""
+    """Replace web1 with web2, which has the same paths and key owner, and its own key. Follow the audit's remedy."""
     _erase_disk(team)
     hosts = team.repository / "inventory/hosts.yml"
     hosts.write_text(hosts.read_text().replace("web1:", "web2:"))
     keys = team.repository / "roles/website/defaults/main.yml"
-    keys.write_text(keys.read_text().replace("usage: key_agreement", "usage: key_agreement\n    key_owner: web1"))
+    keys.write_text(
+        keys.read_text().replace(
+            "usage: key_agreement", "usage: key_agreement\n    key_owner: web1\n    split_shared: true"
+        )
+    )
     workflow.commit()
     workflow.import_inventory()
 

@@ -101,17 +101,17 @@ def test_the_archiver_compares_and_shares_mail_keys(scene: story.Scene, vaults: 
     names = ["mx1", "mx2", "mx3"]
     first, sharer, other = (scene.machine(name) for name in names)
 
-    def provision(host: story.Machine) -> str:
+    def provision(host: story.Machine, **further: bool) -> str:
         host.hosts = names
         request = {"path": f"{host.folder}/mx.csr", "subject": "CN=mx", "subject_alt_name": ["email:post@example.com"]}
         item = {"key": f"{host.folder}/mx.key", "usage": "key_agreement", "algorithm": "ec-p256", "request": request}
-        return str(host.run("provisioned_keys", keys=[item], **options).get("warnings"))
+        return str(host.run("provisioned_keys", keys=[{**item, **further}], **options).get("warnings"))
 
     provision(first)
     shutil.copy(first.folder / "mx.key", sharer.folder)
     assert "different decryption keys" not in provision(sharer)
     assert (sharer.folder / "mx.pem").read_bytes() == (first.folder / "mx.pem").read_bytes()
-    assert "mx1 and mx3 have different decryption keys for post@example.com" in provision(other)
+    assert "mx1 and mx3 have different decryption keys for post@example.com" in provision(other, split_shared=True)
 
 
 def test_a_run_warns_once(scene: story.Scene, vaults: dict[str, dict]) -> None:

@@ -11,6 +11,7 @@ import pytest
 from simulation import drill
 from simulation.player.runs import Run
 from simulation.remedies import registry
+from simulation.remedies.registry import follow
 
 pytestmark = pytest.mark.system
 
@@ -101,8 +102,10 @@ def replace_host(simulation):
     former_name = host.name
     host.install()
     host.name += "r"
+    item["lost"] = "replace"
     assert f"{former_name}, which is not in the inventory" in simulation.run(Run("provision", check_mode=True)).screen
     assert f"{former_name}, which is not in the inventory" in succeed(simulation, "provision").screen
+    del item["lost"]
     assert status(simulation) == [("host_replaced", key.key_id)]
     return host, item, key, former_name
 
@@ -126,3 +129,22 @@ def test_retiring_the_former_host_ends_the_difference(simulation):
     assert audit(simulation) == [("KL056", key.key_id)]
     succeed(simulation, "retire_host", keyops_host=former_name, keyops_reason="replaced", keyops_host_is_gone=True)
     assert audit(simulation) == status(simulation) == []
+
+
+@pytest.mark.parametrize("action", ["recover", "set_option"])
+def test_a_replacement_host_gets_no_new_key_until_the_former_one_is_settled(simulation, action):
+    host, item, key = provision(simulation, "backup")
+    host.install()
+    host.name += "r"
+    for check_mode in (True, False, False):
+        outcome = simulation.run(Run("provision", check_mode=check_mode))
+        assert "second-key-for-owner" in outcome.message
+    assert not Path(item["key"]).exists()
+
+    outcome.remedies = [remedy for remedy in outcome.remedies if remedy["action"] == action]
+    if action == "recover":
+        follow(simulation, simulation.last.run, outcome)
+    else:
+        item[outcome.remedies[0]["option"]] = outcome.remedies[0]["value"]
+    succeed(simulation, "provision")
+    assert (simulation.state.find_key(item["key"]) is key) == (action == "recover")

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Two mail servers: a warning while they have different keys, and one certificate once they share a key."""
+"""Two mail servers: a failure while they have different keys, and one certificate once they share a key."""
 
 import subprocess
 from pathlib import Path
@@ -44,6 +44,21 @@ def add_server(simulation):
     return host
 
 
+def split_address(simulation, host):
+    """Give a host its own key for the address, and withdraw the consent."""
+    host.items["mail"]["split_shared"] = True
+    run(simulation, "provision", host)
+    del host.items["mail"]["split_shared"]
+    outcome = simulation.run(Run("provision", limit=host.name))
+    assert [problem.id for problem in outcome.problems] == ["split-address"] and WARNING in outcome.screen
+    return outcome
+
+
+def follow_recovery(simulation, outcome):
+    outcome.remedies = [remedy for remedy in outcome.remedies if remedy["action"] == "recover"][:1]
+    follow(simulation, simulation.last.run, outcome)
+
+
 def get_file(host, option):
     return Path(host.items["mail"][option])
 
@@ -75,8 +90,7 @@ def follow_warning(simulation, outcome, host, name):
         "key": str(old_key),
         **{option: item[option] for option in ("usage", "algorithm", "passphrase")},
     }
-    outcome.remedies = outcome.remedies[:1]
-    follow(simulation, simulation.last.run, outcome)
+    follow_recovery(simulation, outcome)
     assert WARNING not in run(simulation, "provision", host).screen
 
 
@@ -92,8 +106,8 @@ def assert_decrypts(sender_view, receiver):
 def test_the_remedy_leads_to_one_key_also_after_a_rotation(simulation):
     first = add_server(simulation)
     second = add_server(simulation)
-    outcome = run(simulation, "provision")
-    assert WARNING in outcome.screen
+    run(simulation, "provision", first)
+    outcome = split_address(simulation, second)
     assert WARNING in simulation.run(Run("provision", check_mode=True)).screen
     follow_warning(simulation, outcome, second, "own")
     assert_decrypts(first, second)
@@ -113,13 +127,13 @@ def test_the_remedy_leads_to_one_key_also_after_a_rotation(simulation):
 @pytest.mark.full(except_first=2)
 @pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("end", ["retired", "expired", "revoked", "reported", "removed", "readdressed"])
-def test_the_warning_of_separate_runs_ends(simulation, end):
+def test_the_problem_of_separate_runs_ends(simulation, end):
     simulation.world.is_ca_on_controller = end != "retired"
     first = add_server(simulation)
     second = add_server(simulation)
     second.items["mail"]["request"]["subject_alt_name"] = ["email:Mail@example.com"]
     assert WARNING not in run(simulation, "provision", first).screen
-    assert WARNING in run(simulation, "provision", second).screen
+    split_address(simulation, second)
 
     if end == "retired":
         with open_vault(simulation) as vault:
@@ -138,6 +152,21 @@ def test_the_warning_of_separate_runs_ends(simulation, end):
         first.items["mail"]["request"]["subject_alt_name"] = ["email:other@example.com"]
         run(simulation, "provision", first)
     assert WARNING not in run(simulation, "provision", second).screen
+
+
+def test_only_one_host_generates_the_key_of_an_address_and_the_other_recovers_it(simulation):
+    first = add_server(simulation)
+    second = add_server(simulation)
+    for check_mode in (True, False, False):
+        outcome = simulation.run(Run("provision", check_mode=check_mode))
+        assert [(failure["host"], failure["error_class"]) for failure in outcome.failures] == [
+            ("host2", "SharingRefused")
+        ]
+    assert not get_file(second, "key").exists()
+
+    follow_recovery(simulation, outcome)
+    run(simulation, "provision")
+    assert read_certificate(first) == read_certificate(second)
 
 
 def note_revocation(simulation, host):

@@ -40,9 +40,13 @@ class Provisioning:
     settings: PassSettings
 
     @property
-    def keys_to_archive(self) -> list[str]:
-        """The keys that need an archive, whether or not they can get one."""
-        return [*(item["key"] for item in self.items["key_archive"]), *self.settings.unarchivable]
+    def unstaged_keys(self) -> list[str]:
+        """The keys that need an archive, whether or not they can get one, and those that may be refused."""
+        return [
+            *(item["key"] for item in self.items["key_archive"]),
+            *self.settings.unarchivable,
+            *self.settings.refusals,
+        ]
 
     def start_pass(self, staged_paths: Mapping[str, str]) -> ProvisioningPass:
         """Return a pass in which these keys, given by their final paths, are staged."""
@@ -82,7 +86,7 @@ def provision(job: Provisioning) -> Provisioned:
         candidates, host.policy, host.playbook_dir, decrypt=False, ca_obstacles=job.settings.ca_obstacles
     )
     issuer_errors.update(first_certificates.find_unsupported_keys(candidates, items))
-    staged_paths = first_certificates.find_staged_paths(candidates, job.keys_to_archive)
+    staged_paths = first_certificates.find_staged_paths(candidates, job.unstaged_keys)
     ordinary = [item for item in candidates if not rotation_files.is_successor_name(item["certificate"])]
     refusals = first_certificates.find_policy_refusals(ordinary, host.policy, host.playbook_dir)
     to_hold = {*issuer_errors, *refusals, *staged_paths}
@@ -128,7 +132,7 @@ def _find_outdated_staged_keys(job: Provisioning, new_keys: Collection[str]) -> 
     """Return an error for each new key that an earlier run has staged with other options."""
     items = job.items
     candidates = [item for item in first_certificates.list_candidates(items, ()) if item["key"] in new_keys]
-    staged_paths = first_certificates.find_staged_paths(candidates, job.keys_to_archive)
+    staged_paths = first_certificates.find_staged_paths(candidates, job.unstaged_keys)
     if not staged_paths:
         return {}
 

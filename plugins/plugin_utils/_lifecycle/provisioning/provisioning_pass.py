@@ -80,6 +80,7 @@ class PassSettings:
         owned: The items that fail after step 1 if their keys are another person's.
         is_rotation: See ``Generation``.
         clones: If set, the signing keys that are another host's fail after step 1, unless they keep their names.
+        refusals: By location, why step 1 must not generate a key there.
     """
 
     archiving: key_archive.ArchiveSettings = field(repr=False)
@@ -92,6 +93,7 @@ class PassSettings:
     owned: Sequence[OwnedItem] = ()
     is_rotation: bool = False
     clones: cloned_keys.Context | None = field(default=None, repr=False)
+    refusals: Mapping[str, Refusal] = field(default_factory=dict)
 
 
 class ProvisioningPass:
@@ -157,7 +159,7 @@ class ProvisioningPass:
         outcome = self._outcome
         unarchivable = find_unarchivable(self._items, self._settings.archiving)
         unarchivable.update({key: unarchivable_keys.explain_not_generated(key) for key in self._settings.unarchivable})
-        generated = self._generate(unarchivable, self._settings.fatal_at_first)  # 1
+        generated = self._generate({**self._settings.refusals, **unarchivable}, self._settings.fatal_at_first)  # 1
         outcome.generated = outcome.accept(generated)
         if outcome.fatal:
             return
@@ -225,7 +227,7 @@ class ProvisioningPass:
             failed = replace(archived, changed=True, failure=sent.failure, further_values=sent.further_values)
             self._outcome.archived = self._outcome.accept(Isolated(failed, is_fatal=True))
 
-    def _generate(self, unarchivable: Mapping[str, Refusal], fatal: ErrorClasses) -> Isolated[Outcome[private_key.Row]]:
+    def _generate(self, refusals: Mapping[str, Refusal], fatal: ErrorClasses) -> Isolated[Outcome[private_key.Row]]:
         groups = self._settings.archiving["recovery_groups"] or []
         to_split = []
         if any(group["threshold"] > 1 for group in groups):
@@ -241,7 +243,7 @@ class ProvisioningPass:
                 items,
                 groups,
                 self._place(items),
-                unarchivable,
+                refusals,
                 presealing=self._plan_presealing(items),
                 to_archive=self._list_token_keys_to_archive(),
                 to_split=to_split,

@@ -201,10 +201,31 @@ ENTRIES: tuple[Entry, ...] = (
         is_about_host=False,
     ),
     Entry(
+        "second-key-for-address",
+        Kind.REFUSAL,
+        "A decryption key is not generated, because another host has one for the same email address",
+        "Recover that key to this host, or set `split_shared: true` in both items",
+        is_acceptable=False,
+    ),
+    Entry(
+        "second-key-for-owner",
+        Kind.REFUSAL,
+        "A decryption key is not generated, because an unknown host had one at that location for the same owner",
+        "Recover that key to this host, or set `lost: replace` for one run if its data is not needed",
+        is_acceptable=False,
+    ),
+    Entry(
         "split-address",
-        Kind.ADVICE,
+        Kind.PROBLEM,
         "Two hosts have different decryption keys for one email address",
-        "Correct one `request`, or share one key",
+        "Correct one `request`, share one key, or set `split_shared: true` in both items",
+        is_acceptable=False,
+    ),
+    Entry(
+        "own-key-for-address",
+        Kind.ADVICE,
+        "A host has its own decryption key for another host's email address, with `split_shared` or after an incident",
+        "If both must read the same mail, share one key",
         is_about_host=False,
     ),
     Entry(

@@ -6,7 +6,7 @@
 
 The certificates are those that runs have recorded (observed_keys.py), and an index names the hosts of each address. A
 host writes both before it reads those of others, so of two hosts that run at once, at least one sees the other. All
-of these are unverified claims, which cause nothing but a warning.
+of these are unverified claims, which can fail a run and withhold a new key, but never stop a renewal.
 """
 
 from __future__ import annotations
@@ -68,6 +68,22 @@ def find_splits(vault: Vault, host: str, hosts: Collection[str], check_mode: boo
                 break
 
 
+def find_key_to_share(vault: Vault, host: str, hosts: Collection[str], address: str) -> AddressKey | None:
+    """Return a usable key that another host of the inventory has for an address, or None."""
+    for other in sorted(address_hosts.read(vault, [address])[address]):
+        if other != host and other in hosts:
+            usable = _select_usable(vault, _read_keys(vault, other).get(address, []))
+            if usable:
+                return min(usable)
+    return None
+
+
+def _select_usable(vault: Vault, keys: list[AddressKey]) -> list[AddressKey]:
+    revoked = certificate_standing.find_directly_revoked(vault, [key.certificate for key in keys])
+    banned = standing.find_banned(vault, [key.key_id for key in keys])
+    return [key for key in keys if key.certificate not in revoked and key.key_id not in banned]
+
+
 def _join_index(
     vault: Vault, host: str, hosts: Collection[str], hosts_by_address: Mapping[str, frozenset[str]]
 ) -> dict[str, frozenset[str]]:
@@ -108,10 +124,7 @@ def _find_difference(
     unshared_ids = {key.key_id for key in first} ^ {key.key_id for key in second}
     if not unshared_ids:
         return None
-    keys = first + second
-    revoked = certificate_standing.find_directly_revoked(vault, [key.certificate for key in keys])
-    banned = standing.find_banned(vault, [key.key_id for key in keys])
-    usable = [key for key in keys if key.certificate not in revoked and key.key_id not in banned]
+    usable = _select_usable(vault, first + second)
 
     replaced_ids = holders.select_replaced(KeyEvidence(vault, unshared_ids))
     unshared = [key for key in usable if key.key_id in unshared_ids]

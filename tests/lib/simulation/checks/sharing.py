@@ -71,7 +71,7 @@ def _read_mail_certificates(step: Transition, state: State) -> dict[Host, x509.C
 
 
 def check_split_addresses(step: Transition) -> Iterator[str]:
-    """Require a warning from a provisioning of all hosts that leaves one address with two keys."""
+    """Require ``split_shared`` and a warning if a provisioning of all hosts passes with two keys for one address."""
     if not step.is_success_of("provision") or step.run.limit or step.fault:
         return
     certificates = _read_mail_certificates(step, step.after).values()
@@ -83,6 +83,8 @@ def check_split_addresses(step: Transition) -> Iterator[str]:
             for address in _read_addresses(first) & _read_addresses(second):
                 has_warned = f"different decryption keys for {address}" in step.outcome.screen
                 require(has_warned, "sharing: address", f"no warning names {address}")
+                has_consent = any(host.items.get("mail", {}).get("split_shared") for host in step.world.hosts)
+                require(has_consent, "sharing: address", f"the run has passed with two keys for {address}")
                 yield "sharing: two keys for one address cause a warning"
 
 
