@@ -169,7 +169,7 @@ def perform_step(vault: Vault, question: Question, options: AgentOptions, on_row
             raise HostFailed(Failure.of_error(error).build_result()) from error
 
         on_rows(len(outcome.results))
-        raw = {**outcome.extra, "changed": outcome.changed, "results": outcome.results, "warnings": outcome.warnings}
+        raw = {**outcome.extra, "changed": outcome.changed, "results": outcome.results}
         return HostReply(outcome.changed, outcome.results, outcome.relay, raw)
 
     return run_controller_side(vault, question.module, params, call_host_side, is_rehearsal=False)

@@ -221,8 +221,6 @@ class _Session:
                 raise
             result = error.result
 
-        for warning in result.get("warnings", ()):
-            print_lines(f"Warning: {wording.reword(warning)}")
         return answering.explain_failure(result)
 
     def _report(self, single: ReceivedLetter, failure: str) -> Answer:

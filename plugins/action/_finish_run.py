@@ -17,6 +17,7 @@ from dataclasses import replace
 from functools import partial
 
 from ..module_utils._base import messages
+from ..module_utils._base.messages import Message
 from ..module_utils._protocol._finish_run import Options
 from ..module_utils._protocol.common import TaskResult
 from ..modules._finish_run import ARGUMENT_SPEC
@@ -97,13 +98,12 @@ class ActionModule(InventoryAction):
         return play_hosts.read(variables, names, options["after_batches"])
 
     def _warn_at_end(self, hosts: Sequence[Host], options: Options) -> None:
-        if options["warns_of_mistakes"]:
-            # The run's last task displays them at once, so that the summary comes last.
-            with messages.hold() as mistakes:
+        with messages.hold() as closing:
+            if options["warns_of_mistakes"]:
                 inventory_mistakes.report_at_end(self._read_play_hosts())
-            task_messages.display(mistakes)
-        if unfinished := verdict.describe_unfinished(hosts):
-            self._warn(unfinished)
+            if unfinished := verdict.describe_unfinished(hosts):
+                messages.report(Message("hosts-ended-by-own-tasks", unfinished))
+        self._display_warnings(task_messages.publish({}, closing, self._variables["inventory_hostname"]))
 
     def _publish_result(
         self, playbook: str, hosts: Sequence[Host], own: Host, planned: timetable.Timetable, is_part: bool

@@ -34,7 +34,6 @@ from typing import Any
 
 from ansible.plugins.lookup import LookupBase
 
-from ..module_utils._base.errors import OptionError
 from ..plugin_utils._ansible import unreadable_lists
 from ..plugin_utils._ansible.ansible_internals import get_templar
 from ..plugin_utils._ansible.failures import Failure, FailureValues
@@ -45,5 +44,5 @@ class LookupModule(LookupBase):
 
     def run(self, terms: list[str], variables: dict[str, Any] | None = None, **kwargs: Any) -> list[FailureValues]:
         """Return a list with the current host's failure, if it has one."""
-        message = unreadable_lists.explain(get_templar(self), variables or {})
-        return [Failure.of_error(OptionError(message)).dump()] if message else []
+        error = unreadable_lists.explain(get_templar(self), variables or {})
+        return [Failure.of_error(error).dump()] if error else []

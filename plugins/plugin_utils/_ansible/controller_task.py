@@ -10,7 +10,7 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
-from ...module_utils._base.errors import NotOnOwnMachine
+from ...module_utils._base.errors import NotOnOwnMachine, OptionError
 from ...module_utils._base.host_task import OptionsT_co
 from ...module_utils._protocol.step import ReplyT, RequestT, RowT, Step
 from .._state.log.task_log import TaskLog
@@ -100,7 +100,7 @@ class ControllerTask(Generic[OptionsT_co, VaultT_co]):
     find_chain_files: Callable[[], ChainFiles] | None = field(default=None, repr=False)
     list_declared_keys: Callable[[Collection[str]], list[Declaration]] = field(default=lambda _options: [], repr=False)
     read_default_issuer: Callable[[], object] = field(default=lambda: None, repr=False)
-    explain_unreadable_lists: Callable[[], str | None] = field(default=lambda: None, repr=False)
+    explain_unreadable_lists: Callable[[], OptionError | None] = field(default=lambda: None, repr=False)
     transport: str = ""
     show: Callable[[str], None] = field(default=_show_nothing, repr=False)
     warn: Callable[[str], None] = field(default=_show_nothing, repr=False)

@@ -13,11 +13,11 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from ...module_utils._base.errors import OptionError
+from ...module_utils._base.errors import FileMissing, OptionError
 from ...module_utils._base.formats import canonical
 from ...module_utils._base.locations.location import KeyLocation
 from ...module_utils._base.playbook_names import choose
-from ...module_utils._base.remedy_rows import offer
+from ...module_utils._base.remedies import offer
 from .._items import declarations
 from . import key_lists, named_hosts, role_drift, run_logins, run_notes, unreadable_lists
 from .ansible_internals import iterate_host_variables, read_host_variables
@@ -125,7 +125,7 @@ class DeclaredCas:
             return None
         return None if role_drift.has_been_passed(ca.host, address.key) else ca.role
 
-    def find_obstacle(self, address: CaAddress) -> str | None:
+    def find_obstacle(self, address: CaAddress) -> FileMissing | None:
         """Return why this run cannot create a declared CA in time, with the remedy; None if it can."""
         chain = self.list_chain(address)
         if not chain:
@@ -134,31 +134,34 @@ class DeclaredCas:
         if chain[-1].parent is not None and self.find(chain[-1].parent) is not None:
             if len(chain) == 1:
                 remedy = offer("To make it a root, add issuer: self_signed to that item", "correct")
-                return f"its item on {host} has itself as its issuer, in issuer or from keyops_issuer. {remedy}"
+                cause = f"its item on {host} has itself as its issuer, in issuer or from keyops_issuer"
+                return FileMissing(cause, remedy)
             remedy = offer("Give the root's item issuer: self_signed", "correct")
-            return f"its item on {host} has no root, because the CAs name each other as their issuers. {remedy}"
+            cause = f"its item on {host} has no root, because the CAs name each other as their issuers"
+            return FileMissing(cause, remedy)
         if address.host is None and not self._is_controller(host):
             remedy = offer(f"Set issuer.authority.host: {host}", "correct")
-            return f"its item is on {host}, but the issuer looks for it on the controller. {remedy}"
+            return FileMissing(f"its item is on {host}, but the issuer looks for it on the controller", remedy)
 
         role = self.find_uncalled_role(address)
         if role:
             remedy = offer(f"Run the play with the role {role}", "run_role", role=role)
-            return f"its item on {host} is a role's, whose own call creates it. {remedy}"
+            return FileMissing(f"its item on {host} is a role's, whose own call creates it", remedy)
 
         first = offer(
             f"Run {choose('provision', 'the play that declares the CA')} for {host} first", "run", playbook="provision"
         )
         play_hosts = list(self._variables.get("ansible_play_hosts_all", ()))
         if host not in play_hosts:
-            alternative = "add that host to keyops_hosts and --limit"
-            return f"its item is on {host}, which is not in this run. {first}, or {alternative}"
+            remedy = first + ", or add that host to keyops_hosts and --limit"
+            return FileMissing(f"its item is on {host}, which is not in this run", remedy)
         batch = self._variables.get("ansible_play_batch") or [self._own_host]
         if host not in batch and host in play_hosts[play_hosts.index(batch[-1]) :]:
-            return f"its item is on {host}, which is in a later batch. {first}, or run it without keyops_serial"
+            remedy = first + ", or run it without keyops_serial"
+            return FileMissing(f"its item is on {host}, which is in a later batch", remedy)
         return None
 
-    def explain_missing(self, address: CaAddress) -> str | None:
+    def explain_missing(self, address: CaAddress) -> FileMissing | None:
         """Return why a CA has no certificate when it should sign, with the remedy; None if it is undeclared."""
         ca = self.find(address)
         if ca is None:
@@ -167,12 +170,11 @@ class DeclaredCas:
         if obstacle:
             return obstacle
         if not self._lockstep and ca.host != self._own_host:
-            return f"its item is on {ca.host}, for which this strategy does not wait. {offer('Run again', 'repeat')}"
+            cause = f"its item is on {ca.host}, for which this strategy does not wait"
+            return FileMissing(cause, offer("Run again", "repeat"))
         correct = offer("Correct the error of that item", "repeat")
-        return (
-            f"its item on {ca.host} has not created that file. {correct}, or set "
-            "issuer.authority.certificate to the path of its certificate"
-        )
+        remedy = correct + ", or set issuer.authority.certificate to the path of its certificate"
+        return FileMissing(f"its item on {ca.host} has not created that file", remedy)
 
     def may_declare_key(self, host: str, key: str) -> bool:
         """Return whether a host has an item for the key at this location, in any form.

@@ -25,7 +25,7 @@ from typing import Any
 from ...module_utils._base.errors import FileError, OptionError
 from ...module_utils._base.locations.location import KeyLocation
 from ...module_utils._base.masking import has_pasted_secret
-from ...module_utils._base.remedy_rows import offer
+from ...module_utils._base.remedies import offer
 from .._items import declarations
 from . import ansible_internals, fact_names, role_lists, role_secrets, written_values
 from .role_lists import RoleList
@@ -211,15 +211,18 @@ def read_line(templar: Any, line: str, variables: Mapping[str, Any]) -> RoleList
 
 def explain_unevaluated(line: str, role: RoleList, error: OptionError) -> OptionError:
     """Return the error for a role's list that cannot be evaluated."""
-    cause = str(error).removeprefix(f"{line}: ").removeprefix(f"{KEYS}: ")
+    cause = error.cause.removeprefix(f"{line}: ").removeprefix(f"{KEYS}: ")
     remedy = offer(
         "Correct that in the role's defaults/main.yml or in the inventory. Or remove that line, let the role call "
         "keyops.lifecycle.apply, and schedule your own play",
         "correct",
     )
+    if error.remedy.text:
+        remedy = error.remedy + ". " + remedy
     return OptionError(
         f"{line}: the list of the role {role.name} cannot be read: {cause}. The playbooks see no facts, and no "
-        f"variables of a play or of the role's dependencies. {remedy}"
+        f"variables of a play or of the role's dependencies",
+        remedy,
     )
 
 

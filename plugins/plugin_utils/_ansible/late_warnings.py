@@ -11,7 +11,6 @@ need a change. So the workers note these warnings, and Ansible's main process di
 
 from __future__ import annotations
 
-import atexit
 import json
 from collections.abc import Callable, Iterable
 
@@ -19,42 +18,32 @@ from ...module_utils._base import messages, playbook_names
 from ...module_utils._base.messages import Message
 from .._items.declarations import Declaration
 from .._state.ledger import undeclared_keys
-from . import run_logins, run_notes
+from . import run_logins, run_notes, run_problems, task_messages
 
 _HOSTS = "hosts with late warnings"
-_UNCONDITIONAL = "late warnings of the run"
 _UNLESS_NOTED = "late warnings of names"
-_LOST_NOTES = (
-    "the run could not keep its notes on the controller, so warnings of undeclared keys may be missing. Free some "
-    "space in the temporary directory, and run again"
+_LOST_NOTES = Message(
+    "run-notes-lost",
+    "the run could not keep its notes on the controller, so warnings of undeclared keys may be missing",
 )
 
 
-def report_undeclared(host: str, location: str, subject: str, warning: str | Message) -> list[str]:
-    """Return the warning of a key or disk that the task does not declare. Under apply, hold it back instead.
+def report_undeclared(host: str, location: str, subject: str, message: Message) -> None:
+    """Report a message about a key or disk that the task does not declare. Under apply, hold it back instead.
 
-    Of the warnings for one location and ``subject``, only one is displayed.
+    Of the messages for one location and ``subject``, only one is displayed.
     """
-    if isinstance(warning, Message):
-        if not playbook_names.is_apply():
-            messages.report(warning)
-            return []
-        warning = f"{host}: {warning.format()}"
     if not playbook_names.is_apply():
-        return [warning]
-    run_notes.add(_name_warnings(host), json.dumps([location, subject, warning]))
-    run_notes.add(_HOSTS, host)
-    return []
+        messages.report(message)
+    elif not messages.is_accepted(message):
+        run_notes.add(_name_warnings(host), json.dumps([location, subject, message.dump()]))
+        run_notes.add(_HOSTS, host)
 
 
-def report(warning: str) -> None:
-    """Warn when the run ends. With ``display_ok_hosts=false``, Ansible hides the warnings of a task that is ok."""
-    run_notes.add(_UNCONDITIONAL, warning)
-
-
-def report_unless_noted(topic: str, warning: str) -> None:
-    """Warn when the run ends, unless any task has added a note under this topic (run_notes.py)."""
-    run_notes.add(_UNLESS_NOTED, json.dumps([topic, warning]))
+def report_unless_noted(topic: str, message: Message) -> None:
+    """Report a message when the run ends, unless any task has added a note under this topic (run_notes.py)."""
+    if not messages.is_accepted(message):
+        run_notes.add(_UNLESS_NOTED, json.dumps([topic, message.dump()]))
 
 
 def has_warnings(host: str) -> bool:
@@ -77,32 +66,30 @@ def display_at_exit() -> None:
     # Not at the top: the agents' CLI lacks Ansible.
     from ansible.utils.display import Display
 
-    atexit.register(display, Display().warning)
+    run_problems.call_before_exit(lambda: display(Display().warning))
 
 
 def display(warn: Callable[[str], None]) -> None:
-    """Display the warnings that no call has withdrawn."""
-    if run_logins.get_memory().has_lost_note:
-        warn(_LOST_NOTES)
-    for warning in sorted(run_notes.read(_UNCONDITIONAL)):
-        warn(warning)
-    for host in sorted(run_notes.read(_HOSTS)):
-        for warning in _list_remaining(host):
-            warn(warning)
-    for topic, warning in map(json.loads, sorted(run_notes.read(_UNLESS_NOTED))):
+    """Display the advice that no call has withdrawn, and note such problems for the run's end."""
+    of_run = [_LOST_NOTES] if run_logins.get_memory().has_lost_note else []
+    for topic, row in map(json.loads, sorted(run_notes.read(_UNLESS_NOTED))):
         if not run_notes.read(topic):
+            of_run.append(Message.load(row))
+    by_host = {host: _list_remaining(host) for host in sorted(run_notes.read(_HOSTS))}
+    for host, remaining in {**by_host, "": of_run}.items():
+        for warning in task_messages.publish({}, remaining, host).get("warnings", ()):
             warn(warning)
 
 
-def _list_remaining(host: str) -> list[str]:
+def _list_remaining(host: str) -> list[Message]:
     declared = []
     for items in map(json.loads, run_notes.read(_name_declared(host))):
         declared += [Declaration(item).coverage for item in items]
 
     remaining = {}
-    for location, subject, warning in map(json.loads, sorted(run_notes.read(_name_warnings(host)))):
+    for location, subject, row in map(json.loads, sorted(run_notes.read(_name_warnings(host)))):
         if not undeclared_keys.is_declared(location, declared):
-            remaining[location, subject] = warning
+            remaining[location, subject] = Message.load(row)
     return list(remaining.values())
 
 

@@ -60,6 +60,7 @@ from ...module_utils._base.errors import (
     explain_lack_of_memory,
     require_libraries,
 )
+from ...module_utils._base.messages import Message
 from ...module_utils._lifecycle.key_access.key_files import read_private_key
 from ...module_utils._module import compute_result_digest
 from ...module_utils._protocol.common import ArgumentSpec, TaskResult
@@ -107,7 +108,7 @@ from .declared_issuers import DeclaredIssuers
 from .disk_variable import DiskVariable
 from .failures import Failure
 from .guards import Guards
-from .host_reply import AnyHostReply, HostFailed, HostReply, KeysFailed, SendStep, add_warnings
+from .host_reply import AnyHostReply, HostFailed, HostReply, KeysFailed, SendStep
 from .host_vaults import SELECTOR, HostVaults
 from .module_calls import IS_COMPLETE
 from .module_runner import LATE_IMPORTS, ModuleRunner, require_evaluated
@@ -358,8 +359,9 @@ class LifecycleAction(ModuleRunner):
             failure.pop("exception", None)
         if "msg" in failure:
             failure["msg"] = blank_variables.explain(str(failure["msg"]), self._variables)
-        mistyped = [variable_names.describe_unknown(name) for name in variable_names.find_unknown(self._variables)]
-        return add_warnings(failure, mistyped)
+        for name in variable_names.find_unknown(self._variables):
+            messages.report(Message("unknown-variable", variable_names.describe_unknown(name), place=name))
+        return failure
 
     def _mask(self, options: dict[str, Any]) -> dict[str, Any]:
         """Return a copy of the options without secrets."""
@@ -465,7 +467,7 @@ class LifecycleAction(ModuleRunner):
     def _read_default_issuer(self) -> object:
         return VariableScope(self._templar, self._variables).read("keyops_issuer")
 
-    def _explain_unreadable_lists(self) -> str | None:
+    def _explain_unreadable_lists(self) -> OptionError | None:
         if variable_names.KEYS_OF_ROLE not in self._variables:  # the user's own task names its keys
             return None
         return unreadable_lists.explain(self._templar, self._variables)

@@ -10,6 +10,7 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Generic, Optional, TypeVar
 
+from ...module_utils._base.errors import OptionError
 from ...module_utils._protocol.step import ReplyT, RequestT, RowT, Step
 from .._state.ledger.undeclared_keys import Coverage
 from .._state.log.task_log import TaskLog
@@ -50,7 +51,7 @@ class ManagedHost:
     is_issuer: Callable[[str], bool] = field(repr=False)
     show: Callable[[str], None] = field(repr=False)
     warn: Callable[[str], None] = field(repr=False)
-    explain_unreadable_lists: Callable[[], str | None] = field(default=lambda: None, repr=False)
+    explain_unreadable_lists: Callable[[], OptionError | None] = field(default=lambda: None, repr=False)
 
     @property
     def required_vault(self) -> Vault:

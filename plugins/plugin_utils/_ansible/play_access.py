@@ -39,7 +39,6 @@ class PlayAccess:
         lockstep: Whether all hosts of the batch finish a task before any host starts the next.
         variables: The task's unevaluated variables, which ``templar`` evaluates.
         stat: Runs ``ansible.builtin.stat`` for a path.
-        warn: Displays a warning immediately.
         show: Displays a line immediately.
         call_site: Identifies the play, and the place in it from which the role was called.
         are_errors_fatal: Whether ``any_errors_fatal`` applies to the task.
@@ -53,7 +52,6 @@ class PlayAccess:
     variables: dict[str, Any] = field(repr=False)
     run_action: RunAction = field(repr=False)
     stat: Callable[[str], StatResult] = field(repr=False)
-    warn: Callable[[str], None] = field(repr=False)
     show: Callable[[str], None] = field(repr=False)
     call_site: str = ""
     are_errors_fatal: bool = False

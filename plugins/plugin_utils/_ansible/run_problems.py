@@ -13,6 +13,7 @@ from __future__ import annotations
 import json
 import multiprocessing
 import sys
+from collections.abc import Callable
 from dataclasses import asdict, dataclass
 from typing import NoReturn
 
@@ -28,6 +29,8 @@ _MAX_NAMED_HOSTS = 10
 _LOST_NOTES = (
     "the run has left a problem, but could not keep its text. Free some space in the temporary directory, and run again"
 )
+
+_last_reporters: list[Callable[[], None]] = []
 
 
 @dataclass(frozen=True)
@@ -75,6 +78,11 @@ def read() -> list[Problem]:
     return [Problem(**json.loads(note)) for note in sorted(run_notes.read(_TOPIC))]
 
 
+def call_before_exit(report: Callable[[], None]) -> None:
+    """Let the main process call a function when Ansible exits, in time for the problems that it adds."""
+    _last_reporters.append(report)
+
+
 def fail_at_exit() -> None:
     """Let this process display the problems when Ansible exits, and turn a successful status into a failure.
 
@@ -84,8 +92,11 @@ def fail_at_exit() -> None:
     exit_process = sys.exit
 
     def exit_with_problems(status: str | int | None = None) -> NoReturn:
-        is_worker = multiprocessing.parent_process() is not None
-        if is_worker or not run_logins.get_memory().has_problem:
+        if multiprocessing.parent_process() is not None:  # a worker
+            exit_process(status)
+        while _last_reporters:
+            _last_reporters.pop()()
+        if not run_logins.get_memory().has_problem:
             exit_process(status)
         _display(read())
         exit_process(status or _FAILED)

@@ -21,8 +21,10 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+from ...module_utils._base import remedies
 from ...module_utils._base.errors import OptionError
 from ...module_utils._base.masking import format_option_name
+from ...module_utils._base.remedies import Remedy
 from . import fact_names, key_lists, role_lists, role_secrets, written_values
 from .lookup_trials import Trial
 from .variable_names import KEYS
@@ -101,7 +103,7 @@ def read_selected(templar: Any, variables: Mapping[str, Any]) -> Mapping[str, An
     return {**joined, KEYS: items}
 
 
-def explain(templar: Any, variables: Mapping[str, Any]) -> str | None:
+def explain(templar: Any, variables: Mapping[str, Any]) -> OptionError | None:
     """Return why some lists or keys are left out of a task's keys, with the remedy; None if it has all."""
     separated = separate_for_task(templar, variables)
     conflicts = _list_conflicts(templar, separated.variables)
@@ -112,8 +114,12 @@ def explain(templar: Any, variables: Mapping[str, Any]) -> str | None:
         skipped.append("the keys that are in two lists")
     if not skipped:
         return None
-    causes = ". ".join([*map(str, separated.errors.values()), *conflicts])
-    return f"{causes}. Until then, {' and '.join(skipped)} are skipped, and so is any item with match"
+    errors = separated.errors.values()
+    causes = ". ".join([*(error.cause for error in errors), *conflicts])
+    offered = dict.fromkeys(error.remedy for error in errors if error.remedy)
+    remedy = Remedy(". ".join(single.text for single in offered), tuple(remedies.list_steps(offered)))
+    consequence = f"Until that is corrected, {' and '.join(skipped)} are skipped, and so is any item with match"
+    return OptionError(f"{causes}. {consequence}", remedy)
 
 
 def _list_conflicts(templar: Any, variables: Mapping[str, Any]) -> list[str]:

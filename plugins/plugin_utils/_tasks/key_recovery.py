@@ -152,7 +152,7 @@ def _withhold_unlisted(
     withheld = unlisted_keys.select([item["key"] for item in items], listed)
     if not withheld:
         return items, None
-    refusal = OptionError(unlisted_keys.explain_withheld(withheld, unreadable))
+    refusal = OptionError(unlisted_keys.explain_withheld(withheld, unreadable.cause), unreadable.remedy)
     remaining = [item for item in items if item["key"] not in withheld]
     if not remaining:
         raise refusal

@@ -289,8 +289,8 @@ def _explain_request_problem(
         return None
 
     if not causes and (unreadable := task.explain_unreadable_lists()):
-        cause = f"Nothing was requested, because no key in the other lists of {task.host} is lost: {unreadable}"
-        return KeyopsError(cause)
+        cause = f"Nothing was requested, because no key in the other lists of {task.host} is lost"
+        return KeyopsError(f"{cause}: {unreadable.cause}", unreadable.remedy)
     if not causes and unlisted_request:
         request = f"For each lost key of {task.host} that has no item in keyops_keys, " + unlisted_request
         request += f" (this run has requested nothing). {unlisted_keys.FINISH_IN_PLAY} {DECLARE_OTHER_ROLE}"
@@ -512,7 +512,7 @@ def _describe_location(
     row: protocol.KeyDescription,
     host: str,
     expected: location_notes.KeyIdsByLocation,
-    unreadable_lists: str | None = None,
+    unreadable_lists: KeyopsError | None = None,
 ) -> str:
     """Describe for the operator a key location's state, its archived key, and what blocks a recovery to it."""
     if row["state"] == "unknown":
@@ -571,7 +571,7 @@ def _is_obstructed(row: protocol.Row) -> bool:
     return row["state"] == "other" or (row["state"] == "unreadable" and row["named"])
 
 
-def _explain_unnamed(unreadable_lists: str | None) -> str:
+def _explain_unnamed(unreadable_lists: KeyopsError | None) -> str:
     """Return why a lost key that the task does not name is not requested."""
     if unreadable_lists:
         return "It is not requested, because its item may be in a role's list that cannot be read"

@@ -56,8 +56,8 @@ def run(task: _Task, disks: Sequence[DiskItem] = ()) -> TaskResult:
         result.pop("volumes", None)
     result.pop(reading.UNREADABLE_LISTS, None)  # only the controller may set it
     if search and (unreadable := task.explain_unreadable_lists()):
-        result[reading.UNREADABLE_LISTS] = unreadable
-        messages.report(Message("unreadable-key-lists", unreadable))
+        result[reading.UNREADABLE_LISTS] = str(unreadable)
+        messages.report(Message("unreadable-key-lists", unreadable.cause, unreadable.remedy))
     limits = dict(_iterate_row_limits(task.params))
 
     omissions = []

@@ -296,7 +296,8 @@ def _explain_unlisted_keys(
         unlisted = unlisted_keys.select(destinations, listed)
         if not unlisted:
             return []
-        return [Message("recovery-will-be-withheld", unlisted_keys.explain_withheld(unlisted, unreadable))]
+        cause = unlisted_keys.explain_withheld(unlisted, unreadable.cause)
+        return [Message("recovery-will-be-withheld", cause, unreadable.remedy)]
     unmatched = unlisted_keys.drop_matches(destinations, task.params.get("_listed_patterns") or ())
     return unlisted_keys.describe(task.host, str(user), unmatched, listed, is_written=False)
 

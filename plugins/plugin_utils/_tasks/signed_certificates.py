@@ -58,10 +58,11 @@ def run_at_declared_ca(play: PlayAccess, task: _Task) -> TaskResult:
         if error.result.get("error_class") != FileMissing.__name__ or certificate not in str(error.result.get("msg")):
             raise
         cas = declared_cas.DeclaredCas(play.templar, play.variables, task.transport == "local", task.lockstep)
-        cause = cas.explain_missing(declared_cas.build_address(task.host, task.params["key"]))
-        if cause is None:
+        obstacle = cas.explain_missing(declared_cas.build_address(task.host, task.params["key"]))
+        if obstacle is None:
             raise
-        raise FileMissing(f"the CA certificate {certificate} does not exist: {cause}") from error
+        cause = f"the CA certificate {certificate} does not exist: {obstacle.cause}"
+        raise FileMissing(cause, obstacle.remedy) from error
 
 
 def _issue(task: _Task) -> TaskResult:

@@ -55,7 +55,10 @@ def test_a_ca_host_outside_the_run_matters_only_until_the_ca_exists(tmp_path, ho
     refused = fleet.provision(limit="web1")
     for outcome in (predicted, refused):
         assert [failure["error_class"] for failure in outcome.failures] == ["FileMissing"]
-        assert outcome.message.count("its item is on ca1, which is not in this run. Run provision for ca1 first") == 1
+        assert (
+            outcome.message.count("its item is on ca1, which is not in this run.\nRemedy: Run provision for ca1 first")
+            == 1
+        )
         assert f"{second['key']}, {leaf['key']}" in outcome.message and independent["key"] not in outcome.message
     assert f"{leaf['key']}: would be created, would be given a CSR, NOT certified" in predicted.output
     assert Path(independent["certificate"]).exists()
@@ -119,7 +122,8 @@ def explain(items, issuer_host="ca1", play=("ca1", "web1"), batch=("ca1", "web1"
     }
     cas = declared_cas.DeclaredCas(Templar(loader=DataLoader()), variables, is_local=False, lockstep=lockstep)
     with contextlib.closing(run_logins.RunMemory()) as memory, mock.patch.object(run_logins, "_run", memory):
-        return cas.explain_missing(declared_cas.build_address(issuer_host, ROOT["key"]))
+        obstacle = cas.explain_missing(declared_cas.build_address(issuer_host, ROOT["key"]))
+    return obstacle and str(obstacle)
 
 
 @pytest.mark.parametrize(
@@ -141,7 +145,9 @@ def test_cas_that_name_each_other_are_explained():
         {"key": key, "purpose": "ca", "issuer": {"authority": {"host": "ca1", "key": other}}}
         for key, other in [(ROOT["key"], "/srv/other.key"), ("/srv/other.key", ROOT["key"])]
     ]
-    assert "the CAs name each other as their issuers. Give the root's item issuer: self_signed" in explain(items)
+    assert "the CAs name each other as their issuers. Remedy: Give the root's item issuer: self_signed" in explain(
+        items
+    )
 
 
 @pytest.mark.parametrize("items", [[], [{**ROOT, "state": "absent"}], [{**ROOT, "purpose": "tls_server"}], "mistyped"])

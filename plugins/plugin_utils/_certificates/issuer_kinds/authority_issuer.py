@@ -101,7 +101,8 @@ class AuthorityIssuer(Issuer):
         params = issuer_settings.read_ca_options(local_settings, context.playbook_dir)
         obstacle = context.ca_obstacles.get(str(self.settings["certificate"]))
         if obstacle and "host" not in self.settings:
-            raise FileMissing(f"the CA certificate {params['certificate']} does not exist: {obstacle}")
+            cause = f"the CA certificate {params['certificate']} does not exist: {obstacle.cause}"
+            raise FileMissing(cause, obstacle.remedy)
         ca = authority_checks.check_ca(params, reads_files, context.decrypt)
         if context.usage and context.policy is not None:
             authority_checks.check_validity_limit(params["days"], ca, context.usage, context.policy, self.kind)

@@ -19,7 +19,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from ....module_utils._base.algorithms import cannot_sign
-from ....module_utils._base.errors import IssuerRefused, OptionError
+from ....module_utils._base.errors import FileMissing, IssuerRefused, OptionError
 from ....module_utils._base.messages import Message
 from ....module_utils._base.remedies import offer
 from ....module_utils._pki.ca.ca_records import Records
@@ -66,7 +66,7 @@ class CheckContext:
     policy: object
     playbook_dir: str
     decrypt: bool = True
-    ca_obstacles: Mapping[str, str] = field(default_factory=dict)
+    ca_obstacles: Mapping[str, FileMissing] = field(default_factory=dict)
 
 
 @dataclass(frozen=True)

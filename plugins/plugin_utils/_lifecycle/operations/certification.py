@@ -34,6 +34,7 @@ from ....module_utils._base.algorithms import NONSIGNING
 from ....module_utils._base.errors import (
     BannedRefused,
     CertificateRefused,
+    FileMissing,
     FormatError,
     KeyExists,
     KeyopsError,
@@ -113,7 +114,7 @@ class Certification(KeyJob[protocol.KeyItem]):
 
     presumes_requests: bool
     predicted_keys: Mapping[str, PredictedKey] = field(default_factory=dict)
-    ca_obstacles: Mapping[str, str] = field(default_factory=dict)
+    ca_obstacles: Mapping[str, FileMissing] = field(default_factory=dict)
     is_observed_later: bool = False
 
 

@@ -20,6 +20,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import TypedDict
 
+from ....module_utils._base.errors import FileMissing
+from ....module_utils._protocol.common import ErrorRow
 from ....module_utils._protocol.key_certificate import KeyItem, Row, WaitingRow
 from ..._ansible import controller_paths, declared_cas
 from ..._ansible.declared_cas import DeclaredCas
@@ -36,7 +38,7 @@ class NewCas:
     """
 
     items: list[KeyItem] = field(default_factory=list, repr=False)
-    obstacles: dict[str, str] = field(default_factory=dict)
+    obstacles: dict[str, FileMissing] = field(default_factory=dict)
 
 
 class UncheckedCa(TypedDict):
@@ -45,7 +47,7 @@ class UncheckedCa(TypedDict):
     host: str
     certificate: str
     needed_by: list[str]
-    obstacle: str
+    obstacle: ErrorRow
 
 
 def plan_new_cas(items: Sequence[KeyItem], cas: DeclaredCas, playbook_dir: str) -> NewCas:
@@ -92,6 +94,6 @@ def list_unchecked_cas(rows: Sequence[Row], items: Sequence[KeyItem], cas: Decla
         if obstacle is None:
             continue
         host, certificate = str(settings["host"]), str(settings["certificate"])
-        ca = UncheckedCa(host=host, certificate=certificate, needed_by=[], obstacle=obstacle)
+        ca = UncheckedCa(host=host, certificate=certificate, needed_by=[], obstacle=obstacle.build_row())
         unchecked.setdefault((host, certificate), ca)["needed_by"].append(str(item["key"]))
     return list(unchecked.values())

@@ -20,7 +20,7 @@ from dataclasses import replace
 from typing import Any
 
 from ....module_utils._base import messages, remedies
-from ....module_utils._base.errors import KeyExists, KeyNotFound, KeyopsError
+from ....module_utils._base.errors import FileMissing, KeyExists, KeyNotFound, KeyopsError
 from ....module_utils._base.remedies import offer
 from ....module_utils._lifecycle.key_access import key_bundles
 from ....module_utils._lifecycle.rotation import rotation_files
@@ -63,7 +63,7 @@ def find_issuer_errors(
     policy: object,
     playbook_dir: str,
     decrypt: bool,
-    ca_obstacles: Mapping[str, str] | None = None,
+    ca_obstacles: Mapping[str, FileMissing] | None = None,
 ) -> dict[str, ErrorRow]:
     """Return, by key reference, why an item's issuer will not provide an acceptable certificate.
 

@@ -25,7 +25,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from ....module_utils._base.algorithms import is_kem
-from ....module_utils._base.errors import MissingLibrary, Refusal
+from ....module_utils._base.errors import FileMissing, MissingLibrary, Refusal
 from ....module_utils._base.locations.location import KeyLocation, can_be_shared
 from ....module_utils._base.option_specs import KEYS_OPTION_BY_MODULE
 from ....module_utils._protocol import csr, key_archive, key_certificate, key_services, private_key
@@ -85,7 +85,7 @@ class PassSettings:
 
     archiving: key_archive.ArchiveSettings = field(repr=False)
     placement: Placement
-    ca_obstacles: Mapping[str, str] = field(default_factory=dict)
+    ca_obstacles: Mapping[str, FileMissing] = field(default_factory=dict)
     fatal_at_first: ErrorClasses = HOST_WIDE
     may_declare: MayDeclare | None = field(default=None, repr=False)
     adopts_keys: bool = False

@@ -257,11 +257,10 @@ def _warn_of_undeclared(
             continue
         finding = reasons or f"{path} cannot be read as its certificate"
         remedy = choose(" in the inventory, or run the role rotate where it is declared", "")
-        warning = escape_controls(
-            f"{state.host.name}: {key} was provisioned but is not in keyops_keys, so it is not renewed, and "
-            f"{finding}. Add it to keyops_keys{remedy}. {advise_on_role()}"
-        )
-        state.warnings += late_warnings.report_undeclared(state.host.name, key, "due", warning)
+        cause = escape_controls(f"{key} was provisioned but is not in keyops_keys, so it is not renewed, and {finding}")
+        advice = Remedy(f"Add it to keyops_keys{remedy}. {advise_on_role()}")
+        message = Message("undeclared-key-not-renewed", cause, advice, place=key.partition("?")[0])
+        late_warnings.report_undeclared(state.host.name, key, "due", message)
 
 
 def _is_affected(state: RotationState, planned: PlannedKey) -> bool:

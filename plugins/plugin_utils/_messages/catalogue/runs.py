@@ -256,4 +256,36 @@ ENTRIES: tuple[Entry, ...] = (
         "Run with the whole inventory, or retire those hosts",
         is_about_host=False,
     ),
+    Entry(
+        "run-notes-lost",
+        Kind.ADVICE,
+        "The controller could not keep a run's notes, so messages about undeclared keys may be missing",
+        "Free some space in the temporary directory, and run again",
+        is_about_host=False,
+    ),
+    Entry(
+        "regenerate-ignored-by-apply",
+        Kind.ADVICE,
+        "`apply` ignores an item's `regenerate`",
+        "Remove that option. To replace the key now, set keyops_rotate_key_ids",
+    ),
+    Entry(
+        "selected-key-not-found",
+        Kind.ADVICE,
+        "No call of `apply` has a key that `keyops_rotate_only` or `keyops_rotate_key_ids` names",
+        "Correct the path or the ID",
+        is_about_host=False,
+    ),
+    Entry(
+        "undeclared-key-not-renewed",
+        Kind.ADVICE,
+        "A provisioned key is due, but is not in `keyops_keys`, so it is not renewed",
+        "Add it to `keyops_keys`",
+    ),
+    Entry(
+        "hosts-ended-by-own-tasks",
+        Kind.ADVICE,
+        "Your own tasks have ended the play of some hosts. The playbook's verdict counts them as unfinished",
+        is_about_host=False,
+    ),
 )

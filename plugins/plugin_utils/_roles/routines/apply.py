@@ -20,7 +20,8 @@ from typing import TYPE_CHECKING, Any, Final, TypedDict, cast
 
 from ....module_utils._base.errors import PolicyRefused
 from ....module_utils._base.formats.names import escape_controls
-from ..._ansible import failures, late_warnings
+from ....module_utils._base.messages import Message
+from ..._ansible import failures
 from ..._ansible.failures import Failure
 from ..._certificates import ca_lineages, role_names
 from ..._lifecycle.declaration import declared_keys
@@ -77,7 +78,7 @@ class Apply(Routine[Inputs]):
         options = self.inputs["options"]
         self._rotate.check_times()
         role_calls.check_for_apply(self.run, self._declared, options["disks"], options["issuer"])  # 1
-        self._warn_of_regenerate()
+        self._report_ignored_regenerate()
         self._provision.create_tokens()
         if self.inputs["recovers"]:
             self._recover()
@@ -107,16 +108,13 @@ class Apply(Routine[Inputs]):
         failed = [part for part in (result, rotation) if part.get("fails_later") or part.get("failed")]
         return {**result, **failures.defer([Failure.read(part) for part in failed])}
 
-    def _warn_of_regenerate(self) -> None:
+    def _report_ignored_regenerate(self) -> None:
         for item in self._declared:
             value = item.written.get("regenerate")
             if value in _REPLACING:
-                late_warnings.report(
-                    escape_controls(
-                        f"{self.run.play.host}: {item.key}: apply ignores regenerate: {value}, and replaces a key only "
-                        "when it is due. Remove that option. To replace the key now, set keyops_rotate_key_ids"
-                    )
-                )
+                key = escape_controls(item.key.partition("?")[0])
+                cause = f"{key}: apply ignores regenerate: {value}, and replaces a key only when it is due"
+                self.run.report(Message("regenerate-ignored-by-apply", cause, place=key))
 
     def _recover(self) -> None:
         # Not at the top: few runs recover a key, and its code is slow to load.

@@ -19,7 +19,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any, TypedDict
 
-from ....module_utils._base.errors import FileMissing, HostError, KeyLost, PolicyRefused
+from ....module_utils._base.errors import HostError, KeyLost, PolicyRefused
 from ....module_utils._base.messages import Message
 from ....module_utils._protocol.key_certificate import Row, WaitingRow, get_declared_key
 from ..._ansible import failures
@@ -227,8 +227,10 @@ class Provision(Routine[Inputs]):
         for ca, ticket in tickets:
             if ticket.answer.reply:
                 continue
-            missing = FileMissing(f"the CA certificate {ca['certificate']} does not exist: {ca['obstacle']}")
-            failure = ticket.answer.failure or Failure.of_error(missing)
+            missing = Failure.of_row(ca["obstacle"]).add_context(
+                f"the CA certificate {ca['certificate']} does not exist"
+            )
+            failure = ticket.answer.failure or missing
             context = f"No certificate for {', '.join(ca['needed_by'])}: the CA on {ca['host']} cannot sign"
             self._failures.append(failure.add_context(context, HostError))
             self._mark_certified(set(ca["needed_by"]), is_certified=False)

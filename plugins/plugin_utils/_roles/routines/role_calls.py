@@ -10,7 +10,6 @@ import os
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict
 
-from ....module_utils._base.errors import OptionError
 from ....module_utils._base.formats import canonical
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.messages import Message
@@ -74,8 +73,8 @@ def check_for_apply(run: Run, declared: Sequence[Declaration], disks: object, de
 
 def find_unreadable_lists(run: Run) -> Failure | None:
     """Return the failure with which a role ends if a role's list is missing from its keys."""
-    message = unreadable_lists.explain(run.play.templar, run.play.variables)
-    return Failure.of_error(OptionError(message)) if message else None
+    error = unreadable_lists.explain(run.play.templar, run.play.variables)
+    return Failure.of_error(error) if error else None
 
 
 def verify_names(

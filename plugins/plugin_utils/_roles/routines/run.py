@@ -137,11 +137,6 @@ class Run:
         """Call ``read`` once, and return the same JSON value whenever a later task replays this step."""
         return self._take_step("remember", read)
 
-    def warn(self, warning: str) -> None:
-        """Display a warning, but not again when a later task replays this step."""
-        if self._position == len(self._journal):
-            self.play.warn(warning)
-
     def report(self, *reported: Message) -> None:
         """Report messages, but not again when a later task replays this step."""
         if self._position == len(self._journal):

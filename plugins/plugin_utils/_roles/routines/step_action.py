@@ -66,7 +66,6 @@ class CallingAction(LifecycleAction):
             variables=variables,
             run_action=run_action,
             stat=stat,
-            warn=self._warn,
             show=self._show,
             call_site=self._identify_call_site(),
             are_errors_fatal=self._are_errors_fatal,

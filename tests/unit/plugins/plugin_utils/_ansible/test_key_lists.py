@@ -415,7 +415,8 @@ def read_readable(project, **of_play):
     run = Run(project)
     variables = run.read_variables(**of_play)
     scope = VariableScope(run.templar, unreadable_lists.read_selected(run.templar, variables))
-    return list_paths(scope.read_items("keyops_keys", ["key"])), unreadable_lists.explain(run.templar, variables)
+    error = unreadable_lists.explain(run.templar, variables)
+    return list_paths(scope.read_items("keyops_keys", ["key"])), error and str(error)
 
 
 @pytest.mark.parametrize("item", UNREADABLE_ITEMS.values(), ids=UNREADABLE_ITEMS)

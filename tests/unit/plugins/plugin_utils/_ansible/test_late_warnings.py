@@ -4,19 +4,24 @@
 
 """Under apply, a key is called undeclared only if no call of the run has declared it."""
 
+from dataclasses import replace
+
 import pytest
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._base import playbook_names
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import late_warnings, run_logins
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import messages, playbook_names
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.messages import Message
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.remedies import Remedy
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import late_warnings, run_logins, run_problems
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.rotation import rotation_peers
 
 SEVERAL_CALLS = rotation_peers.Peers(may_call_again=True)
+DUE = Message("undeclared-key-not-renewed", "it is due", Remedy("declare it"))
 
 
 def report(location, warning="it is due", subject="due"):
     with playbook_names.use(True):
-        assert late_warnings.report_undeclared("web1", location, subject, warning) == []
+        late_warnings.report_undeclared("web1", location, subject, replace(DUE, cause=warning))
 
 
 def declare(*items, host="web1", devices=()):
@@ -26,12 +31,12 @@ def declare(*items, host="web1", devices=()):
 def end_run():
     displayed = []
     late_warnings.display(displayed.append)
-    return displayed
+    return [text.removeprefix("web1: ").removesuffix(".\nRemedy: declare it") for text in displayed]
 
 
-def test_other_callers_warn_at_once():
-    assert late_warnings.report_undeclared("web1", "/keys/a.key", "due", "it is due") == ["it is due"]
-    assert end_run() == []
+def test_other_callers_warn_at_once(reported):
+    late_warnings.report_undeclared("web1", "/keys/a.key", "due", DUE)
+    assert (reported, end_run()) == ([DUE], [])
 
 
 def test_an_earlier_and_a_later_call_withdraw_a_warning():
@@ -92,7 +97,12 @@ def test_a_named_key_id_may_belong_to_a_later_call():
     assert "b" * 64 in warning
 
 
-def test_a_warning_of_a_replayed_step_is_displayed_once():
-    late_warnings.report("an option is ignored")
-    late_warnings.report("an option is ignored")
-    assert end_run() == ["an option is ignored"]
+def test_a_remaining_problem_fails_the_run_unless_it_is_accepted():
+    problem = Message("sudo-logs-secrets", "a cause")
+    with playbook_names.use(True):
+        late_warnings.report_undeclared("web1", "/keys/a.key", "due", problem)
+        with messages.collect([{"id": problem.id, "place": "", "key_id": ""}]):
+            late_warnings.report_undeclared("web2", "/keys/a.key", "due", problem)
+
+    assert end_run() == []
+    assert [problem.host for problem in run_problems.read()] == ["web1"]

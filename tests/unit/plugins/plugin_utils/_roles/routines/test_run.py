@@ -38,7 +38,7 @@ class Host:
         self.warnings = []
 
     def step(self, resumes, first="private_key", call_site="site.yml:1"):
-        play = PlayAccess("web1", False, True, None, {}, self._run_action, None, self.warnings.append, print, call_site)
+        play = PlayAccess("web1", False, True, None, {}, self._run_action, None, print, call_site)
         result = advance(Example, play, {"resumes": resumes, "inputs": {"first": first}})
         running.describe_work("example", "web1", ["web1", "ca1"])
         return result
