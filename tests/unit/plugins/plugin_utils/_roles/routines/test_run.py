@@ -7,6 +7,7 @@
 import pytest
 from ansible import constants
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.messages import Message
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.module_calls import Call
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.play_access import PlayAccess
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._roles.errands import kinds, order, running
@@ -21,7 +22,7 @@ class Example(Routine):
 
     def proceed(self):
         self.run.call(Call(self.inputs["first"]), {})
-        self.run.warn("before the wait")
+        self.run.report(Message("tokens-skipped", "before the wait"))
         self.run.stage = order.below_cas(1)
         ticket = self.run.send(kinds.FindCaCertificate(host="ca1", label="", batch=self.run.scope, path="/ca.pem"))
         self.run.wait()
@@ -35,7 +36,6 @@ class Example(Routine):
 class Host:
     def __init__(self):
         self.calls = []
-        self.warnings = []
 
     def step(self, resumes, first="private_key", call_site="site.yml:1"):
         play = PlayAccess("web1", False, True, None, {}, self._run_action, None, print, call_site)
@@ -54,7 +54,7 @@ def host(tmp_path, monkeypatch):
     return Host()
 
 
-def test_nothing_is_done_or_reported_twice(host):
+def test_nothing_is_done_or_reported_twice(host, reported):
     first = host.step(resumes=False)
     Board("example", "web1").record_answers(0, [Answer(True)])
     second = host.step(resumes=True)
@@ -62,7 +62,7 @@ def test_nothing_is_done_or_reported_twice(host):
     assert first == {"found": None, "waits": True, "changed": True, "warnings": ["from private_key"]}
     assert second == {"found": True, "changed": False, "warnings": ["from csr"]}
     assert host.calls == ["private_key", "csr"]
-    assert host.warnings == ["before the wait"]
+    assert [message.cause for message in reported] == ["before the wait"]
 
 
 def test_a_host_that_is_not_released_does_nothing_and_posts_again(host):
