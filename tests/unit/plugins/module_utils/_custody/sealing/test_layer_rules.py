@@ -9,12 +9,12 @@ from dataclasses import replace
 import pytest
 from agents.memory_archive import build_group, get_agent, get_owner_key
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._base import remedy_rows
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
     MissingLibrary,
     PostQuantumLayerRefused,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats.record import Record
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.remedies import Remedy
 from ansible_collections.keyops.lifecycle.plugins.module_utils._custody.sealing import (
     layer_requirement,
     post_quantum_keys,
@@ -44,10 +44,9 @@ def test_the_public_key_decides_whether_the_layer_is_required():
 
 def test_the_agents_without_a_post_quantum_key_must_not_be_a_quorum():
     layer_requirement.check_group(build_group(), list_ids("anna", "ben"))
-    with pytest.raises(PostQuantumLayerRefused, match=r"ben, carl\. At least 1 of them") as caught:
+    with pytest.raises(PostQuantumLayerRefused, match=r"ben, carl\. Remedy: At least 1 of them") as caught:
         layer_requirement.check_group(build_group(), list_ids("anna"))
-    remedies = remedy_rows.find(str(caught.value))
-    assert {"ben", "carl"} <= {remedy.get("agent") for remedy in remedies}
+    assert {"ben", "carl"} <= {step.get("agent") for step in caught.value.remedy.steps}
 
 
 def test_a_successor_needs_a_post_quantum_key():
@@ -66,8 +65,8 @@ def test_a_resharing_needs_post_quantum_keys_of_the_group_and_the_prover(layered
 
 
 def test_an_unknown_recipient_is_refused_with_the_given_remedy():
-    with pytest.raises(PostQuantumLayerRefused, match=r"is not known\. Ask them"):
-        layer_requirement.refuse_unknown_recipient("Ask them")
+    with pytest.raises(PostQuantumLayerRefused, match=r"is not known\. Remedy: Ask them"):
+        layer_requirement.refuse_unknown_recipient(Remedy("Ask them"))
 
 
 def test_only_the_share_of_an_ml_kem_key_is_not_sent_without_the_layer():

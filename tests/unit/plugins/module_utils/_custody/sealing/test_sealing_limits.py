@@ -42,7 +42,7 @@ def test_an_expired_certificate_has_the_remedies_for_agents(certificate):
     option = build_option()
     expired = memory.certify(memory.get_key("expired").public_key(), days_left=-1)
     option["agents"][0][certificate] = ssl.DER_cert_to_PEM_cert(expired)
-    with pytest.raises(errors.RecoveryGroupError, match=f"{certificate}: has expired; .* or replace the agent"):
+    with pytest.raises(errors.RecoveryGroupError, match=f"{certificate}: has expired. Remedy: .* or replace the agent"):
         groups.parse_groups([option], 2, times.now())
 
 

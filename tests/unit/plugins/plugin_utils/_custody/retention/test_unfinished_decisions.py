@@ -18,7 +18,7 @@ def _row(state: str, missing: str = "") -> dict:
 def test_every_key_that_is_not_destroyed_is_counted_by_state():
     assert list_remaining_steps("destroy", [_row("destroyed"), _row("gone")]) == []
     rows = [_row("destroyed"), _row("not approved", "anna"), _row("not approved", "anna"), _row("expired")]
-    expired, unapproved, awaited = list_remaining_steps("destroy", rows)
+    expired, unapproved, awaited = map(str, list_remaining_steps("destroy", rows))
     assert expired == "1 key(s) expired: ask for a new decision."
     assert unapproved.startswith("2 key(s) not approved: collect more approvals")
     assert awaited == "Waiting for: anna."

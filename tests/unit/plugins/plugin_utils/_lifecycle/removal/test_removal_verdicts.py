@@ -127,13 +127,13 @@ def test_signing_keys_and_waived_keys_need_no_vault():
 
 @pytest.mark.parametrize("missing_vault", [None, EmptyVault()], ids=["none", "not created"])
 def test_without_a_vault_the_remedy_is_to_set_one(missing_vault):
-    assert "its archive cannot be confirmed. Set vault:" in explain(missing_vault, UNARCHIVED)
+    assert "its archive cannot be confirmed. Remedy: Set vault:" in explain(missing_vault, UNARCHIVED)
 
 
 @pytest.mark.parametrize(
     ("changes", "text"),
     [
-        ({}, "(this host has no receipt for it). First run the playbook archive"),
+        ({}, "(this host has no receipt for it). Remedy: First run the playbook archive"),
         ({"sealed_key": UNKNOWN_DIGEST}, "(the vault has no recoverable archive of it)"),
         ({"is_signing_key": True}, "a signing key is never archived"),
         ({"is_signing_key": True, "sealed_key": UNKNOWN_DIGEST}, "(the vault has no recoverable archive of it)"),
@@ -159,7 +159,7 @@ def test_one_error_has_all_refusals_and_the_class_of_the_first(vault, archive):
 @pytest.mark.parametrize(("count", "end"), [(1, "key 1"), (10, "key 10"), (12, "key 10. 2 more keys are kept")])
 def test_refusals_beyond_the_tenth_are_counted(count, end):
     refusals = [NotArchivedRefused(f"key {number}") for number in range(1, count + 1)]
-    assert removal_check.join_refusals(refusals).endswith(end)
+    assert str(removal_check.join_refusals(refusals)).endswith(end)
 
 
 def test_a_migrated_vault_confirms_nothing(vault, archive):

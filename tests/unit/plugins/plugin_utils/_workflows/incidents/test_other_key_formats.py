@@ -267,7 +267,7 @@ def test_a_retirement_leaves_and_lists_files_with_other_content(site, shared_fil
 def test_a_compromise_never_advises_removing_them(site, shared_files):
     search = reading.read_searched_host("mail1", site.search())
     copies = stolen_copies.find(search, {search.keys[0].key_id})
-    steps = "\n".join(item.remedy for item in compromise_steps.list_for_hosts({"mail1": copies}, set(), set()))
+    steps = "\n".join(item.describe() for item in compromise_steps.list_for_hosts({"mail1": copies}, set(), set()))
     assert "Remove" not in steps
     assert f"only key number 2 in mail1:{shared_files[0]}," in steps
     assert steps.count("keep the rest of that file") == len(shared_files)

@@ -47,9 +47,10 @@ def test_each_open_delivery_of_the_station_has_its_remedy():
     assert retiring_stations.describe_deliveries(vault, ["web1"]) == []
 
 
-def test_the_directory_of_people_stays_with_a_remedy(tmp_path):
+def test_the_directory_of_people_stays_with_a_remedy(tmp_path, reported):
     (tmp_path / "people").mkdir()
 
-    (warning,) = host_retirement.run(HostTask({"state_dir": str(tmp_path)}, False, None, None)).warnings
+    host_retirement.run(HostTask({"state_dir": str(tmp_path)}, False, None, None))
 
-    assert warning.endswith(f"then delete {tmp_path}/people")
+    (message,) = reported
+    assert message.remedy.text.endswith(f"then delete {tmp_path}/people")
