@@ -92,18 +92,19 @@ def test_a_key_without_a_public_key_is_left_to_the_tokens_tool(host):
 
 
 @pytest.mark.parametrize("directory", ["presealed", "rehearsals", "untested"])
-def test_retirement_removes_a_directory_for_unfinished_work_only_if_it_is_empty(tmp_path, directory):
+def test_retirement_removes_a_directory_for_unfinished_work_only_if_it_is_empty(tmp_path, directory, reported):
     state = tmp_path / "state"
     entry = state / directory / ("0" * 64)
     entry.parent.mkdir(parents=True)
     entry.touch()
     task = HostTask({"state_dir": str(state)}, False, None, None)
 
-    (warning,) = host_retirement.run(task).warnings
-    assert warning.endswith(f"still contains {directory}")
+    host_retirement.run(task)
+    assert reported.pop().cause.endswith(f"still contains {directory}")
 
     entry.unlink()
-    assert not host_retirement.run(task).warnings
+    host_retirement.run(task)
+    assert not reported
     assert not state.exists()
 
 

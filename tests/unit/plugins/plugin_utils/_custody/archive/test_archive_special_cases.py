@@ -20,6 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats.rec
     RecordedAgent,
     RecordedGroup,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.messages import Message
 from ansible_collections.keyops.lifecycle.plugins.module_utils._custody.sealing.sealed_keys import (
     RecoveryAgent,
     RecoveryGroup,
@@ -61,7 +62,7 @@ SPEC = ArchiveSpec("mail", (OFFICE,), host="mail1")
 NEW_OWNER = replace(SPEC, key_owner="sales")
 NEW_AGENT = replace(SPEC, groups=(replace(OFFICE, agents=(DORA,)),))
 NEW_GROUP = replace(SPEC, groups=(OFFICE, replace(OFFICE, name="board")))
-DECLINED = replace(NEW_AGENT, declined_handovers={DORA.agent_id: "dora was declined"})
+DECLINED = replace(NEW_AGENT, declined_handovers={DORA.agent_id: Message("handover-declined", "dora was declined")})
 SHARER = replace(SPEC, key_owner="mail2", host="mail2", shared_locations=(LOCATION,))
 
 PRESEALED = {"sealed_key": SEALED, "settings": hash_settings("mail", (OFFICE,))}

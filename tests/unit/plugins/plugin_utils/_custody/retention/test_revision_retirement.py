@@ -392,7 +392,7 @@ def test_later_changes_finish_during_and_after_the_wait(firm, officer, clock, wa
 
 def test_if_a_successor_leaves_during_the_wait_the_error_leads_to_success(firm, officer, waiting):
     hand_over(firm)
-    with pytest.raises(RecoveryGroupError, match="successors: 'dora' is not one of its agents. Remedy: correct it"):
+    with pytest.raises(RecoveryGroupError, match=r"successors: 'dora' is not one of its agents\. Remedy: correct it"):
         officer.run()
     firm.successors["anna"] = "gina"
     officer.finish()

@@ -105,7 +105,7 @@ def test_a_malformed_key_id_is_not_taken_for_another_key():
 def test_an_unreadable_successor_prevents_a_retirement():
     host = survey(build_row(), build_row("/etc/www.key.next", found=True, key_id=None))
     (obstacle,) = retiring_keys.select(host, (), ()).obstacles
-    assert obstacle.startswith("/etc/www.key.next: it cannot be read")
+    assert obstacle.cause.startswith("/etc/www.key.next: it cannot be read")
 
 
 def test_a_predecessor_on_a_token_is_removed_with_the_options_of_its_key():
@@ -128,7 +128,7 @@ def test_a_key_for_which_no_item_has_a_pin_stays_on_its_token():
 def test_an_unreadable_successor_on_a_token_prevents_a_retirement():
     successor = build_row(ON_TOKEN.replace("www", "www.next"), found=True, key_id=None, error=ERROR)
     (obstacle,) = retiring_keys.select(survey(build_row(ON_TOKEN), successor), (), ()).obstacles
-    assert "give it another label" in obstacle
+    assert "give it another label" in obstacle.remedy.text
 
 
 @pytest.mark.parametrize("library", ["/lib/p11.so", "/tmp/lib_p11.so", "/tmp/p11.so"])

@@ -72,7 +72,7 @@ def ban(vault, certificate):
 
 def revoke(vault, certificate, reason="cessationOfOperation"):
     digests = [canonical.hash_bytes(certificate)]
-    assert reported_revocations.record(vault, digests) == []
+    reported_revocations.record(vault, digests)
     assert ca_notes.record_reported(vault, [certificate], digests, reason) == []
 
 
