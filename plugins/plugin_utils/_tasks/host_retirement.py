@@ -436,7 +436,7 @@ def _plan_removal(
         # Once the retirement is recorded, the keys that were removed have passed this check, or were waived.
         blocking = [] if states[host].is_retired else unrecoverable
         retiring_keys.require_recoverable(
-            task.vault, params["recovery_groups"], keys.to_remove, [*selection.obstacles, *blocking]
+            task.vault, params["recovery_groups"], keys.to_remove, [*selection.obstacles, *blocking], task.inventory
         )
 
     _add_keys(plan, keys, ownership)  # 5

@@ -24,9 +24,12 @@ def record_when_needed(check_mode: bool) -> Iterator[None]:
     find_refusal = allowed_groups.find_refusal
 
     def record_and_ask(
-        vault: Vault, groups: Sequence[RecoveryGroup], current: Collection[group_notes.Membership]
+        vault: Vault,
+        groups: Sequence[RecoveryGroup],
+        current: Collection[group_notes.Membership],
+        inventory: Sequence[str],
     ) -> Message | None:
-        refusal = find_refusal(vault, groups, current)
+        refusal = find_refusal(vault, groups, current, inventory)
         if refusal is None or refusal.id != "unrecorded-group":
             return refusal
         if check_mode:
@@ -35,7 +38,7 @@ def record_when_needed(check_mode: bool) -> Iterator[None]:
         for group in map(allowed_groups.identify, groups):
             if group.name not in notes or notes[group.name].group != group:
                 group_notes.add(vault, group_notes.GroupNote(group))
-        return find_refusal(vault, groups, current)
+        return find_refusal(vault, groups, current, inventory)
 
     with mock.patch.object(allowed_groups, "find_refusal", record_and_ask):
         yield

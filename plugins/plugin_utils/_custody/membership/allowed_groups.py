@@ -30,6 +30,7 @@ from ....module_utils._pki.keys.identity import key_id_of_certificate
 from ....module_utils._pki.statements.letter_statement import DECLINED
 from ..._ansible import run_notes
 from ..._state.ledger import records
+from ..._state.ledger.commands import format_command
 from ..._state.ledger.entries import group_notes, handover_notes
 from ..._state.ledger.entries.group_notes import GroupNote, Member, Membership
 from ..._state.vault.contract import Vault
@@ -58,31 +59,34 @@ def list_current(revisions: Sequence[Record], host: str) -> frozenset[Membership
     return frozenset(identify(group) for revision in (*revisions[-1:], *own[-1:]) for group in revision.groups)
 
 
-def find_refusal(vault: Vault, groups: Sequence[RecoveryGroup], current: Collection[Membership]) -> Message | None:
+def find_refusal(
+    vault: Vault, groups: Sequence[RecoveryGroup], current: Collection[Membership], inventory: Sequence[str]
+) -> Message | None:
     """Return why a key must not be sealed to these groups, or None. ``current`` has its groups if it is archived."""
+    command = format_command(inventory, "agents")
     others = [group for group in map(identify, groups) if group not in current]
     notes = group_notes.read(vault, [group.name for group in others])
     for group in others:
         note = notes.get(group.name)
         decline = _find_decline(vault, group, note)
         if decline:
-            return _explain_declined(group, decline)
+            return _explain_declined(group, decline, command)
         if note:
             known: Collection[Membership] = [note.group]
         else:
             known = current or _search_groups_in_use(vault, group)
         if group not in known:
-            return _explain_unrecorded(group, known)
+            return _explain_unrecorded(group, known, command)
     return None
 
 
-def predict_refusal(vault: Vault, groups: Sequence[RecoveryGroup]) -> Message | None:
+def predict_refusal(vault: Vault, groups: Sequence[RecoveryGroup], inventory: Sequence[str]) -> Message | None:
     """Return why a new key would be refused. The run remembers allowed groups, because the sealing asks again."""
     topic = f"allowed groups in {vault.address}"
     text = " ".join(_format(identify(group)) for group in groups)
     if text in run_notes.read(topic):
         return None
-    refusal = find_refusal(vault, groups, ())
+    refusal = find_refusal(vault, groups, (), inventory)
     if refusal is None:
         run_notes.add(topic, text)
     return refusal
@@ -144,8 +148,8 @@ def _describe_change(group: Membership, known: Iterable[Membership]) -> str:
     return escape_controls("; ".join(parts))
 
 
-def _explain_unrecorded(group: Membership, known: Iterable[Membership]) -> Message:
-    run = offer("run the playbook keyops.lifecycle.agents, which records the group", "run", playbook="agents")
+def _explain_unrecorded(group: Membership, known: Iterable[Membership], command: str) -> Message:
+    run = offer(f"record the group: {command}", "run", playbook="agents")
     return Message(
         "unrecorded-group",
         f"No key is sealed to the recovery group {group.name!r}, because this change has not been recorded "
@@ -154,8 +158,8 @@ def _explain_unrecorded(group: Membership, known: Iterable[Membership]) -> Messa
     )
 
 
-def _explain_declined(group: Membership, detail: str) -> Message:
-    run = offer("run the playbook keyops.lifecycle.agents", "run", playbook="agents")
+def _explain_declined(group: Membership, detail: str, command: str) -> Message:
+    run = offer(f"run: {command}", "run", playbook="agents")
     return Message(
         "declined-group",
         f"No key is sealed to the recovery group {group.name!r}, because the change to it was declined "

@@ -352,7 +352,7 @@ def _refuse_doubtful_groups(
     host = job.host
     doubt = agent_doubts.find(job.settings["recovery_groups"] or [])
     problems = [doubt] if doubt else []
-    find_refusal = cache(partial(allowed_groups.find_refusal, host.required_vault, groups))
+    find_refusal = cache(partial(allowed_groups.find_refusal, host.required_vault, groups, inventory=host.inventory))
 
     allowed = []
     for decision in decisions:

@@ -405,7 +405,8 @@ def _refuse_doubtful_groups(job: Generation, expected: lost_keys.ExpectedKeys) -
     if locations.issubset(expected.in_task):
         return
     options = job.presealing["recovery_groups"]
-    refusal = agent_doubts.find(options) or allowed_groups.find_refusal(vault, parse_groups(options, 1, None), ())
+    groups = parse_groups(options, 1, None)
+    refusal = agent_doubts.find(options) or allowed_groups.find_refusal(vault, groups, (), job.host.inventory)
     if refusal is None:
         return
     reply, _expected = _call_host(job, expected, {"announce": True})
@@ -531,7 +532,7 @@ def _confirm_removals(
         unconfirmed = [removal for removal in unconfirmed if removal.key not in left]
         dispensable = {derived.key_id for derived in (job.derived or {}).values() if derived.is_dispensable}
         archives = removal_check.confirm(
-            host.vault, job.recovery_groups, host.read_inventory_groups, unconfirmed, dispensable
+            host.vault, job.recovery_groups, host.read_inventory_groups, unconfirmed, dispensable, host.inventory
         )
         expected = _release_identities(host, [removal.key for removal in unconfirmed], expected)
         request = protocol.ProvisionRequest(

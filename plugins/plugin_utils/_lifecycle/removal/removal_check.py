@@ -45,6 +45,7 @@ from ..._custody.membership.roster import Roster, read_roster
 from ..._custody.recoverability import assessment, explanations
 from ..._custody.recoverability.assessment import ArchivedKey
 from ..._state.ledger import decisions, destroyed_archives, freeze_standing, standing
+from ..._state.ledger.commands import format_command
 from ..._state.ledger.entries import absences
 from ..._state.log import event_log, known_heads
 from ..._state.vault.contract import Vault
@@ -63,13 +64,14 @@ def confirm(
     read_inventory_groups: ReadGroups,
     removals: Sequence[Removal],
     dispensable: Collection[str] = (),
+    inventory: Sequence[str] = (),
 ) -> list[RecoverableArchive]:
     """Confirm that keys to be removed from a host are recoverable, and return the evidence that the host needs.
 
     Raises:
         KeyopsError: A removal is refused. The error has the first refusal's class and the first refusals' messages.
     """
-    verdicts = evaluate(vault, recovery_groups, read_inventory_groups, removals, dispensable).values()
+    verdicts = evaluate(vault, recovery_groups, read_inventory_groups, removals, dispensable, inventory).values()
     refusals = [verdict for verdict in verdicts if isinstance(verdict, KeyopsError)]
     if refusals:
         raise join_refusals(refusals)
@@ -92,9 +94,10 @@ def find_refusals(
     read_inventory_groups: ReadGroups,
     removals: Sequence[Removal],
     dispensable: Collection[str] = (),
+    inventory: Sequence[str] = (),
 ) -> dict[str, KeyopsError]:
     """Return, by key location, an error for each key that must stay on its host because it may not be recoverable."""
-    verdicts = evaluate(vault, recovery_groups, read_inventory_groups, removals, dispensable)
+    verdicts = evaluate(vault, recovery_groups, read_inventory_groups, removals, dispensable, inventory)
     return {location: verdict for location, verdict in verdicts.items() if isinstance(verdict, KeyopsError)}
 
 
@@ -104,6 +107,7 @@ def evaluate(
     read_inventory_groups: ReadGroups,
     removals: Sequence[Removal],
     dispensable: Collection[str] = (),
+    inventory: Sequence[str] = (),
 ) -> dict[str, RecoverableArchive | KeyopsError]:
     """Return, by location, the evidence or the refusal for each key that needs an archive.
 
@@ -111,6 +115,7 @@ def evaluate(
         vault: If None, every such key is refused.
         recovery_groups: The task's groups, which may be empty.
         dispensable: The IDs of the keys that need no proof, because they would go even if their archive did not open.
+        inventory: The inventory sources, for the commands in remedies.
     """
     removals = [removal for removal in removals if removal.needs_archive]
     if not removals:
@@ -139,7 +144,7 @@ def evaluate(
                 removal, archives, of_inventory
             )  # another host's group may report agents as lost
         if isinstance(verdict, RecoverableArchive) and removal.key_id not in dispensable:
-            verdict = _find_proof_refusal(vault, removal, archives, of_task) or verdict  # 4
+            verdict = _find_proof_refusal(vault, removal, archives, of_task, inventory) or verdict  # 4
         verdicts[removal.key] = verdict
     return verdicts
 
@@ -240,7 +245,7 @@ def _evaluate_quorum(
 
 
 def _find_proof_refusal(
-    vault: Vault, removal: Removal, archives: ConfirmedArchives, rosters: _RosterCache
+    vault: Vault, removal: Removal, archives: ConfirmedArchives, rosters: _RosterCache, inventory: Sequence[str]
 ) -> KeyopsError | None:
     """Return an error unless a quorum of the agents who can recover the key has passed a proof, or it is exempt."""
     key = ArchivedKey(removal.key_id, tuple(archives.revisions[removal.key_id, removal.sealed_key]))
@@ -257,12 +262,14 @@ def _find_proof_refusal(
         f"no quorum of the group '{group.name}' has ever proven that it can decrypt its shares: {group.threshold} "
         f"agents must, and there is no proof from {unproven}"
     )
-    ask = offer("Run the playbook agents", "run", playbook="agents")
-    collect = offer("send its letters, save the replies, and run it again", "collect_replies")
+    ask = offer(f"Run {format_command(inventory, 'agents')}", "run", playbook="agents")
+    remedy = ask + " and " + offer("send its letters, save the replies, and run it again", "collect_replies")
+    if not vault.is_local_database:  # a login from an earlier release may not read the proofs
+        remedy += f". If it has no letters, let this login read the proofs: {format_command(inventory, 'vault')}"
     message = Message(
         "removal-before-proof",
         _explain_keeping(removal, escape_controls(cause)),
-        ask + ", " + collect + ". If it has no letters, run the playbook vault, so that this login may read the proofs",
+        remedy,
         place=removal.key,
         key_id=removal.key_id,
     )

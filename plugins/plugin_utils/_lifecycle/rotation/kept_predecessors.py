@@ -23,6 +23,7 @@ def keep_unrecoverable(
     vault: Vault | None,
     recovery_groups: Sequence[Any],
     read_inventory_groups: ReadGroups,
+    inventory: Sequence[str],
     planned: Iterable[PlannedKey],
     stolen: Collection[str],
 ) -> None:
@@ -57,7 +58,7 @@ def keep_unrecoverable(
     # Not at the top: few runs remove a key, and it would add about 100 ms to each.
     from ..removal import removal_check
 
-    refusals = removal_check.find_refusals(vault, recovery_groups, read_inventory_groups, removals, stolen)
+    refusals = removal_check.find_refusals(vault, recovery_groups, read_inventory_groups, removals, stolen, inventory)
     for location, refusal in refusals.items():
         due[location]["retire"] = False
         messages.report(Message("unrecoverable-old-key-kept", refusal.cause, refusal.remedy, place=location))

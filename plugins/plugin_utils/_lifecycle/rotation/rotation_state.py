@@ -177,7 +177,9 @@ class RotationState:
             groups = parse_groups(options, 1, None)
         except RecoveryGroupError:  # the preparation reports that for the keys that need the groups
             return None
-        return agent_doubts.find(options) or allowed_groups.predict_refusal(self.host.vault, groups)
+        return agent_doubts.find(options) or allowed_groups.predict_refusal(
+            self.host.vault, groups, self.host.inventory
+        )
 
     def accept_plans(self, keys: Iterable[str]) -> None:
         """Report the messages of the keys' plans, and stop the keys that cannot proceed."""

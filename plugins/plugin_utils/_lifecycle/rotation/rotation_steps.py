@@ -233,6 +233,7 @@ def retire(state: RotationState) -> None:
         state.host.vault,
         state.params["recovery_groups"],
         state.host.read_inventory_groups,
+        state.host.inventory,
         planned,
         state.criteria.compromised,
     )

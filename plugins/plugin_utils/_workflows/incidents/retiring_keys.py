@@ -294,6 +294,7 @@ def require_recoverable(
     recovery_groups: Sequence[Mapping[str, Any]],
     keys: Sequence[KeyToRemove],
     obstacles: Sequence[KeyopsError],
+    inventory: Sequence[str],
 ) -> None:
     """Raise NotArchivedRefused if removing these keys from a retiring host could lose one that is needed to decrypt.
 
@@ -305,7 +306,7 @@ def require_recoverable(
     """
     removals = [_build_removal(item) for item in keys if isinstance(item.key, IdentifiedKey)]
     # The playbook passes the groups of the whole inventory.
-    by_location = removal_check.find_refusals(vault, recovery_groups, lambda _is_required: [], removals)
+    by_location = removal_check.find_refusals(vault, recovery_groups, lambda _is_required: [], removals, (), inventory)
     refusals = [*by_location.values(), *obstacles]
     if refusals:
         joined = removal_check.join_refusals(refusals)

@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 import contextlib
+import re
 
 import pytest
 import yaml
@@ -103,6 +104,7 @@ def test_a_smaller_group_is_refused_until_it_is_recorded(host, agents, reported)
     smaller = build_group(agents[:2])
     assert f"leaving: {agents[2]['name']}" in archive(host, "new", smaller)["refusal"]["message"]
     assert [message.id for message in reported] == ["unrecorded-group"]
+    assert re.search(r"ansible-playbook .*keyops\.lifecycle\.agents$", reported[0].remedy.text)
 
     run_agents(host, smaller)
 
