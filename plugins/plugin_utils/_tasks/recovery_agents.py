@@ -367,7 +367,7 @@ class _Round:
             return
         keys = [status.key for status in self._agenda.survey.keys.values()]
         latest = [key.revisions[-1] for key in keys if key.revisions]
-        self._group_messages = allowed_groups.record(self._task.vault, groups, latest)
+        self._group_messages = allowed_groups.record(self._task.vault, groups, latest, self._agenda.pending_groups)
         self._has_new_notes |= bool(self._group_messages)
 
     def complete_changes(self) -> None:

@@ -8,9 +8,13 @@ The first rule that matches a group applies:
 
 1. An archived key may be sealed again to a group that it has now.
 2. A group is refused if an agent has declined the change to it.
-3. If ``agents`` has recorded a group of this name, only that group is allowed.
+3. If ``agents`` has recorded a group of this name, only that group is allowed. While the change to it awaits the
+   present agents, it is allowed only for new keys.
 4. A new key may be sealed to a group that the latest revision of any key has, or to any group in the run that finds the
    vault empty.
+
+Wrapping certificates are not compared. What is wrapped to one is part of a share, which only the agent's encryption
+key decrypts.
 
 Only a run that would seal a key asks, so an idle run makes no request for this.
 """
@@ -38,6 +42,8 @@ from ..approvals import mailbox
 
 _KEYS_PER_BATCH = 64
 _NEW_VAULT = "new vault"
+#: The ID of the advice that ``find_refusal`` returns if only a pending change is in the way.
+PENDING = "group-change-pending"
 
 
 def identify(group: RecoveryGroup | RecordedGroup) -> Membership:
@@ -77,7 +83,9 @@ def find_refusal(
             known = current or _search_groups_in_use(vault, group)
         if group not in known:
             return _explain_unrecorded(group, known, command)
-    return None
+
+    pending = [note.group.name for note in notes.values() if note.is_pending]
+    return _explain_pending(pending[0], command) if current and pending else None
 
 
 def predict_refusal(vault: Vault, groups: Sequence[RecoveryGroup], inventory: Sequence[str]) -> Message | None:
@@ -168,11 +176,22 @@ def _explain_declined(group: Membership, detail: str, command: str) -> Message:
     )
 
 
-def record(vault: Vault, groups: Iterable[RecoveryGroup], latest: Sequence[Record]) -> list[str]:
+def _explain_pending(name: str, command: str) -> Message:
+    return Message(
+        "group-change-pending",
+        f"No archived key is sealed to the recovery group {name!r} while the change to it is pending",
+        offer(f"Collect the agents' replies, and complete the change: {command}", "run", playbook="agents"),
+    )
+
+
+def record(
+    vault: Vault, groups: Iterable[RecoveryGroup], latest: Sequence[Record], pending: Collection[str]
+) -> list[str]:
     """Allow keys to be sealed to these groups, and return a sentence for each new note.
 
     Args:
         latest: The latest revision of each key. A group that all of them have needs no first note.
+        pending: The names of the groups whose change awaits the present agents.
     """
     declines = {}
     for sent in mailbox.read_outstanding(vault):
@@ -183,7 +202,7 @@ def record(vault: Vault, groups: Iterable[RecoveryGroup], latest: Sequence[Recor
     notes = group_notes.read(vault, [group.name for group in desired])
     sentences = []
     for group in desired:
-        note = GroupNote(group, declines.get(group.name, ""))
+        note = GroupNote(group, declines.get(group.name, ""), group.name in pending)
         previous = notes.get(group.name)
         if note == previous:
             continue
@@ -191,6 +210,8 @@ def record(vault: Vault, groups: Iterable[RecoveryGroup], latest: Sequence[Recor
             continue
         group_notes.add(vault, note)
         names = ", ".join(sorted(member.name for member in group.members))
-        state = " as declined" if note.declined else ""
+        state = " for new keys" if note.is_pending else ""
+        if note.declined:
+            state = " as declined"
         sentences.append(f"Recorded the group {group.name}{state}: any {group.threshold} of {names}.")
     return sentences

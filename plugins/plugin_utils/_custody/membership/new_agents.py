@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Find the agents to whom archiving would give shares of existing keys before their handover is complete."""
+"""Find the agents to whom archiving would give shares of existing keys although their handover was declined."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ from .roster import Roster, build_roster
 
 @dataclass
 class UnconfirmedAgents:
-    """The new agents whose handover is not complete.
+    """The new agents whose handover was declined.
 
     Attributes:
         declined: By agent ID, the message for each agent whose handover was declined.
@@ -41,7 +41,7 @@ class UnconfirmedAgents:
 def read_unconfirmed(
     vault: Vault, groups: Sequence[RecoveryGroup], options: Sequence[GroupOption], known: KeysInVault
 ) -> UnconfirmedAgents:
-    """Find the new recovery agents to whom the transfer of secret shares is still pending, or was declined.
+    """Find the new recovery agents to whom the transfer of secret shares was declined.
 
     An agent of ``groups`` is new if they lack a share of one of the archived keys in ``known``. Each is
     reported, and so are agents who already have shares although the transfer to them was declined.
@@ -62,12 +62,10 @@ def read_unconfirmed(
             messages.report(
                 replace(declined, cause=f"Archived keys keep their recovery groups, because {declined.cause}")
             )
-        elif handover.state == handover_notes.PENDING:
-            messages.report(_describe_pending(names[agent_id]))
     if found.declined:
         found.unrecoverable_key_ids = _find_unrecoverable(known, build_roster(options))
 
-    # A scheduled run may have given the agent shares while the handover was still pending.
+    # A scheduled run may have given the agent shares of new keys while the handover was still pending.
     holder_ids: set[str] = set()
     if known.list_latest():
         holder_ids = names.keys() - new_ids
@@ -102,13 +100,4 @@ def _describe_declined(agent: str, detail: str) -> Message:
         "agent",
         "If the inventory has the wrong agent.yml, replace it. Otherwise have the letter answered again, or have the "
         "agent enrol with new keys, " + offer("and run the playbook agents", "run", playbook="agents"),
-    )
-
-
-def _describe_pending(agent: str) -> Message:
-    """Return the advice that archiving gives secret shares to a new recovery agent whose keys nobody has confirmed."""
-    return Message(
-        "handover-pending",
-        f"The handover to the new agent {agent!r} is pending, so no agent may have confirmed their keys yet. Archiving "
-        "gives them shares of existing keys all the same",
     )

@@ -130,10 +130,10 @@ ENTRIES: tuple[Entry, ...] = (
         is_about_host=False,
     ),
     Entry(
-        "handover-pending",
+        "group-change-pending",
         Kind.ADVICE,
-        "The handover to a new agent is not complete",
-        "Complete the handover with the playbook agents",
+        "Archived keys are not sealed to a changed group before its present agents have confirmed the change",
+        "Run `agents`, and collect the replies to its letters",
         is_about_host=False,
     ),
     Entry(

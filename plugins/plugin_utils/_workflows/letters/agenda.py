@@ -71,6 +71,7 @@ class Agenda:
         due_letters: The letters that are due.
         optional_letters: The letters that need no reply.
         incoming_agent_ids: The IDs of the agents who are to receive shares in a change of agents.
+        pending_groups: The names of the groups whose change awaits their old agents, even if a policy refuses it.
         revision_retirements: The progress of retiring archives whose group has lost its quorum.
         logged_alarms: By key ID, the alarms in the event log.
         plan: Sentences that describe all remaining work.
@@ -88,6 +89,7 @@ class Agenda:
     due_letters: DueLetters = field(default_factory=dict)
     optional_letters: set[tuple[Addressee, Step]] = field(default_factory=set)
     incoming_agent_ids: set[str] = field(default_factory=set)
+    pending_groups: set[str] = field(default_factory=set)
     revision_retirements: list[RevisionRetirement] = field(default_factory=list)
     logged_alarms: dict[str, str] = field(default_factory=dict)
     plan: list[str] = field(default_factory=list)
@@ -232,6 +234,7 @@ class _AgendaBuilder:
         for difference in differences:
             self._mark_sent_shares(difference)
         changes, blocked_problems = change_plan.plan_changes(differences, self._survey.roster)
+        self.agenda.pending_groups = change_plan.list_confirmable(differences, changes, self._survey.roster)
         unlisted_problems, unlisted_notes = change_plan.explain_unlisted_groups(self._groups, changeable)
         self.agenda.problems += [*blocked_problems, *map(Remedy, unlisted_problems)]
         blocked = [group for group in differences if all(change.difference is not group for change in changes)]

@@ -315,11 +315,25 @@ def _collect_lost_ids(differences: Sequence[OutdatedGroup], roster: Roster) -> s
     return lost_ids
 
 
+def list_confirmable(differences: Sequence[OutdatedGroup], changes: Sequence[AgentChange], roster: Roster) -> set[str]:
+    """Return the names of the groups whose old agents can confirm the change, now or once lost members are replaced."""
+    lost_ids = _collect_lost_ids(differences, roster)
+    waiting = [item for item in differences if _list_blocking_members(item, lost_ids) and not item.is_archived_again]
+    return {change.difference.group.name for change in changes} | {item.group.name for item in waiting}
+
+
+def _list_blocking_members(difference: OutdatedGroup, lost_ids: Set[str]) -> list[str]:
+    """Return the names of the desired group's lost agents, unless the old group has lost its quorum."""
+    if not _choose_helpers(difference, lost_ids):
+        return []
+    return [agent.name for agent in difference.desired.group.agents if agent.agent_id in lost_ids]
+
+
 def _explain_blocked(difference: OutdatedGroup, lost_ids: Set[str]) -> Remedy:
     """Return a message that explains why lost agents prevent the change of a recovery group, with the remedy."""
     fact = f"{difference.group.name}: {len(difference.group_refs)} record(s) cannot be changed"
-    lost_members = [agent.name for agent in difference.desired.group.agents if agent.agent_id in lost_ids]
-    if lost_members and _choose_helpers(difference, lost_ids):
+    lost_members = _list_blocking_members(difference, lost_ids)
+    if lost_members:
         remedy = offer("Replace them.", "replace_agent")
         return f"{fact} while the group lists {', '.join(lost_members)}: lost, or with a failed proof. " + remedy
 

@@ -19,7 +19,7 @@ from ...vault.contract import Vault
 from . import notes
 
 _FORMAT = "keyops-group/1"
-_MEMBERS = ("name", "threshold", "agents", "declined")
+_MEMBERS = ("name", "threshold", "agents", "declined", "pending")
 
 
 @dataclass(frozen=True)
@@ -42,10 +42,16 @@ class Membership:
 
 @dataclass(frozen=True)
 class GroupNote:
-    """A recorded group. ``declined`` states who has declined the change to it and why, if an agent has."""
+    """A recorded group.
+
+    Attributes:
+        declined: Who has declined the change to it and why, if an agent has.
+        is_pending: Whether keys have an earlier form of the group, whose agents can confirm the change and have not.
+    """
 
     group: Membership
     declined: str = ""
+    is_pending: bool = False
 
 
 def read(vault: Vault, names: Iterable[str]) -> dict[str, GroupNote]:
@@ -63,7 +69,12 @@ def add(vault: Vault, note: GroupNote) -> None:
     group = note.group
     agents = "\n".join(sorted(f"{member.agent_id} {member.signer_id} {member.name}" for member in group.members))
     content = notes.dump(
-        _FORMAT, name=group.name, threshold=str(group.threshold), agents=agents, declined=note.declined
+        _FORMAT,
+        name=group.name,
+        threshold=str(group.threshold),
+        agents=agents,
+        declined=note.declined,
+        pending="true" if note.is_pending else "",
     )
     numbered.add(vault, _build_path, {group.name: lambda _number: content})
 
@@ -82,4 +93,4 @@ def _parse(content: bytes) -> GroupNote | None:
         members = frozenset(Member(agent_id, signer_id, name) for agent_id, signer_id, name in rows)
     except ValueError:
         return None
-    return GroupNote(Membership(note["name"], threshold, members), note["declined"])
+    return GroupNote(Membership(note["name"], threshold, members), note["declined"], bool(note["pending"]))

@@ -112,6 +112,19 @@ def test_a_smaller_group_is_refused_until_it_is_recorded(host, agents, reported)
     assert f"joining: {agents[2]['name']}" in archive(host, "newer", build_group(agents))["refusal"]["message"]
 
 
+@pytest.mark.parametrize("has_quorum", [True, False])
+def test_recording_a_changed_group_reseals_a_key_only_after_a_lost_quorum(host, agents, reported, has_quorum):
+    changed = {**build_group(agents[:1]), "threshold": 1}
+    if not has_quorum:
+        changed["lost"] = [agent["name"] for agent in agents[1:]]
+    options = {"recovery_groups": [changed], "minimum_threshold": 1}
+    host.run("recovery_agents", letters_dir=str(host.folder / "letters"), **options)
+
+    keys = [{"key": str(host.folder / "old.key"), "usage": "key_agreement"}]
+    assert host.run("key_archive", keys=keys, key_owner="alice", **options)["changed"] != has_quorum
+    assert [message.id for message in reported] == (["group-change-pending"] if has_quorum else [])
+
+
 def test_an_archived_key_keeps_its_groups_until_an_added_one_is_recorded(host, agents, reported):
     groups = [build_group(agents), build_group(agents[:2], "escrow")]
     row = archive(host, "old", *groups)

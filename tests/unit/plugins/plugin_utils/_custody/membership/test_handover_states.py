@@ -2,14 +2,19 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Archiving a key again gives no shares to a new agent whose handover was declined, and warns while one is pending."""
+"""Archiving a key again gives no shares to a new agent whose handover is pending or was declined."""
 
 from __future__ import annotations
+
+import contextlib
 
 import pytest
 from agents import lost_quorum
 from agents.lost_quorum import Firm, Officer, join_lines
 from plays import story
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import paths
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
 
 @pytest.fixture(scope="module")
@@ -69,7 +74,7 @@ def list_agents(firm, host="mail1"):
 def assert_archived_quietly(firm):
     result = archive(firm)
     assert not result["changed"]
-    assert "handover" not in join_lines(result["warnings"])
+    assert not any(word in join_lines(result["warnings"]) for word in ("handover", "pending"))
 
 
 @pytest.mark.parametrize("run", [archive, provision])
@@ -84,21 +89,30 @@ def test_after_a_decline_the_new_agent_gets_no_share(firm, declined, run, check_
 
 @pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("run", [archive, provision])
-def test_a_pending_handover_gives_a_warning_whose_remedy_works(firm, officer, pending, run):
+def test_a_pending_handover_gives_no_share_and_its_remedy_works(firm, officer, pending, run):
     warnings = join_lines(run(firm)["warnings"])
-    assert "'dora' is pending" in warnings
-    assert "Complete the handover with the playbook agents" in warnings
+    assert "while the change to it is pending" in warnings
+    assert "keyops.lifecycle.agents" in warnings
+    assert "dora" not in list_agents(firm)
     officer.finish()
     assert_archived_quietly(firm)
     assert not firm.recover(firm.path, "mail1", ["anna", "ben"])
 
 
-def test_a_decline_is_reported_also_if_the_key_was_archived_while_the_handover_was_pending(firm, officer, pending):
-    """A nightly archive usually runs before the agent has read the letter, so Dora already has a share."""
-    archive(firm)
+def test_a_decline_is_reported_also_for_a_key_from_the_time_of_the_pending_handover(firm, officer, pending):
+    """Dora has a share of each key that was first archived before the agent read the letter."""
+    firm.archive("mail2")
     officer.reply(pending, "--decline", "wrong code")
     officer.run()
-    assert "'dora' was declined" in join_lines(archive(firm)["warnings"])
+    result = firm.scene.archive(firm.scene.machine("mail2"), key_owner="owner", recovery_groups=firm.groups())
+    assert "'dora' already has shares" in join_lines(result["warnings"])
+
+
+def test_a_damaged_archive_is_replaced_while_the_handover_is_pending(firm, pending):
+    with contextlib.closing(open_vault({"backend": "sqlite", "path": str(firm.path)}, False)) as vault:
+        vault.destroy(list(vault.list(paths.SEALED_KEYS)))
+    assert archive(firm)["changed"]
+    assert "dora" in list_agents(firm)
 
 
 @pytest.mark.parametrize("change", ["repair", "resharing"])
