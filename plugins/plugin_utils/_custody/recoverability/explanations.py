@@ -44,7 +44,7 @@ def explain_obstacle(assessed: Recoverability, roster: Roster) -> Cause:
     if assessed.obstacle == assessment.DESTROYED:
         return Cause("destroyed by a decision of its agents", Remedy())
     if assessed.obstacle == assessment.APPROVED_FOR_DESTRUCTION:
-        remedy = unfinished_decisions.advise_completing(str(key.destruction_decision_id)).text
+        remedy = unfinished_decisions.advise_completing(str(key.destruction_decision_id))
         return Cause("marked as destroyed, but the ciphertext is still in the vault", Remedy() + remedy)
     if assessed.obstacle == assessment.DAMAGED:
         text = "the sealed key or too many shares are missing or damaged" if key.revisions else "no valid record"

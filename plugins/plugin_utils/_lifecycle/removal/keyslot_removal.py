@@ -13,7 +13,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from ....module_utils._base.errors import NotArchivedRefused
-from ....module_utils._base.remedy_rows import offer
+from ....module_utils._base.remedies import offer
 from ....module_utils._lifecycle.key_access.key_removal import Removal
 from ....module_utils._lifecycle.key_access.removal_evidence import RecoverableArchive
 from ....module_utils._protocol.common import GroupOption
@@ -28,7 +28,7 @@ def refuse_stale_vault(vault: Vault, disks: Sequence[Disk]) -> None:
     stale = removal_check.find_stale_vault_error(vault)
     if stale:
         for disk in disks:
-            disk.fail(f"its keyslots are left as they are, because {stale}", type(stale).__name__)
+            disk.fail(f"its keyslots are left as they are, because {stale.cause}", type(stale).__name__, stale.remedy)
 
 
 def refuse_unrecoverable(
@@ -52,8 +52,5 @@ def refuse_unrecoverable(
         if not isinstance(verdict, RecoverableArchive):
             replace = offer("Replace lost agents in the inventory", "replace_agent")
             prove = offer("run the playbook agents for the proofs of those who have returned", "run", playbook="agents")
-            message = (
-                "the keyslot of its previous disk key is kept, because today's agents cannot recover the new key. "
-                f"{replace}, or {prove}; then run again"
-            )
-            disk.fail(message, type(verdict).__name__)
+            cause = "the keyslot of its previous disk key is kept, because today's agents cannot recover the new key"
+            disk.fail(cause, type(verdict).__name__, replace + ", or " + prove + "; then run again")

@@ -248,7 +248,7 @@ def list_unrecoverable(survey: Survey, key_ids: Collection[str]) -> list[NotArch
         if assessed.needs_attention:
             cause = explanations.explain_obstacle(assessed, survey.roster)
             text = f"{explanations.format_key_name(assessed.key)} (key {key_id[:16]}): {cause.text}"
-            refusals.append(NotArchivedRefused(escape_controls(text), Remedy() + cause.remedy))
+            refusals.append(NotArchivedRefused(escape_controls(text), cause.remedy))
     return refusals
 
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from ....module_utils._base.errors import ObjectNotFound, OptionError
-from ....module_utils._base.remedies import Remedy, offer
+from ....module_utils._base.remedies import offer
 from ....module_utils._pki.statements.codec import check_reason
 from ..._custody.recoverability import assessment, explanations
 from ..._custody.recoverability.assessment import Recoverability
@@ -110,6 +110,6 @@ def _explain_refusal(survey: Survey, selector: str, matches: Sequence[Recoverabi
     problem = f"{explanations.format_key_name(first.key)}: {cause.text}"
     if first.obstacle == assessment.APPROVED_FOR_DESTRUCTION:
         refusal = "write_off: nothing was written off, because a destruction must be completed instead"
-        return OptionError(f"{refusal}. {problem}", Remedy() + cause.remedy)
+        return OptionError(f"{refusal}. {problem}", cause.remedy)
     text = "If former agents cannot hand over their shares, list them in the group's lost and successors"
     return OptionError(f"{refusal}. {problem}", cause.remedy + " " + offer(text, "replace_agent"))

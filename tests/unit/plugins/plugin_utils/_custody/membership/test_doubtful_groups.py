@@ -19,6 +19,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._custody.membersh
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import handover_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
+#: The advice that ``on_refusal: skip`` adds.
+SKIPPED = "refused-keys-skipped"
+
 
 def build_group(agents, name="office"):
     return {"name": name, "threshold": 2, "agents": agents}
@@ -68,7 +71,7 @@ def test_two_directories_must_have_the_same_agents(
     row = archive(host, "mail", build_group(*LookupModule().run(["agents"], variables)))
 
     assert bool(row["refusal"]) != is_same
-    assert [message.id for message in reported] == ([] if is_same else ["ambiguous-agents"])
+    assert [message.id for message in reported] == ([] if is_same else ["ambiguous-agents", SKIPPED])
     start_new_run()
     found = LookupModule().run([str(tmp_path / "project/agents")], variables)
     assert not archive(host, "mail", build_group(*found))["refusal"]
@@ -103,7 +106,7 @@ def test_a_group_in_use_needs_no_record(host, agents, reported):
 def test_a_smaller_group_is_refused_until_it_is_recorded(host, agents, reported):
     smaller = build_group(agents[:2])
     assert f"leaving: {agents[2]['name']}" in archive(host, "new", smaller)["refusal"]["message"]
-    assert [message.id for message in reported] == ["unrecorded-group"]
+    assert [message.id for message in reported] == ["unrecorded-group", SKIPPED]
     assert re.search(r"ansible-playbook .*keyops\.lifecycle\.agents$", reported[0].remedy.text)
 
     run_agents(host, smaller)
@@ -117,6 +120,7 @@ def test_recording_a_changed_group_reseals_a_key_only_after_a_lost_quorum(host, 
     changed = {**build_group(agents[:1]), "threshold": 1}
     if not has_quorum:
         changed["lost"] = [agent["name"] for agent in agents[1:]]
+        changed["successors"] = dict.fromkeys(changed["lost"])
     options = {"recovery_groups": [changed], "minimum_threshold": 1}
     host.run("recovery_agents", letters_dir=str(host.folder / "letters"), **options)
 
@@ -143,7 +147,7 @@ def test_a_declined_group_gets_no_new_key(host, agents, reported):
         handover_notes.add(vault, member.agent_id, handover_notes.HandoverState("declined", "ben: wrong code"))
 
     assert "wrong code" in archive(host, "new", group)["refusal"]["message"]
-    assert [message.id for message in reported] == ["declined-group"]
+    assert [message.id for message in reported] == ["declined-group", SKIPPED]
 
     run_agents(host, group)
 
