@@ -27,7 +27,7 @@ options:
     elements: str
   key_owner:
     description: >-
-      Select all keys that are currently archived for this owner, instead of O(keys). Run the task again to cover keys
+      Select all keys that are archived for this owner, instead of O(keys). The hold also covers the keys
       that are archived later. The ID or address of a person in C(keyops_people) selects their whole history.
     type: str
   reason:

@@ -26,7 +26,7 @@ from ...module_utils._protocol.common import TaskResult
 from .._ansible.controller_task import ControllerTask
 from .._custody.archive import key_history, key_summary
 from .._custody.disks import keys_in_use
-from .._custody.retention import layer_coverage
+from .._custody.retention import layer_coverage, owner_holds
 from .._custody.retention.replaced_shares import DecisionShares
 from .._state.ledger import current_revisions, decisions, destroyed_archives, records, write_offs
 from .._state.vault.contract import Vault
@@ -156,6 +156,10 @@ def _find_exclusion_reasons(task: ControllerTask[protocol.Options], key_ids: Seq
     held = decisions.find_held(task.vault, key_ids)
     if purpose == "lift_hold":
         return {key_id: "there is no hold on it" for key_id in key_ids if key_id not in held}
+
+    if purpose == "destroy":
+        covered = owner_holds.find_covered(task.vault)
+        held = {**{key_id: covered[key_id] for key_id in key_ids if key_id in covered}, **held}
 
     reasons = {}
     if purpose != "protect":  # protect keeps the archived key, so neither its use nor a hold prevents it

@@ -14,7 +14,7 @@ from __future__ import annotations
 
 import contextlib
 import os
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping, Sequence, Set
 from dataclasses import replace
 from typing import Any
 
@@ -35,7 +35,7 @@ from ...module_utils._protocol.common import TaskResult
 from .._ansible.controller_task import ControllerTask
 from .._custody.archive import key_summary
 from .._custody.disks import keys_in_use
-from .._custody.retention import destruction_certificate, old_shares, unfinished_decisions
+from .._custody.retention import destruction_certificate, old_shares, owner_holds, unfinished_decisions
 from .._state.ledger import current_revisions, decisions, destroyed_archives, records, stored_shares
 from .._state.log import event_log, known_heads
 from .._state.vault.contract import Vault
@@ -73,8 +73,9 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
             result = _destroy_old_shares(task, decision_id, decision)
         else:
             rows: list[protocol.Row] = []
+            held_with_owner = owner_holds.find_covered(task.vault).keys()
             for page in pages:
-                rows += _destroy(task, decision_id, page, decision)
+                rows += _destroy(task, decision_id, page, decision, held_with_owner)
             rows += _list_expired(task.vault, decision, rows)
             result = _build_result(task, rows)
 
@@ -208,7 +209,11 @@ def _build_result(task: ControllerTask[protocol.Options], results: list[protocol
 
 
 def _destroy(
-    task: ControllerTask[protocol.Options], decision_id: str, page: list[Target], decision: Decision
+    task: ControllerTask[protocol.Options],
+    decision_id: str,
+    page: list[Target],
+    decision: Decision,
+    held_with_owner: Set[str],
 ) -> list[protocol.Row]:
     """Destroy the encrypted copies and secret shares of a batch of archived keys; return a result entry for each key.
 
@@ -218,6 +223,7 @@ def _destroy(
     poll = decisions.read_poll(task.vault, decision_id, decision, in_use)
     states = {target.key_id: _evaluate_target(target, in_use[target.key_id], poll) for target in page}  # 1
     states.update(dict.fromkeys(_find_disk_keys_in_use(task.vault, in_use), "in use"))
+    states.update(dict.fromkeys(states.keys() & held_with_owner, "held"))
     approved = [target for target in page if states[target.key_id] == "destroyed"]
 
     held = decisions.find_protected_by_holds(task.vault, approved)

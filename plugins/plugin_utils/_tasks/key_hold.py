@@ -62,17 +62,24 @@ def _add_holds(task: ControllerTask[protocol.Options]) -> protocol.Result:
     if not key_ids:
         raise ObjectNotFound(f"key_owner: all keys of {params['key_owner']!r} were destroyed")
 
-    reasons_by_key = decisions.find_held(task.vault, key_ids)
-    keys_to_hold = [key_id for key_id in key_ids if params["reason"] not in reasons_by_key.get(key_id, ())]
+    # A person's ID, unlike an address, means the same owner later.
+    owner = key_history.resolve_owner(task.vault, key_owner).name if key_owner else ""
+    active = decisions.find_active_holds(task.vault, key_ids)
+    keys_to_hold = [key_id for key_id in key_ids if not _has_hold(active.get(key_id, ()), params["reason"], owner)]
     if keys_to_hold and not task.check_mode:
         task.log.write("hold", "success", [(key_id, "") for key_id in keys_to_hold], params["reason"])
-        decisions.add_hold(task.vault, keys_to_hold, params["reason"])
-    previously_unprotected = [key_id for key_id in keys_to_hold if key_id not in reasons_by_key]
+        decisions.add_hold(task.vault, keys_to_hold, params["reason"], key_owner=owner)
+    previously_unprotected = [key_id for key_id in keys_to_hold if key_id not in active]
     _require_not_being_destroyed(task, previously_unprotected)
 
     added = set(keys_to_hold)
     rows = [protocol.Row(key_id=key_id, changed=key_id in added) for key_id in key_ids]
     return {"changed": bool(keys_to_hold), "results": rows}
+
+
+def _has_hold(holds: Sequence[decisions.Hold], reason: str, owner: str) -> bool:
+    """Return whether one of these holds has the reason and, if an owner is given, covers that owner's later keys."""
+    return any(hold["reason"] == reason and owner in ("", hold.get("key_owner")) for hold in holds)
 
 
 def _require_not_being_destroyed(task: ControllerTask[protocol.Options], key_ids: Sequence[str]) -> None:

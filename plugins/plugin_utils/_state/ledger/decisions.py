@@ -14,6 +14,7 @@ never destroyed. A decision to destroy a key is void if a hold was placed after 
 
 from __future__ import annotations
 
+import contextlib
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import TypedDict, cast
 
@@ -33,12 +34,15 @@ from . import current_revisions, destroyed_archives
 from .records import collect_agent_ids
 
 _HOLD_FORMAT = "keyops-hold/1"
+#: A hold that was placed on all keys of an owner has the further member ``key_owner``.
+_OWNER_HOLD_FORMAT = "keyops-hold/2"
 _HOLD_FIELDS = {"key_id": str, "number": int, "reason": str, "decision_id": str, "created": str}
 #: How many approvals of one agent are read. A later one replaces an earlier one that is invalid.
 _MAX_APPROVALS = 4
 
 
 class _OptionalHold(TypedDict, total=False):
+    key_owner: str
     key_id: str
     number: int
 
@@ -195,11 +199,11 @@ def add_approval(vault: Vault, decision_id: str, agent_id: str, envelope: bytes)
     numbered.add(vault, path_of, {agent_id: lambda _number: envelope})
 
 
-def add_hold(vault: Vault, key_ids: Iterable[str], reason: str, decision_id: str = "") -> None:
+def add_hold(vault: Vault, key_ids: Iterable[str], reason: str, decision_id: str = "", key_owner: str = "") -> None:
     """Place a legal hold on each key, which prevents the destruction of its archive.
 
     With ``decision_id``, the ID of the recovery agents' vote to release the existing holds, record that release
-    instead.
+    instead. With ``key_owner``, the hold also covers that owner's later keys (_custody/retention/owner_holds.py).
     """
     check_reason(reason)
     common = {
@@ -208,6 +212,8 @@ def add_hold(vault: Vault, key_ids: Iterable[str], reason: str, decision_id: str
         "decision_id": decision_id,
         "created": times.format_time(times.now()),
     }
+    if key_owner:
+        common.update(format=_OWNER_HOLD_FORMAT, key_owner=key_owner)
 
     def build_serializer(key_id: str) -> Callable[[int], bytes]:
         """Return a function that serializes this key's legal hold or its release, given a sequence number."""
@@ -236,14 +242,29 @@ def find_protected_by_holds(vault: Vault, targets: Sequence[Target]) -> set[str]
 
 def parse_hold(content: bytes) -> Hold:
     """Parse a legal hold or a release. An unreadable object counts as a hold."""
-    try:
-        return cast(Hold, canonical.load_object(content, _HOLD_FORMAT, _HOLD_FIELDS))
-    except FormatError:
-        return {"format": _HOLD_FORMAT, "decision_id": "", "reason": "a hold that cannot be read", "created": ""}
+    for version, fields in ((_HOLD_FORMAT, _HOLD_FIELDS), (_OWNER_HOLD_FORMAT, {**_HOLD_FIELDS, "key_owner": str})):
+        with contextlib.suppress(FormatError):
+            return cast(Hold, canonical.load_object(content, version, fields))
+    return {"format": _HOLD_FORMAT, "decision_id": "", "reason": "a hold that cannot be read", "created": ""}
 
 
 def find_held(vault: Vault, key_ids: Iterable[str]) -> dict[str, list[str]]:
     """Return the reasons of the legal holds that no quorum has released, by key ID, for the keys that have any."""
+    active = find_active_holds(vault, key_ids)
+    return {key_id: list(dict.fromkeys(hold["reason"] for hold in holds)) for key_id, holds in active.items()}
+
+
+def find_ever_held(vault: Vault, key_ids: Iterable[str], key_owner: str, reason: str) -> set[str]:
+    """Return those of the keys on which this hold on an owner was placed, even if it has been released since."""
+    found = set()
+    for key_id, contents in read_holds(vault, key_ids).items():
+        if any((hold.get("key_owner"), hold["reason"]) == (key_owner, reason) for hold in map(parse_hold, contents)):
+            found.add(key_id)
+    return found
+
+
+def find_active_holds(vault: Vault, key_ids: Iterable[str]) -> dict[str, list[Hold]]:
+    """Return the legal holds that no quorum has released, by key ID, for the keys that have any."""
     holds_by_key = {}
     releases = []
     for key_id, contents in read_holds(vault, key_ids).items():
@@ -254,7 +275,7 @@ def find_held(vault: Vault, key_ids: Iterable[str]) -> dict[str, list[str]]:
                 releases.append((hold["decision_id"], key_id))
     approved_releases = _find_approved_targets(vault, "lift_hold", releases)
 
-    held: dict[str, list[str]] = {}
+    held: dict[str, list[Hold]] = {}
     for key_id, holds in holds_by_key.items():
         first_active = 0
         for index, hold in enumerate(holds):
@@ -264,7 +285,7 @@ def find_held(vault: Vault, key_ids: Iterable[str]) -> dict[str, list[str]]:
                 first_active = index + 1
         active_holds = holds[first_active:]
         if active_holds:
-            held[key_id] = [hold["reason"] for hold in active_holds]
+            held[key_id] = active_holds
     return held
 
 

@@ -33,6 +33,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.statements import decision_statement
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.statements.report_statements import Destruction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._custody.membership import new_revisions
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._custody.retention import owner_holds
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._oversight.audit import vault_facts
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import (
     decisions,
@@ -143,6 +144,42 @@ def test_a_hold_keeps_keys_until_a_quorum_lifts_it(archive):
     again = archive.ask("destroy")
     archive.approve(again, *archive.scene.agents)
     assert archive.destroy(again) == ["destroyed"], "the owner's keys without the held key"
+
+
+def release(archive, **options):
+    decision_id = archive.ask("lift_hold", **options)
+    archive.approve(decision_id, *archive.scene.agents[1:])
+    archive.office.run("key_hold", state="absent", decision_id=decision_id)
+
+
+def test_a_hold_on_an_owner_covers_later_keys_until_it_is_released(archive, monkeypatch):
+    archive.hold()
+    later = {"keys": [archive.archive("c.key")], "key_owner": None}
+    with pytest.raises(OptionError, match="held: a lawsuit"):
+        archive.ask("destroy", **later)
+
+    with monkeypatch.context() as patch:  # the requester's copy of the vault lacks the hold
+        patch.setattr(owner_holds, "find_covered", lambda _vault: {})
+        decision_id = archive.ask("destroy", **later)
+    archive.approve(decision_id, *archive.scene.agents[1:])
+    assert archive.destroy(decision_id) == ["held"]
+
+    first = {"keys": archive.key_ids[:1], "key_owner": None}
+    release(archive, **first)
+    assert archive.ask("destroy", **first)
+    assert archive.destroy(decision_id) == ["held"]
+    release(archive)
+    assert archive.destroy(decision_id) == ["destroyed"]
+
+
+def test_a_hold_on_key_ids_covers_later_keys_once_it_is_repeated_for_the_owner(archive):
+    archive.hold(keys=archive.key_ids, key_owner=None)
+    assert archive.ask("destroy", keys=[archive.archive("c.key")], key_owner=None)
+
+    assert all(row["changed"] for row in archive.hold()["results"])
+    assert not archive.hold(keys=archive.key_ids, key_owner=None)["changed"]
+    with pytest.raises(OptionError, match="held: a lawsuit"):
+        archive.ask("destroy", keys=[archive.archive("d.key")], key_owner=None)
 
 
 def test_a_hold_at_the_same_moment(archive, monkeypatch):
