@@ -103,6 +103,13 @@ class UnconfirmedRemoval(TypedDict):
     is_waived: bool
 
 
+class FileOnVolume(TypedDict):
+    """A key file outside the host's system volumes."""
+
+    key_id: str
+    is_network_share: bool
+
+
 class ProvisionRequest(TypedDict, total=False):
     """The relay to the host for the default step and for ``confirmed``."""
 
@@ -120,6 +127,8 @@ class ProvisionRequest(TypedDict, total=False):
     confirmed: list[EvidenceMessage]
     #: The IDs of the keys on tokens that no other host has. If it is given, no other key on a token is destroyed.
     unshared: list[str]
+    #: For the step ``confirmed``: the locations of the key files that stay, because other hosts may use them.
+    shared_files: list[str]
     #: By location, for items that a run has derived. Without it, the items are the operator's request.
     checked: dict[str, CheckedKey]
     #: For the keys with ``through_memory``. None is generated in memory without it.
@@ -145,6 +154,8 @@ class ProvisionReply(TypedDict, total=False):
     on_tokens: dict[str, str]
     #: The references of those among them that are a CA's, or may have encrypted data and need no archive.
     irreplaceable: list[str]
+    #: By location, the key files to remove that are on a volume which other hosts may mount.
+    on_volumes: dict[str, FileOnVolume]
     #: The rows are a prediction.
     announced: bool
     #: By key ID, the base64 proof of each new signing key (_pki/statements/signing_proof.py).

@@ -188,6 +188,8 @@ def _obtain_permits(decisions: Sequence[PlannedAction], request: protocol.Provis
     """Return the planned actions with their permits. A key that gets none, or that other hosts may use, stays."""
     if "unshared" in request:
         decisions = [_spare_if_shared(decision, request["unshared"]) for decision in decisions]
+    shared_files = request.get("shared_files", ())
+    decisions = [_leave(item) if item.removal and item.removal.key in shared_files else item for item in decisions]
     return [permits.add_permit(decision, request) for decision in decisions]
 
 
@@ -337,4 +339,8 @@ def _spare_if_shared(decision: PlannedAction, unshared: Sequence[str]) -> Planne
         return decision
     if decision.action == "replace":  # the controller refuses to replace a shared key, so it has seen another one
         raise KeyExists(f"{decision.spec.key}: another run has changed this key meanwhile; run again")
+    return _leave(decision)
+
+
+def _leave(decision: PlannedAction) -> PlannedAction:
     return PlannedAction(decision.spec, decision.existing, "leave")

@@ -60,6 +60,7 @@ class ControllerTask(Generic[OptionsT_co, VaultT_co]):
         read_shared_keys: Returns the keys that one of those hosts declares with ``shared_hsm``.
         list_key_locations: Returns the locations of all keys that one of those hosts declares; None if unknown.
         list_unchecked_keys: Returns those of its TLS keys that have services and no ``verify``.
+        list_absent_keys: Returns those of its locations that have ``state: absent``.
         read_inventory_groups: Returns the recovery groups of all those hosts.
         is_issuer: Returns whether an issuer in the inventory signs with the key at a location on the task's host.
         is_offline: Returns whether an issuer declares the CA offline that has this host and key location.
@@ -92,6 +93,7 @@ class ControllerTask(Generic[OptionsT_co, VaultT_co]):
     read_shared_keys: ReadSharedKeys = field(default=lambda _host: (), repr=False)
     list_key_locations: ListLocations = field(default=lambda _host: None, repr=False)
     list_unchecked_keys: Callable[[str], Sequence[str]] = field(default=lambda _host: (), repr=False)
+    list_absent_keys: Callable[[str], Sequence[str]] = field(default=lambda _host: (), repr=False)
     read_inventory_groups: ReadGroups = field(default=lambda _is_required: (), repr=False)
     is_issuer: Callable[[str], bool] = field(default=lambda _location: False, repr=False)
     is_offline: Callable[[str, str], bool] = field(default=lambda _host, _location: False, repr=False)
@@ -154,6 +156,7 @@ class ControllerTask(Generic[OptionsT_co, VaultT_co]):
             lockstep=self.lockstep,
             read_shared_keys=self.read_shared_keys,
             read_inventory_groups=self.read_inventory_groups,
+            list_absent_keys=self.list_absent_keys,
             is_issuer=self.is_issuer,
             show=self.show,
             warn=self.warn,

@@ -428,6 +428,7 @@ class LifecycleAction(ModuleRunner):
             uses_other_vault=self._host_vaults.uses_other_vault,
             read_shared_keys=self._sharing.read,
             list_key_locations=self._sharing.list_locations,
+            list_absent_keys=self._sharing.list_absent,
             list_unchecked_keys=self._sharing.list_unchecked,
             read_inventory_groups=self._read_inventory_groups,
             is_issuer=partial(issuers.is_issuer, host),

@@ -52,6 +52,7 @@ class ManagedHost:
     show: Callable[[str], None] = field(repr=False)
     warn: Callable[[str], None] = field(repr=False)
     explain_unreadable_lists: Callable[[], OptionError | None] = field(default=lambda: None, repr=False)
+    list_absent_keys: Callable[[str], Sequence[str]] = field(default=lambda _host: (), repr=False)
 
     @property
     def required_vault(self) -> Vault:

@@ -70,6 +70,10 @@ class DeclaredSharing:
             return None
         return [KeyPattern.of_item(item) or str(item["key"]) for item in items if "key" in item]
 
+    def list_absent(self, host: str) -> list[str]:
+        """Return the locations of a host's items with ``state: absent``, as far as they are known."""
+        return [str(item.get("key")) for item in self._read_items(host) or () if item.get("state") == "absent"]
+
     def list_unchecked(self, host: str) -> list[str]:
         """Return the locations of a host's TLS keys that have services and no ``verify``, as far as they are known."""
         return self._read_keys(host, unchecked_items.list_locations) or []

@@ -107,6 +107,7 @@ class Machine:
         store: The machine's PKCS#11 tokens. If it is set, each step runs in a separate process, as on a host.
         hosts: The names of the hosts in the inventory.
         inventory_groups: The recovery groups of those hosts.
+        absent_keys: By host, the locations that it declares with ``state: absent``.
         records_groups: Whether an officer records a changed recovery group before a key is sealed to it.
     """
 
@@ -120,6 +121,7 @@ class Machine:
     store: tokens.Store | None = None
     hosts: list[str] = field(default_factory=list)
     inventory_groups: list[dict] = field(default_factory=list)
+    absent_keys: dict[str, list[str]] = field(default_factory=dict)
     records_groups: bool = True
 
     def run(self, module: str, check_mode: bool = False, transport: str = "local", **options: object) -> dict:
@@ -224,6 +226,7 @@ class Machine:
                 checked_call,
                 hosts=self.hosts,
                 read_inventory_groups=lambda _is_required: self.inventory_groups,
+                list_absent_keys=lambda host: self.absent_keys.get(host, ()),
                 expected=expected,
                 log_signing_key=signing_key,
                 policy=policy,

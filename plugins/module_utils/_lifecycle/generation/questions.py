@@ -8,8 +8,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from ..._base.errors import OptionError
+from ..._base.locations.location import KeyLocation
 from ..._base.model import Receipt
 from ..._protocol import private_key as protocol
+from ..._protocol.host_retirement import NETWORK_SHARE, SYSTEM_VOLUME
 from ..key_access import key_removal
 from .store import PlannedAction
 
@@ -68,7 +70,28 @@ def ask_for_confirmation(
             question.setdefault("on_tokens", {})[removal.key] = removal.key_id
             if removal.is_irreplaceable:
                 question.setdefault("irreplaceable", []).append(removal.key)
+    if "belongs" in request and "checked" not in request:  # the task has a vault, and the operator names the keys
+        on_volumes = _find_files_on_volumes(decisions)
+        if on_volumes:
+            question["on_volumes"] = on_volumes
     return question or None
+
+
+def _find_files_on_volumes(decisions: Sequence[PlannedAction]) -> dict[str, protocol.FileOnVolume]:
+    """Return, by location, the key files that ``state: absent`` removes without a waiver, outside system volumes."""
+    found = {}
+    for decision in decisions:
+        removal = decision.removal
+        path = KeyLocation.parse(decision.spec.key).file
+        if removal is None or path is None or decision.action != "remove" or removal.is_waived:
+            continue
+        # Not at the top: few runs remove a key.
+        from ..._pki.discovery import mounts
+
+        kind = mounts.classify([path])[path]
+        if kind != SYSTEM_VOLUME:
+            found[removal.key] = protocol.FileOnVolume(key_id=removal.key_id, is_network_share=kind == NETWORK_SHARE)
+    return found
 
 
 def _describe_removal(removal: key_removal.Removal) -> protocol.UnconfirmedRemoval:

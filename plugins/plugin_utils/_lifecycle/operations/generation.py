@@ -524,12 +524,14 @@ def _confirm_removals(
     host = job.host
     unconfirmed = _read_unconfirmed(reply)
     on_tokens = _read_token_removals(job, reply)
-    if unconfirmed or on_tokens:
+    on_volumes = _read_file_removals(job, reply)
+    if unconfirmed or on_tokens or on_volumes:
         # Imported here: few runs remove a key, and it would add about 100 ms to every run of provision.
-        from ..removal import removal_check
+        from ..removal import file_removal, removal_check
 
         left = _find_keys_to_leave(job, on_tokens, _select_irreplaceable(job, reply, on_tokens))
-        unconfirmed = [removal for removal in unconfirmed if removal.key not in left]
+        shared_files = file_removal.find_shared(host, on_volumes)
+        unconfirmed = [removal for removal in unconfirmed if removal.key not in {*left, *shared_files}]
         dispensable = {derived.key_id for derived in (job.derived or {}).values() if derived.is_dispensable}
         archives = removal_check.confirm(
             host.vault, job.recovery_groups, host.read_inventory_groups, unconfirmed, dispensable, host.inventory
@@ -538,6 +540,8 @@ def _confirm_removals(
         request = protocol.ProvisionRequest(
             belongs=sorted(expected.in_task), confirmed=removal_evidence.encode(archives)
         )
+        if shared_files:
+            request["shared_files"] = sorted(shared_files)
         if job.derived is not None:
             request["checked"] = _encode_derived(job, job.derived)
         if job.presealing:
@@ -547,7 +551,7 @@ def _confirm_removals(
         if host.vault is not None:
             request["unshared"] = [key_id for location, key_id in on_tokens.items() if location not in left]
         reply = _call(job, protocol.CONFIRMED, request)
-        messages.report(*(obstacle.explain_leaving() for obstacle in left.values()))
+        messages.report(*(obstacle.explain_leaving() for obstacle in left.values()), *shared_files.values())
     return reply, expected.merge_receipts(lost_keys.read_expected_by_receipts(reply))
 
 
@@ -559,6 +563,18 @@ def _read_token_removals(job: Generation, reply: _Reply) -> dict[str, str]:
         if not isinstance(key_ids, dict) or not locations.issuperset(key_ids):
             raise FormatError("a key is not one of the task")
         return {location: check_digest(key_id) for location, key_id in key_ids.items()}
+
+
+def _read_file_removals(job: Generation, reply: _Reply) -> dict[str, protocol.FileOnVolume]:
+    """Return, by location, the key files that the host will remove unless other hosts may use them."""
+    files = _get_relay(reply).get("on_volumes", {})
+    with explain_malformed_reply("the keys to remove"):
+        if not isinstance(files, dict) or (files and job.host.vault is None):
+            raise FormatError("the key files were not asked for")
+        for file in files.values():
+            canonical.check_fields(file, {"key_id": str, "is_network_share": bool}, "a key file")
+            check_digest(file["key_id"])
+    return files
 
 
 def _select_irreplaceable(job: Generation, reply: _Reply, locations: Iterable[str]) -> set[str]:

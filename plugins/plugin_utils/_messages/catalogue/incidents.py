@@ -62,4 +62,11 @@ ENTRIES: tuple[Entry, ...] = (
         "A key that is to be removed stays on its token, because other hosts use it",
         "If the host has a separate token, delete that copy with the token's own tools",
     ),
+    Entry(
+        "shared-key-file-kept",
+        Kind.PROBLEM,
+        "`state: absent` has not removed a key file, because another host may use that very file",
+        "Delete the item, or set `state: absent` on all its hosts. For a separate copy, set `destroy_unarchived: true`",
+        is_acceptable=False,
+    ),
 )
