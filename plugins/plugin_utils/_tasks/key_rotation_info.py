@@ -61,7 +61,12 @@ def run(task: ControllerTask[protocol.Options, Vault | None]) -> TaskResult:
     for key in planned:
         messages.report(*key.messages)
     kept_predecessors.keep_unrecoverable(
-        task.vault, task.params["recovery_groups"], task.read_inventory_groups, planned, criteria.compromised
+        task.vault,
+        task.params["recovery_groups"],
+        task.read_inventory_groups,
+        task.inventory,
+        planned,
+        criteria.compromised,
     )
 
     result = {**reply.raw, "changed": False, "results": [key.build_result_row() for key in planned]}

@@ -399,7 +399,12 @@ def _record_findings(task: _Task, state: RotationState) -> None:
             if settled_key.row["key_id"]:
                 hsm_sharers.join(state.host, settled_key.inspected.item)
     kept_predecessors.keep_unrecoverable(
-        task.vault, task.params["recovery_groups"], task.read_inventory_groups, planned, state.criteria.compromised
+        task.vault,
+        task.params["recovery_groups"],
+        task.read_inventory_groups,
+        task.inventory,
+        planned,
+        state.criteria.compromised,
     )
     progress.results = [key.build_result_row() for key in planned]
     progress.remedies += remedies.list_steps(key.reported_problem.remedy for key in planned if key.reported_problem)
