@@ -28,6 +28,7 @@ from .._base.host_task import AnyFlowResult, FlowResult, HostTask
 from .._base.locations import spellings
 from .._base.locations.batches import StoreContext, group_by_kind, map_by_kind
 from .._base.locations.location import KeyLocation, StoreKind
+from .._base.messages import Message
 from .._base.model import Receipt
 from .._lifecycle.generation import key_report, permits, questions
 from .._lifecycle.generation.key_plan import add_removals, decide, read_key_specs
@@ -55,7 +56,6 @@ class _Inspection:
     receipted: dict[str, str]
     declared: Sequence[str]
     namesakes: list[str]
-    warnings: Sequence[str]
 
 
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
@@ -116,7 +116,7 @@ def _provision(
         _release_receipts(decisions, found.receipts, found.declared, state_dir)
     messages.report(*(message for decision in decisions for message in decision.advice))
     reply = _build_reply(decisions, proofs, found.receipted, request)
-    return replace(key_report.build_result(outcomes), relay=reply, warnings=list(found.warnings))
+    return replace(key_report.build_result(outcomes), relay=reply)
 
 
 def _complete_specs(specs: Sequence[KeySpec], stores: _Stores, request: protocol.ProvisionRequest) -> list[KeySpec]:
@@ -159,15 +159,15 @@ def _inspect(
     keys = list(zip(specs, _find_keys(specs, stores)))
     missing = [spec.key for spec, key in keys if key is None]
     receipts: list[Receipt] = []
-    warnings: list[str] = []
     if missing:
-        receipts, warnings = receipt_files.read_all(state_dir)
+        receipts, unread = receipt_files.read_all(state_dir)
+        messages.report(*(Message("unread-receipt", cause) for cause in unread))
     declared = [*(spec.key for spec in specs), *request.get("others", ())]
     namesakes = _find_namesakes(specs, stores, declared)
     declared += namesakes
     receipted = receipt_files.find_expected_keys(receipts, missing, declared)
     receipted.update(_find_certified_ca_keys(items, missing))
-    return _Inspection(keys, receipts, receipted, declared, namesakes, warnings)
+    return _Inspection(keys, receipts, receipted, declared, namesakes)
 
 
 def _decide(
@@ -272,7 +272,7 @@ def _release_receipts(
     freed = [decision for decision in decisions if decision.action in ("create", "replace", "remove", "none", "leave")]
     destroyed_ids = {decision.existing.facts.key_id for decision in freed if decision.existing}
     if destroyed_ids:
-        receipts, _warnings = receipt_files.read_all(state_dir)
+        receipts, _unread = receipt_files.read_all(state_dir)
 
     matches = spellings.match(declared, receipt_files.map_locations(receipts))
     locations = {matches[decision.spec.key] for decision in freed if decision.spec.key in matches}

@@ -8,7 +8,7 @@ from __future__ import annotations
 import os
 from dataclasses import replace
 
-from ..._base import messages, receipt_files
+from ..._base import messages, receipt_files, remedies
 from ..._base.formats import times
 from ..._base.locations.location import KeyLocation, normalize
 from ..._base.messages import Message
@@ -41,7 +41,7 @@ def inspect(store: RotatingStore, item: KeyItem, state_dir: str) -> Rotation:
         return replace(rotation, successor=None)
     problem = rotation_certificates.find_problem(item)
     if not problem and (obstacle := store.find_successor_problem(rotation, successor)):
-        problem = str(obstacle)
+        return replace(rotation, problem=str(obstacle), problem_remedy=obstacle.remedy)
     return replace(rotation, problem=problem)
 
 
@@ -94,7 +94,7 @@ def build_row(store: RotatingStore, rotation: Rotation, state_dir: str) -> Inspe
         "next_archived": next_receipt.sealed_key if next_receipt else None,
         "needs_archive": needs_archive(rotation),
         "obstacle": str(obstacle) if obstacle else None,
-        "remedies": list(obstacle.remedy.steps) if obstacle else [],
+        "remedies": remedies.list_steps([obstacle.remedy if obstacle else remedies.NONE, rotation.problem_remedy]),
         "has_fixed_name": current is not None and store.has_fixed_name(rotation),
         "is_lost_at_switch": unkept is not None,
         "is_ca": unkept is not None and predecessors.inspect_removal(unkept, item, state_dir).is_ca,

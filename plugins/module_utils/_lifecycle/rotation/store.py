@@ -21,6 +21,7 @@ from ..._base.algorithms import NONSIGNING, can_only_sign
 from ..._base.errors import OptionError
 from ..._base.locations.location import KeyLocation
 from ..._base.model import KeyFacts
+from ..._base.remedies import Remedy
 from ..._pki.keys import usage_attribute
 from ..._protocol.key_rotation import KeyItem, OldKeyFacts
 from ..key_access import key_removal, removal_evidence
@@ -66,6 +67,7 @@ class Rotation:
     Attributes:
         pending_switch: The recorded switch that has not been announced yet.
         problem: Why the successor cannot be activated yet.
+        problem_remedy: The remedy in that text, if a program can follow it.
         agreed_switch: The switch of a shared key for which this host has recorded that it is ready, or an unfinished
             one that only the store has recorded. The host takes it over once its new key is in use.
         controller_time: The time on the controller's clock, in a call that switches keys.
@@ -80,6 +82,7 @@ class Rotation:
     agreed_switch: PendingSwitch | None = None
     controller_time: str | None = None
     old_key_facts: OldKeyFacts = field(default_factory=OldKeyFacts)
+    problem_remedy: Remedy = field(default_factory=Remedy)
 
     def authorize_removal(
         self, removal: key_removal.Removal, evidence: Sequence[RemovalEvidence]

@@ -493,7 +493,7 @@ def _build_host_facts(key: InspectedKey) -> HostFacts:
             problem=row["problem"],
             needs_revocation=_needs_revocation(row),
             has_clock_conflict=rotation_rows.has_clock_conflict(row),
-            remedy=row["verdict"].remedy if "verdict" in row else remedies.NONE,
+            remedy=(row["verdict"].remedy if "verdict" in row else remedies.NONE) or remedies.read(row),
         )
     supplied = None
     if "supplied" in row and not row["is_supplied_installed"]:

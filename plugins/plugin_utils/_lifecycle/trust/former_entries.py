@@ -13,11 +13,11 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, field
 
-from ....module_utils._base import remedies
 from ....module_utils._base.errors import FormatError
 from ....module_utils._base.formats import canonical
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.locations import spellings
+from ....module_utils._base.messages import Message
 from ....module_utils._pki.ca import trusted_cas
 from ....module_utils._protocol.key_services import FormerEntry, TrustRequest
 from ..._ansible.host_reply import explain_malformed_reply
@@ -45,12 +45,12 @@ class KeptEntries:
     """The key identifiers of the entries that stay.
 
     Attributes:
-        for_unknown_hosts: Those of them on which only unknown hosts depend. ``warnings`` explains each.
+        for_unknown_hosts: Those of them on which only unknown hosts depend. ``advice`` explains each.
     """
 
     needed: list[str]
     for_unknown_hosts: list[str] = field(default_factory=list)
-    warnings: list[str] = field(default_factory=list)
+    advice: list[Message] = field(default_factory=list)
 
 
 def select_kept(
@@ -83,17 +83,17 @@ def select_kept(
     return KeptEntries(
         needed=[entry["ca_id"] for entry, need in needs if need.is_needed],
         for_unknown_hosts=[entry["ca_id"] for entry, need in needs if need.unknown_hosts],
-        warnings=[_warn_of_unknown_hosts(entry, need.unknown_hosts) for entry, need in needs if need.unknown_hosts],
+        advice=[_explain_unknown_hosts(entry, need.unknown_hosts) for entry, need in needs if need.unknown_hosts],
     )
 
 
-def _warn_of_unknown_hosts(entry: FormerEntry, hosts: Collection[str]) -> str:
+def _explain_unknown_hosts(entry: FormerEntry, hosts: Collection[str]) -> Message:
     kind = "the root" if entry["key_id"] else "the CRL of"
     consequence = (
         f"Certificates there depend on {kind} {escape_controls(entry['name'])}, which no CA of this inventory reports. "
         "Members keep that entry until it expires or those certificates do"
     )
-    return remedies.format_line(*presence.explain_unknown(hosts, consequence))
+    return Message("trust-entry-for-unknown-host", *presence.explain_unknown(hosts, consequence))
 
 
 def list_removable_roots(host: ManagedHost, entries: Sequence[FormerEntry]) -> list[str]:

@@ -26,7 +26,7 @@ from ..._ansible import ca_inventory
 from ..._ansible.ca_inventory import CaInventory, InventoryCa
 from ..._ansible.declared_cas import DeclaredCas, build_address
 from ..._ansible.failures import Failure
-from ..._ansible.host_reply import KeysFailed, add_warnings, explain_malformed_reply
+from ..._ansible.host_reply import KeysFailed, explain_malformed_reply
 from ..._ansible.managed_host import ManagedHost
 from ..._ansible.play_access import PlayAccess
 from ..._ansible.variable_scope import VariableScope
@@ -131,13 +131,12 @@ class Member:
         request["replaced_keys"] = list(self._replaced_keys) if self._host.check_mode else []
         reply = self._host.connection.call(protocol.TRUST, request)
         _report_banned_roots(request)
-        warnings = []
         if reply.relay:
             kept = former_entries.select_kept(self._host, request, reply.relay, self._locate_cas(reports))
             request["needed"] = kept.needed
             request["explained"] = kept.for_unknown_hosts
             request["removable_roots"] = former_entries.list_removable_roots(self._host, reply.relay)
-            warnings += kept.warnings
+            messages.report(*kept.advice)
             reply = self._host.connection.call(protocol.TRUST, request)
 
         verb = "would be" if self._host.check_mode else "was"
@@ -147,8 +146,8 @@ class Member:
             messages.report(
                 Message("unread-people-ca", f"Members keep their entries, and get nothing new, from {reason}")
             )
-        warnings += self._record_crls(reply.results)
-        result = add_warnings(dict(reply.raw), warnings)
+        self._record_crls(reply.results)
+        result = dict(reply.raw)
         changed_keys = [row["key"] for row in reply.results if row["written"]]
         # A rotation has already notified the services of the keys that were pending before.
         pending = [row["key"] for row in reply.results if row["pending"]]
@@ -168,14 +167,13 @@ class Member:
             located.append(former_entries.DeclaredCa(ca.item_host or ca.host, ca.options["key"], names))
         return located
 
-    def _record_crls(self, rows: Sequence[protocol.TrustRow]) -> list[str]:
-        """Record for the status which CRLs the host has, and return warnings."""
+    def _record_crls(self, rows: Sequence[protocol.TrustRow]) -> None:
+        """Record for the status which CRLs the host has."""
         if self._host.check_mode:
-            return []
+            return
         crls_by_key = {row["key"]: row["crls"] for row in rows if row["crls"] is not None}
         with explain_malformed_reply("its CRLs"):
             member_crls.record(self._host.vault, self._host.name, crls_by_key)
-        return []
 
     def _name_topic(self, ca: InventoryCa) -> str:
         """Return the name of a CA's report. It is asked again after its own batch, which may have changed it."""

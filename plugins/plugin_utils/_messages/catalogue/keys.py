@@ -155,4 +155,16 @@ ENTRIES: tuple[Entry, ...] = (
         "A root that the inventory has never supplied is not dropped from a `ca_file`",
         "Add it to `keyops_trusted_roots`, or delete it from the file",
     ),
+    Entry(
+        "unread-receipt",
+        Kind.ADVICE,
+        "A receipt on the host cannot be read, so it cannot show that a missing key was archived",
+    ),
+    Entry(
+        "trust-entry-for-unknown-host",
+        Kind.ADVICE,
+        "Members keep a root or CRL on which only hosts outside the inventory depend",
+        "If those hosts are gone, run `retire_host` for them",
+        is_about_host=False,
+    ),
 )
