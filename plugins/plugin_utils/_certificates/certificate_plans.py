@@ -11,11 +11,13 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+from ...module_utils._base import messages
 from ...module_utils._base.errors import CertificateRefused, FileMissing, OptionError, Refusal
 from ...module_utils._base.messages import Message
-from ...module_utils._base.remedies import Remedy
+from ...module_utils._base.remedies import Remedy, offer
 from ...module_utils._lifecycle.rotation import issued_files, rotation_files
 from ...module_utils._pki.discovery import describe
+from ...module_utils._pki.usage import ca_limits
 from ...module_utils._protocol.common import Diff, ErrorRow
 from ...module_utils._protocol.key_certificate import (
     CertificateSummary,
@@ -173,11 +175,32 @@ def build_plan(
             raise FileMissing(f"path: there is no CSR at {item['path']}; create it with csr first")
         return plan
 
+    if not plan.is_renewal:  # an existing CA keeps its limits
+        _require_complete_limits(item)
     refusal_note = inspection["refused"]
     if csr and refusal_note["order"] == csr.compute_order_digest(item, inspection):
         refusal = CertificateRefused(describe.escape_for_display(refusal_note["problem"]))
         return replace(plan, refusal=refusal, refusal_note=refusal_note)
     return plan
+
+
+def _require_complete_limits(item: KeyItem) -> None:
+    """Raise OptionError if a CA's permitted names would not limit some types of name, unless that is accepted.
+
+    Those types are not excluded for the user: verifiers disagree on how to exclude all email addresses or URIs.
+    """
+    unlimited = ca_limits.list_unlimited_types(item)
+    if unlimited:
+        cause = (
+            f"name_constraints: the CA {item['certificate']} gets no first certificate, because it could certify any "
+            f"name of the types that neither permitted nor excluded mentions: {', '.join(unlimited)}"
+        )
+        text = (
+            "Permit names of each type, as in example.com, 10.0.0.0/8, @example.com and URI:example.com. To forbid all "
+            "IP addresses, exclude 0.0.0.0/0 and ::/0"
+        )
+        place = (item["key"] or item["certificate"]).partition("?")[0]
+        messages.refuse(Message("incomplete-name-constraints", cause, offer(text, "correct"), place), OptionError)
 
 
 def find_uninstalled_certificate(plan: CertificatePlan) -> IssuedCertificate | None:

@@ -82,7 +82,8 @@ class Mesh:
     def declare_intermediate(self, root: DeclaredCa) -> DeclaredCa:
         """Declare another intermediate, which may certify only servers and clients below example.com."""
         intermediate = self._declare_ca(self.issuer_host, root.build_issuer(_INTERMEDIATE_DAYS))
-        intermediate.item.update(path_length=0, name_constraints={"permitted": ["example.com"]})
+        names = {"permitted": ["example.com"], "excluded": ["192.0.2.255", "@other.test", "URI:other.test"]}
+        intermediate.item.update(path_length=0, name_constraints=names)
         self.set_root_offline(self.is_root_offline)
         return intermediate
 

@@ -65,6 +65,13 @@ def list_subtrees(options: LimitOptions) -> tuple[list[tuple[str, str]], list[tu
     return list(map(_normalize, option.get("permitted") or ())), list(map(_normalize, option.get("excluded") or ()))
 
 
+def list_unlimited_types(options: LimitOptions) -> list[str]:
+    """Return the types of name that ``permitted`` leaves unlimited, because neither list mentions them."""
+    permitted, excluded = list_subtrees(options)
+    mentioned = {kind for kind, _value in (*permitted, *excluded)}
+    return [kind for kind in _NAME_TAGS if kind not in mentioned] if permitted else []
+
+
 def _normalize(text: str) -> tuple[str, str]:
     kind, value = _classify(text.strip())
     return kind, value if kind == "ip" else _encode_name(kind, value).decode("ascii")

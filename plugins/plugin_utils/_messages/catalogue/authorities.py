@@ -277,4 +277,10 @@ ENTRIES: tuple[Entry, ...] = (
         "An ACME server has refused the reason of a revocation, and has revoked without one",
         is_about_host=False,
     ),
+    Entry(
+        "incomplete-name-constraints",
+        Kind.REFUSAL,
+        "A CA gets no first certificate, because its `permitted` names leave a type of name unlimited",
+        "Mention host names, IP addresses, email addresses and URIs in `permitted` or `excluded`",
+    ),
 )

@@ -36,10 +36,26 @@ def show(item):
     return story.openssl("x509", "-noout", "-text", "-in", item["certificate"]).decode()
 
 
+def test_only_a_first_certificate_needs_limits_for_each_type_of_name(bench):
+    names = {"permitted": ["example.com", "@example.com"]}
+    root = declare(bench, "root", "ca", name_constraints=names)
+    assert "mentions: uri, ip (incomplete-name-constraints)" in provision(bench, root)["msg"]
+    assert not Path(root["certificate"]).exists()
+
+    names.update(permitted=["example.com", "@example.com", "URI:example.com"], excluded=["0.0.0.0/0", "::/0"])
+    assert not provision(bench, root).get("failed")
+
+    del names["excluded"]
+    assert not provision(bench, root).get("failed") and "Excluded" not in show(root)
+    key = Path(root["key"]).read_bytes()
+    bench.succeed("rotated_keys", keys=[root], key_ids=[provision(bench, root)["generated"]["results"][0]["key_id"]])
+    assert Path(root["key"]).read_bytes() != key and "Excluded" not in show(root)
+
+
 @pytest.mark.system
 def test_limits_are_enforced_and_a_change_renews_the_ca_once(bench):
     root = declare(bench, "root", "ca", path_length=1)
-    names = {"permitted": ["Example.com", "10.0.0.0/8", "@example.com"], "excluded": ["::/0"]}
+    names = {"permitted": ["Example.com", "10.0.0.0/8", "@example.com", "URI:example.com"], "excluded": ["::/0"]}
     ca = declare(bench, "issuing", "ca", build_issuer(root), path_length=0, name_constraints=names)
     leaf = declare(bench, "www.example.com", "tls_server", build_issuer(ca))
     for item in (root, ca, leaf):
