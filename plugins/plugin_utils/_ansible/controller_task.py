@@ -63,6 +63,7 @@ class ControllerTask(Generic[OptionsT_co, VaultT_co]):
         list_absent_keys: Returns those of its locations that have ``state: absent``.
         read_inventory_groups: Returns the recovery groups of all those hosts.
         is_issuer: Returns whether an issuer in the inventory signs with the key at a location on the task's host.
+        has_fixed_crl_url: Returns whether such an issuer has a ``crl_url`` without ``{key_id}``.
         is_offline: Returns whether an issuer declares the CA offline that has this host and key location.
         is_offline_host: Returns whether a host of the inventory has only offline CAs.
         read_disk_credential: Evaluates the passphrase or key file of a device in the play's ``keyops_disks``.
@@ -96,6 +97,7 @@ class ControllerTask(Generic[OptionsT_co, VaultT_co]):
     list_absent_keys: Callable[[str], Sequence[str]] = field(default=lambda _host: (), repr=False)
     read_inventory_groups: ReadGroups = field(default=lambda _is_required: (), repr=False)
     is_issuer: Callable[[str], bool] = field(default=lambda _location: False, repr=False)
+    has_fixed_crl_url: Callable[[str], bool] = field(default=lambda _location: False, repr=False)
     is_offline: Callable[[str, str], bool] = field(default=lambda _host, _location: False, repr=False)
     is_offline_host: Callable[[str], bool] = field(default=lambda _host: False, repr=False)
     read_disk_credential: Callable[[str], Mapping[str, object]] = field(default=lambda _device: {}, repr=False)
@@ -158,6 +160,7 @@ class ControllerTask(Generic[OptionsT_co, VaultT_co]):
             read_inventory_groups=self.read_inventory_groups,
             list_absent_keys=self.list_absent_keys,
             is_issuer=self.is_issuer,
+            has_fixed_crl_url=self.has_fixed_crl_url,
             show=self.show,
             warn=self.warn,
             explain_unreadable_lists=self.explain_unreadable_lists,

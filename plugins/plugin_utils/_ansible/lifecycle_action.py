@@ -432,6 +432,7 @@ class LifecycleAction(ModuleRunner):
             list_unchecked_keys=self._sharing.list_unchecked,
             read_inventory_groups=self._read_inventory_groups,
             is_issuer=partial(issuers.is_issuer, host),
+            has_fixed_crl_url=partial(issuers.has_fixed_crl_url, host),
             is_offline=issuers.is_offline,
             is_offline_host=issuers.is_offline_host,
             read_disk_credential=lambda device: DiskVariable(self._templar, self._variables).read_credential(device),

@@ -37,7 +37,7 @@ class Site:
         (directory / "fleet").mkdir()
         self.fleet = NewFleet(directory / "fleet", "ca1", "web1")
         self.root = self.fleet.declare("ca1", "root", "ca", "self_signed")
-        issuer = build_issuer(self.root, ca_host, days=90, crl_url="http://pki.example.com/ca.crl")
+        issuer = build_issuer(self.root, ca_host, days=90, crl_url="http://pki.example.com/{key_id}.crl")
         self.leaf = self.fleet.declare("web1", "www", "tls_server", issuer, reuse_key=True)
         for name, variables in self.fleet.hosts.items():
             variables["keyops_audit_paths"] = [str(self.fleet.directory / name)]
@@ -169,8 +169,28 @@ def test_the_former_keys_crl_is_not_taken_for_a_forgery(site):
     assert "names this CA" not in output
 
 
-def test_each_key_needs_its_own_crl_url(site):
+def test_a_key_is_replaced_only_with_a_crl_url_of_its_own(site):
+    site.leaf["issuer"]["authority"]["crl_url"] = "http://pki.example.com/ca.crl"
+    refused = site.play("rotate", "ca1", keyops_rotate_key_ids=[site.first_id])
+    assert not refused.succeeded and "(fixed-crl-url)" in refused.message
+    assert compute_key_id(Path(site.root["key"]).read_bytes()) == site.first_id
+
+    site.leaf["issuer"]["authority"]["crl_url"] = "http://pki.example.com/{key_id}.crl"
     site.replace_ca_key()
+
+
+def test_a_stolen_key_is_replaced_with_any_crl_url(site):
+    site.leaf["issuer"]["authority"]["crl_url"] = "http://pki.example.com/ca.crl"
+    site.play("compromise", keyops_compromised_keys=[site.first_id], keyops_reason="stolen")
+    assert compute_key_id(Path(site.root["key"]).read_bytes()) != site.first_id
+
+
+def test_each_key_needs_its_own_crl_url(site):
+    site.leaf["issuer"]["authority"]["crl_url"] = "http://pki.example.com/ca.crl"
+    site.recertify()
+    expires = f"{datetime.date.today() + datetime.timedelta(days=2)}"
+    accepted = [{"id": "fixed-crl-url", "place": site.root["key"], "reason": "a test", "expires": expires}]
+    site.succeed("rotate", "ca1", keyops_rotate_key_ids=[site.first_id], keyops_audit_accepted=accepted)
     output = site.recertify().output
     assert "only one key" in output and "Former keys of a CA" in output
     site.leaf["issuer"]["authority"]["crl_url"] = "http://pki.example.com/{key_id}.crl"

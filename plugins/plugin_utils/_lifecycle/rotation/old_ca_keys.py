@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Container
 
 from ....module_utils._base.errors import RotationRefused
+from ....module_utils._base.messages import Message
 from ....module_utils._base.playbook_names import choose
 from ....module_utils._base.remedies import offer
 from ....module_utils._lifecycle.key_access import removal_reasons
@@ -65,6 +66,18 @@ def find_switch_refusal(
     if item["destroy_unarchived"]:
         return _explain_revoked_switch(row["key"], key_id)
     return removal_reasons.explain_second_label(row["key"])
+
+
+def explain_fixed_crl_url(location: str, key_id: str) -> Message:
+    """Return the refusal of a successor whose certificates would name the URL of this key's CRL."""
+    cause = (
+        f"{location}: this CA's key is not replaced, because its issuer's crl_url is the same for each key, and a URL "
+        "serves the CRL of only one key"
+    )
+    remedy = offer("Put {key_id} into crl_url, and run this again", "correct") + (
+        ". Keep publishing this key's CRL at the old URL too (see docs/reference/ca.md, Former keys of a CA)"
+    )
+    return Message("fixed-crl-url", cause, remedy, location.partition("?")[0], key_id)
 
 
 def _explain_revoked_switch(location: str, key_id: str) -> RotationRefused:

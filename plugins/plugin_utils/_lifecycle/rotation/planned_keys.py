@@ -12,7 +12,7 @@ from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
 from ....module_utils._base import messages, remedies
-from ....module_utils._base.errors import FormatError, KeyopsError, RecoveryGroupRefused
+from ....module_utils._base.errors import FormatError, KeyopsError, RecoveryGroupRefused, RotationRefused
 from ....module_utils._base.formats import times
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.locations.location import KeyLocation, build_successor_name
@@ -197,6 +197,7 @@ def plan_all(
     read_shared_keys: ReadSharedKeys,
     is_issuer: Callable[[str], bool],
     find_group_refusal: FindGroupRefusal = lambda _key: None,
+    has_fixed_crl_url: Callable[[str], bool] = lambda _key: False,
 ) -> list[PlannedKey]:
     """Read the vault's facts about a host's keys, and plan each key."""
     records = key_records.read(vault, host, _list_sealed_keys(keys, criteria))
@@ -215,6 +216,7 @@ def plan_all(
     if records.archive_defects:
         planned = [_plan(key, records, None, criteria) for key in keys]
     planned = [_protect_ca(key, records, criteria, is_issuer) for key in planned]
+    planned = [_avoid_shared_crl_url(key, records, criteria, has_fixed_crl_url) for key in planned]
     planned = [_avoid_stray_secret(key, records, criteria) for key in planned]
     planned = [_avoid_refused_groups(key, records, criteria, find_group_refusal) for key in planned]
 
@@ -272,6 +274,25 @@ def _protect_ca(
         key.inspected.item, key.row, records.ban_times, criteria.compromised, is_issuer, is_unrequested
     )
     return key if refusal is None else _plan_refused(key, records, criteria, refusal)
+
+
+def _avoid_shared_crl_url(
+    key: PlannedKey, records: KeyRecords, criteria: Criteria, has_fixed_crl_url: Callable[[str], bool]
+) -> PlannedKey:
+    """Plan a CA's key again if its successor would have the same CRL URL, unless the key is exposed."""
+    if key.plan.step is not key_plans.NextStep.PREPARE or key.row["next_key_id"]:
+        return key
+    if key.row["key_id"] in criteria.compromised or due_reasons.select(key.plan.reasons, due_reasons.EXPOSED):
+        return key
+    if key.row["usage"] != "certificate_signing" or not has_fixed_crl_url(key.key):
+        return key
+    refusal = old_ca_keys.explain_fixed_crl_url(key.key, str(key.row["key_id"]))
+    if messages.is_accepted(refusal):
+        return key
+    refused = _plan_refused(key, records, criteria, refusal.build_acceptable_error(RotationRefused))
+    if refused.plan.problem is None:
+        messages.report(refusal)
+    return refused
 
 
 def _avoid_stray_secret(key: PlannedKey, records: KeyRecords, criteria: Criteria) -> PlannedKey:

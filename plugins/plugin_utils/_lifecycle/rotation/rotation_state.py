@@ -166,6 +166,7 @@ class RotationState:
             host.read_shared_keys,
             host.is_issuer,
             self._find_group_refusal,
+            host.has_fixed_crl_url,
         )
 
     def _find_group_refusal(self, key: str) -> Message | None:

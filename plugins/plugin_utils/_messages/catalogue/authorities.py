@@ -283,4 +283,10 @@ ENTRIES: tuple[Entry, ...] = (
         "A CA gets no first certificate, because its `permitted` names leave a type of name unlimited",
         "Mention host names, IP addresses, email addresses and URIs in `permitted` or `excluded`",
     ),
+    Entry(
+        "fixed-crl-url",
+        Kind.REFUSAL,
+        "A CA's key is not replaced, because its successor's CRL would have the same URL. Its certificate is renewed",
+        "Put `{key_id}` into `crl_url`",
+    ),
 )
