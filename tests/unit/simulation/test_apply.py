@@ -255,6 +255,6 @@ def test_an_unencrypted_file_is_first_advised_to_use_old_passphrase(site):
 
     outcome = site.apply()
 
-    assert "It is not overwritten. To encrypt the file" in outcome.message
+    assert "It is not overwritten" in outcome.message and "Remedy: To encrypt the file" in outcome.message
     assert "idempotence" not in outcome.message
     assert "apply ignores regenerate: full_idempotence" in outcome.screen
