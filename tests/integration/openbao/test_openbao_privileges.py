@@ -204,8 +204,10 @@ def test_a_scan_of_a_top_level_prefix_shows_only_permitted_objects(
     assert seen == {prefix + objects for prefix, letters in expect_rights(cluster, duty).items() if "S" in letters}
 
 
-def test_combined_policies_keep_each_right_to_notes(cluster: Cluster, trier: PermissionTester, objects: str) -> None:
-    prefixes = [prefix for prefix in MATRIX if prefix.startswith(("freezes/", "signing/"))]
+def test_combined_policies_keep_each_right_to_notes_and_proofs(
+    cluster: Cluster, trier: PermissionTester, objects: str
+) -> None:
+    prefixes = [prefix for prefix in MATRIX if prefix.startswith(("freezes/", "signing/", "approvals/proof/"))]
     for duties in combinations(DUTIES, 2):
         policies = [f"keyops-agent-{OWN}" if duty == "agent" else f"keyops-{duty}" for duty in duties]
         token = cluster.root("POST", "auth/token/create", {"policies": policies})["auth"]["client_token"]
