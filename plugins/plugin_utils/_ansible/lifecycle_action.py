@@ -66,6 +66,7 @@ from ...module_utils._module import compute_result_digest
 from ...module_utils._protocol.common import ArgumentSpec, TaskResult
 from .._items import typed_values, unknown_names
 from .._items.declarations import Declaration
+from .._state.ledger.commands import format_command
 from .._state.vault.contract import Vault
 from .._state.vault.named import rename_option_in_errors
 from .._state.vault.open import describe_missing, find_path_to_create, open_vault, report_network_storage
@@ -618,7 +619,7 @@ class LifecycleAction(ModuleRunner):
             open_vaults.callback(run_heads.note, vault)
         return vault
 
-    def _open_vault(self, _name: str, options: dict[str, Any] | None) -> Any:
+    def _open_vault(self, name: str, options: dict[str, Any] | None) -> Any:
         """Open the vault that ``options`` describes, or return None if it is optional and not set.
 
         Check mode and the action's class attributes determine whether it is read-only, and whether it may be missing.
@@ -627,21 +628,23 @@ class LifecycleAction(ModuleRunner):
             if self.vault_required:
                 raise OptionError(MISSING_VAULT)
             return None
+        # The playbook creates only keyops_vault, and not the source of a migration, for example.
+        command = format_command(_list_inventory_arguments(self._variables), "vault") if name == "vault" else ""
         if self.reports_missing_vault and not options.get("create"):
             options = {**options, "create": True}
             missing_path = find_path_to_create(options)
             if missing_path:
-                messages.report(describe_missing(missing_path))
+                messages.report(describe_missing(missing_path, command))
         check_mode = self._is_check_mode
         make = self._may_create_vault() or (self.presumes_vault and check_mode)
         is_read_only = check_mode or self.only_reads_vault
         allow_missing = self.accepts_missing_vault and not make
         try:
-            return open_vault(options, is_read_only, make, allow_missing)
+            return open_vault(options, is_read_only, make, allow_missing, command)
         except VaultError:
             if is_read_only or not self.accepts_read_only_vault or options.get("url"):  # a server refuses only writes
                 raise
-            return open_vault(options, True, make, allow_missing)
+            return open_vault(options, True, make, allow_missing, command)
 
     def _record_ids(self, result: TaskResult) -> TaskResult:
         """Append the IDs that the task returns to a file on the controller, because Ansible may mask them in output.

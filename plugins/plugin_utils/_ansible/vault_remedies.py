@@ -22,7 +22,7 @@ from .._state.ledger.commands import format_option
 from .host_vaults import SELECTOR, HostVaults
 
 #: The playbooks that remedies name, and that use the vault of localhost.
-_PLAYBOOKS = ("agents", "compromise", "decide", "deposit", "hold", "merge", "protect", "status", "verify_log")
+_PLAYBOOKS = ("agents", "compromise", "decide", "deposit", "hold", "merge", "protect", "status", "vault", "verify_log")
 _INVENTORY_ARGUMENT = r"-i (?:'[^']*'|[^'\s])+ "
 _COMMAND = re.compile(rf"\bansible-playbook (?:{_INVENTORY_ARGUMENT})*keyops\.lifecycle\.(?:{'|'.join(_PLAYBOOKS)})\b")
 _SELECTION = re.compile(rf'{SELECTOR}(?:=|":)')

@@ -30,6 +30,7 @@ from .._custody.archive import lost_keys, short_ids
 from .._lifecycle.rotation import kept_predecessors, planned_keys, rotation_rows
 from .._lifecycle.rotation.planned_keys import InspectedKey, PlannedKey
 from .._state.ledger import known_keys, location_notes, standing
+from .._state.ledger.commands import format_command
 from .._state.vault.contract import Vault
 from .._state.vault.open import EmptyVault, explain_missing
 
@@ -87,7 +88,7 @@ def require_vault(task: _Task, rows: Iterable[InspectionRow]) -> None:
     It may be missing only if all keys are unarchived and from other programs.
     """
     if isinstance(task.vault, EmptyVault) and not all(row["foreign"] and not row["archived"] for row in rows):
-        raise explain_missing(task.vault.address.partition(" ")[2])
+        raise explain_missing(task.vault.address.partition(" ")[2], format_command(task.inventory, "vault"))
 
 
 def find_known_key_ids(task: _Task, reply: _InspectionReply, key_ids: Sequence[str]) -> dict[str, bool]:

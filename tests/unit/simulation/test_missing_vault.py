@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import datetime
 import os
+import re
 from pathlib import Path
 from unittest import mock
 
@@ -49,6 +50,9 @@ def test_a_missing_vault_is_refused(estate: Estate, playbook: str, check_mode: b
 
     assert not outcome.succeeded
     assert f"there is no vault at {estate.vault}" in outcome.message
+    assert re.search(
+        r"a new vault, run: ansible-playbook -i \S+ keyops\.lifecycle\.vault$", outcome.message, re.MULTILINE
+    )
     assert not estate.vault.parent.exists()
     assert not estate.key.exists()
 

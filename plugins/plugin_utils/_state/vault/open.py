@@ -26,7 +26,11 @@ if importlib.util.find_spec("hvac"):
 
 
 def open_vault(
-    options: Mapping[str, object] | None, check_mode: bool = False, may_create: bool = True, allow_missing: bool = False
+    options: Mapping[str, object] | None,
+    check_mode: bool = False,
+    may_create: bool = True,
+    allow_missing: bool = False,
+    create_command: str = "",
 ) -> Vault:
     """Open and return the vault that the option ``vault`` specifies.
 
@@ -37,6 +41,7 @@ def open_vault(
         may_create: Create a missing SQLite vault; in check mode, treat it as empty. If false, the vault must exist, so
             that a mistyped path is not mistaken for an empty vault.
         allow_missing: Return an ``EmptyVault`` for a missing SQLite vault instead of creating it.
+        create_command: The command that creates this vault, for the error if it is missing.
 
     Raises:
         OptionError: The option is missing or incomplete.
@@ -52,7 +57,7 @@ def open_vault(
     elif not portability.IS_POSIX:
         raise OptionError("a SQLite vault cannot be opened on Windows; ask the officer to send the letter as a file")
     else:
-        vault = _open_sqlite(options, check_mode, may_create, allow_missing)
+        vault = _open_sqlite(options, check_mode, may_create, allow_missing, create_command)
     vault.address = describe_address(options)
     return vault
 
@@ -99,7 +104,9 @@ def _sqlite_vault_exists(path: str) -> bool:
     return sqlite_file.check(path) and os.path.getsize(path) > 0
 
 
-def _open_sqlite(options: Mapping[str, object], check_mode: bool, may_create: bool, allow_missing: bool) -> Vault:
+def _open_sqlite(
+    options: Mapping[str, object], check_mode: bool, may_create: bool, allow_missing: bool, create_command: str
+) -> Vault:
     """Open the SQLite vault that the options name, read-only in check mode.
 
     A missing vault is an error if the option ``create`` is false. Otherwise ``allow_missing`` gives an empty stand-in
@@ -110,7 +117,7 @@ def _open_sqlite(options: Mapping[str, object], check_mode: bool, may_create: bo
         return SqliteVault(path, writable=not check_mode)
 
     if options.get("create") is False:
-        raise explain_missing(path)
+        raise explain_missing(path, create_command)
     # A deposit, which omits ``create``, has only one writer, so a network file system cannot harm it.
     network_storage = sqlite_file.find_network_storage(path) if may_create and options.get("create") else None
     if network_storage:
@@ -118,28 +125,29 @@ def _open_sqlite(options: Mapping[str, object], check_mode: bool, may_create: bo
     if allow_missing or (may_create and check_mode):
         return EmptyVault()
     if not may_create:
-        raise explain_missing(path)
+        raise explain_missing(path, create_command)
 
     sqlite_file.create(path)
     sqlite_file.check(path)
     return SqliteVault(path)
 
 
-def describe_missing(path: str) -> messages.Message:
+def describe_missing(path: str, create_command: str) -> messages.Message:
     """Return the message for a SQLite vault that does not exist."""
     correct = offer("Correct the path, or restore the vault from a backup", "correct")
-    create = offer("Only if you want a new vault, run the playbook vault", "run", playbook="vault")
+    run = f"run: {create_command}" if create_command else "run the playbook vault"
+    create = offer(f"Only if you want a new vault, {run}", "run", playbook="vault")
     return messages.Message(
         "missing-vault",
         f"vault.path: there is no vault at {path}. A new vault cannot recover the keys that an old one has archived",
-        correct + ". " + create + " (docs/reference/vault.md#the-right-vault)",
+        correct + " (docs/reference/vault.md#the-right-vault). " + create,
         place=path,
     )
 
 
-def explain_missing(path: str) -> VaultUnavailable:
+def explain_missing(path: str, create_command: str) -> VaultUnavailable:
     """Return the error for a SQLite vault that does not exist."""
-    return describe_missing(path).build_error(VaultUnavailable)
+    return describe_missing(path, create_command).build_error(VaultUnavailable)
 
 
 class EmptyVault(Vault):
