@@ -20,14 +20,15 @@ description:
   - For O(serve), it only reports whether M(keyops.lifecycle.key_services) has work to do.
   - If a key has a problem, the other keys are processed before the task fails and names it. A mistake in the options,
     and a failure of the vault or the host, stop the task at once.
+  - A decryption key is generated only if the task archives it, or if its item of O(keys) has C(archive=false). An
+    existing one that the task does not archive fails the run at its end.
   - No key is generated if it is certain that its certificate could not be obtained or installed.
   - A new file for both a signing key and its certificate is completed in O(certify[].rotation_dir), if that is set, and
     only then moved to its path.
 options:
   keys:
     description:
-      - The host's keys, like C(keyops_keys) of the role P(keyops.lifecycle.provision#role). Without O(recovery_groups),
-        none is archived.
+      - The host's keys, like C(keyops_keys) of the role P(keyops.lifecycle.provision#role).
       - Use either this list, or O(generate), O(archive), O(request), O(certify) and O(serve).
     type: list
     elements: dict

@@ -20,7 +20,8 @@ from dataclasses import replace
 from typing import Any
 
 from ...module_utils._base import messages
-from ...module_utils._base.errors import OptionError, PolicyRefused, SharingRefused
+from ...module_utils._base.algorithms import NONSIGNING
+from ...module_utils._base.errors import OptionError, PolicyRefused, Refusal, SharingRefused
 from ...module_utils._base.formats import times
 from ...module_utils._base.formats.names import escape_controls
 from ...module_utils._base.locations.location import KeyLocation
@@ -173,11 +174,12 @@ def _provision(
     keys = {item["key"] for item in task.params["generate"]}
     passphrases = passphrase_changes.change(task.describe_host(connection), connection, declared, keys)
     task = _without_keys(task, list(passphrases.errors))
-    unarchivable = _list_unarchivable(task, declared)
+    unarchivable = _find_unarchivable(task, declared)
     provisioned = first_pass.provision(_build_job(task, connection, declared, cas, unarchivable, owned))
     for row in provisioned.outcome.generated.rows:
         if row["key"] in unarchivable and row["key_id"]:
-            unarchivable_keys.report_existing(row["key"])
+            report = unarchivable_keys.report_existing if declared else unarchivable_keys.report_unlisted
+            report(row["key"])
     provisioned.outcome.further.append(passphrases.outcome)
     provisioned.outcome.new_passphrases = passphrases.keys
     if errors := {**_find_refused(task, declared), **passphrases.errors}:
@@ -185,12 +187,21 @@ def _provision(
     return task, provisioned
 
 
-def _list_unarchivable(task: _Task, declared: Sequence[Declaration]) -> list[str]:
-    """Return the task's keys that need an archive, if there is no recovery group."""
+def _find_unarchivable(task: _Task, declared: Sequence[Declaration]) -> dict[str, Refusal]:
+    """Return, by location, the refusal to generate each key that needs an archive, and that the task cannot archive."""
+    if not declared:  # the task has a list for each step
+        listed = {item["key"] for item in task.params["archive"]}
+        return {
+            item["key"]: unarchivable_keys.explain_unlisted(item["key"])
+            for item in task.params["generate"]
+            if item["usage"] in NONSIGNING and item["state"] == "present"
+            if item["archive"] != "never" and item["key"] not in listed
+        }
     if task.params["recovery_groups"]:
-        return []
+        return {}
     keys = {item["key"] for item in task.params["generate"]}
-    return [item.key for item in declared if item.key in keys and item.is_archived]
+    unarchivable = [item.key for item in declared if item.key in keys and item.is_archived]
+    return {key: unarchivable_keys.explain_not_generated(key) for key in unarchivable}
 
 
 def _find_refused(task: _Task, declared: Sequence[Declaration]) -> dict[str, ErrorRow]:
@@ -205,7 +216,7 @@ def _build_job(
     connection: ProvisioningConnection,
     declared: Sequence[Declaration],
     cas: DeclaredCas | None,
-    unarchivable: Sequence[str],
+    unarchivable: Mapping[str, Refusal],
     owned: Sequence[declared_owners.OwnedItem],
 ) -> Provisioning:
     """Return the input of the pass, in which CSRs wait for the CAs that this run creates on the controller."""

@@ -42,7 +42,6 @@ from ..._custody.archive.sealer import Sealer
 from ..._custody.owners import former_owners
 from ..._custody.owners.declared_owners import OwnedItem
 from ..._state.ledger import destroyed_archives, location_notes
-from ..declaration import unarchivable_keys
 from ..operations import archiving, certification, generation, isolation, requesting
 from ..operations.batch_connection import BatchConnection, QueuedWriteFailed, WriteAbandoned
 from ..operations.certification import Certified
@@ -76,7 +75,7 @@ class PassSettings:
         fatal_at_first: The errors that are fatal in step 1.
         may_declare: A test of what the inventory may declare, if the pass may generate a root.
         adopts_keys: Whether step 1 accepts another program's key file on the evidence that step 2 accepts.
-        unarchivable: The decryption keys that lack an item for step 2 only because there is no recovery group.
+        unarchivable: By location, the refusal to generate each decryption key that lacks an item for step 2.
         owned: The items that fail after step 1 if their keys are another person's.
         is_rotation: See ``Generation``.
         clones: If set, the signing keys that are another host's fail after step 1, unless they keep their names.
@@ -89,7 +88,7 @@ class PassSettings:
     fatal_at_first: ErrorClasses = HOST_WIDE
     may_declare: MayDeclare | None = field(default=None, repr=False)
     adopts_keys: bool = False
-    unarchivable: Collection[str] = ()
+    unarchivable: Mapping[str, Refusal] = field(default_factory=dict)
     owned: Sequence[OwnedItem] = ()
     is_rotation: bool = False
     clones: cloned_keys.Context | None = field(default=None, repr=False)
@@ -158,7 +157,7 @@ class ProvisioningPass:
     def _run_until_fatal(self) -> None:
         outcome = self._outcome
         unarchivable = find_unarchivable(self._items, self._settings.archiving)
-        unarchivable.update({key: unarchivable_keys.explain_not_generated(key) for key in self._settings.unarchivable})
+        unarchivable.update(self._settings.unarchivable)
         generated = self._generate({**self._settings.refusals, **unarchivable}, self._settings.fatal_at_first)  # 1
         outcome.generated = outcome.accept(generated)
         if outcome.fatal:

@@ -12,14 +12,14 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "unarchivable-new-key",
         Kind.REFUSAL,
-        "A decryption key is not generated, because its host has no recovery group",
+        "A decryption key is not generated, because its host has no recovery group, or its task does not archive it",
         "Set `keyops_vault` and `keyops_recovery_groups` for the host, or `archive: false` in the item",
         is_acceptable=False,
     ),
     Entry(
         "unarchivable-key",
         Kind.PROBLEM,
-        "A decryption key exists on a host without a recovery group. It gets no successor",
+        "A decryption key exists on a host without a recovery group, or its task does not archive it. It gets no successor",
         "Set `keyops_vault` and `keyops_recovery_groups` for the host, or `archive: false` in the item",
         is_acceptable=False,
     ),

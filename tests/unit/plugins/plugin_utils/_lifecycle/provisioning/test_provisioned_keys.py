@@ -14,6 +14,7 @@ from plays import story
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
     KeyLost,
     KeyUnreadable,
+    NotArchivedRefused,
     OptionError,
     RecoveryGroupError,
     SigningUsageRefused,
@@ -146,3 +147,23 @@ def test_without_keys_to_archive_it_needs_no_vault(scene, host):
     assert (host.folder / "sign.csr").exists()
     assert not provision(scene, host, names=("sign",), vault=None)["changed"]
     assert len(host.calls) == 1
+
+
+@pytest.mark.parametrize("check_mode", [False, True])
+@pytest.mark.parametrize("has_groups", [False, True])
+def test_a_decryption_key_that_is_not_listed_for_archiving_is_not_generated(scene, host, check_mode, has_groups):
+    groups = scene.groups() if has_groups else None
+    with pytest.raises(NotArchivedRefused, match=r"mail\.key was not generated.*Add it to archive"):
+        provision(scene, host, check_mode, archived=(), recovery_groups=groups)
+    assert not (host.folder / "mail.key").exists()
+    assert (host.folder / "sign.key").exists() is not check_mode
+
+    assert provision(scene, host)["archived"]["changed"]
+
+
+def test_an_existing_decryption_key_that_is_not_listed_for_archiving_is_a_problem(scene, host, reported):
+    provision(scene, host)
+    assert "unarchivable-key" not in [message.id for message in reported]
+
+    provision(scene, host, archived=())
+    assert [message.place for message in reported if message.id == "unarchivable-key"] == [f"{host.folder}/mail.key"]
