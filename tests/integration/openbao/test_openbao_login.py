@@ -26,6 +26,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors impo
     VaultForbidden,
     VaultUnavailable,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.messages import Message
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
 _POLICY = 'path "keyops/*" { capabilities = ["create", "read", "list"] }'
@@ -134,11 +135,12 @@ def _create_approle(cluster: FaultyCluster, name: str, **settings: object) -> di
     return {"auth_method": "approle", "role_id": role_id}
 
 
-def test_an_approle_without_a_secret_id(cluster: FaultyCluster) -> None:
+def test_an_approle_without_a_secret_id(cluster: FaultyCluster, reported: list[Message]) -> None:
     login = _create_approle(cluster, "unbound", **_WITHOUT_SECRET_ID)
     with open_vault(_options(cluster, cluster.url, **login)) as vault:
         assert vault.create({"events/unbound": b""})
-        assert vault.credential_warnings() == []
+        vault.report_expiring_credential()
+    assert not reported
 
 
 def test_a_forgotten_secret_id_is_named(cluster: FaultyCluster) -> None:

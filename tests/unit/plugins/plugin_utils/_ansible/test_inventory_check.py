@@ -10,7 +10,9 @@ from typing import Any
 
 import pytest
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import messages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import InventoryMistake
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import task_messages
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._workflows.validation import inventory_mistakes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._workflows.validation.inventory_mistakes import Host
 
@@ -23,7 +25,9 @@ def host(name: str = "mail1", **variables: Any) -> Host:
 
 
 def check(*hosts: Host, strict: bool = False, only_if_strict: bool = False) -> dict:
-    return inventory_mistakes.check(hosts, strict, only_if_strict)
+    with messages.hold() as reported:
+        result = inventory_mistakes.check(hosts, strict, only_if_strict)
+    return task_messages.publish(result, reported, "")
 
 
 def list_unarchived(*hosts: Host) -> list[str]:

@@ -69,7 +69,9 @@ class Run:
 
     def validate(self):
         variables = self.read_variables()
-        return _validate_inventory.run([("web1", variables)], self.templar, variables)
+        with messages.hold() as reported:
+            result = _validate_inventory.run([("web1", variables)], self.templar, variables)
+        return task_messages.publish(result, reported, "localhost")
 
 
 @pytest.fixture
@@ -383,7 +385,7 @@ def test_the_own_call_warns_of_a_line_that_only_its_play_has(project):
 def test_a_role_that_forgets_to_pass_its_list_is_warned(project, passed, count):
     of_role = {"ansible_parent_role_paths": ["roles/shop"], "shop_keyops_keys": [ORDERS], "__keyops_keys": []}
 
-    assert len(hidden_lists.warn_of_unpassed_list(Run(project).read_variables(**of_role, **passed))) == count
+    assert len(hidden_lists.describe_unpassed_list(Run(project).read_variables(**of_role, **passed))) == count
 
 
 def test_a_line_in_keyops_keys_itself_is_explained(project):
@@ -569,9 +571,9 @@ def define(items, **group):
 def test_only_an_unrelated_group_hides_a_list_by_accident(project, groups, is_hidden):
     project.groups = groups
 
-    warnings = hidden_lists.GroupLists().list_warnings(Run(project).read_variables())
+    found = hidden_lists.GroupLists().describe_hidden(Run(project).read_variables())
 
-    assert ["of the group web hides that of the group mail" in text for text in warnings] == [True] * is_hidden
+    assert ["of the group web hides that of the group mail" in message.cause for message in found] == [True] * is_hidden
 
 
 @pytest.mark.parametrize("has_line", [True, False])

@@ -183,12 +183,12 @@ def through_module(where: str, value: Any) -> tuple[Any, list[str]]:
     params: Any = {last: value}
     for name in reversed(outer):
         params = {name: params}
-    got, warnings = typed.read(spec, params)
+    got, advice = typed.read(spec, params)
     for name in option.split("."):
         got = (got[0] if isinstance(got, list) else got)[name]
     if last == "subject":
         subjects.read(got)
-    return got, warnings
+    return got, [message.format() for message in advice]
 
 
 def in_keyops_keys(_scene: story.Scene, name: str, value: Any) -> tuple[str, list[str]]:

@@ -60,11 +60,13 @@ def test_only_an_undefined_value_makes_a_variable_count_as_unset():
     run.report.assert_called_once()
 
 
-def test_an_order_is_not_dropped_because_every_list_is_undefined():
+def test_an_order_is_not_dropped_because_every_list_is_undefined(reported):
     skipped = {"keyops_people": UNDEFINED, "keyops_people_lost_device": ""}
     ordered = {**skipped, "keyops_people_lost_device": "4"}
 
-    assert station_lists.require_any(TEMPLAR, [ordered, {"keyops_people": "staff.csv"}]) == []
-    assert len(station_lists.require_any(TEMPLAR, [{}, skipped])) == 1
+    station_lists.require_any(TEMPLAR, [ordered, {"keyops_people": "staff.csv"}])
+    assert not reported
+    station_lists.require_any(TEMPLAR, [{}, skipped])
+    assert [message.id for message in reported] == ["staff-list-undefined"]
     with pytest.raises(InventoryMistake, match="keyops_people uses an undefined value"):
         station_lists.require_any(TEMPLAR, [ordered])

@@ -9,6 +9,7 @@ from __future__ import annotations
 import pytest
 from ansible.parsing.dataloader import DataLoader
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import messages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import InventoryMistake
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import wrapper_variables
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._workflows.validation.inventory_mistakes import (
@@ -28,9 +29,9 @@ def check(tmp_path):
             (tmp_path / name).write_text(text)
         directories = wrapper_variables.list_directories([str(tmp_path / "site.yml")], ["web1,"])
         found = list(wrapper_variables.read(directories, {"web": ["web1"], "db": ["db1"]}, ["web1"], DataLoader()))
-        warnings = []
-        check_wrapper_variables(found, lambda name: Host(name, variables, variables.get), needs_policy, warnings.append)
-        return warnings
+        with messages.hold() as reported:
+            check_wrapper_variables(found, lambda name: Host(name, variables, variables.get), needs_policy)
+        return [message.format() for message in reported]
 
     return run
 

@@ -58,10 +58,12 @@ def test_a_newer_deposit_is_kept_and_recovers_the_lost_key(firm, is_known, monke
     assert firm.write_deposit()["warnings"] == []
 
 
-def test_a_migration_does_not_hide_the_rollback(firm):
+def test_a_migration_does_not_hide_the_rollback(firm, reported):
     destination = firm.path.with_name("new.db")
 
-    assert "rolled back" in migrate(firm.path, destination)["warnings"][0]
+    reported.clear()
+    migrate(firm.path, destination)
+    assert reported[0].id == "vault-rolled-back"
 
     with pytest.raises(VaultMoved):
         firm.write_deposit()

@@ -19,12 +19,12 @@ KEYS = [
 GROUPS = [{"name": "admins"}]
 
 
-def expand(options, warn):
+def expand(options):
     return declared_keys.expand(options, declarations.read_leniently(options.get("keys")))
 
 
 def list_paths(**options):
-    expanded = expand(options, pytest.fail)
+    expanded = expand(options)
     assert not {"keys", "issuer"} & set(expanded)
     names = ("generate", "archive", "request", "certify", "serve")
     return [[item["key"] for item in expanded.get(name, [])] for name in names]
@@ -45,7 +45,7 @@ def test_a_notification_concerns_all_keys(notifies, count):
 
 
 def test_the_single_lists_stay_as_they_are():
-    assert expand({"generate": KEYS}, pytest.fail) == {"generate": KEYS}
+    assert expand({"generate": KEYS}) == {"generate": KEYS}
 
 
 @pytest.mark.parametrize(
@@ -59,7 +59,7 @@ def test_the_single_lists_stay_as_they_are():
 )
 def test_mistakes(options, message):
     with pytest.raises(OptionError, match=message):
-        expand(options, pytest.fail)
+        expand(options)
 
 
 REQUEST = {"path": "/a.csr", "subject": "CN=a"}
@@ -95,10 +95,10 @@ def test_a_refused_item_is_left_out_only_for_a_caller_that_reports_it(options, m
 def test_the_short_form_and_an_absent_item_may_have_options_of_the_csr_at_their_top_level():
     short = {"key": "/ca.key", "purpose": "ca", "names": ["CA"], "path_length": 0}
     absent = {"key": "/old.key", "state": "absent", "subject": "CN=old"}
-    assert expand({"keys": [short, absent]}, pytest.fail)["request"][0]["path_length"] == 0
+    assert expand({"keys": [short, absent]})["request"][0]["path_length"] == 0
 
 
 def test_an_option_of_the_key_in_request_is_refused_with_a_remedy():
     keys = [{"key": "/a.key", "request": {"path": "/a.csr", "certificate": "/a.pem"}}]
     with pytest.raises(OptionError, match="unsupported option certificate; certificate is an option of the key itself"):
-        expand({"keys": keys}, pytest.fail)
+        expand({"keys": keys})

@@ -15,7 +15,8 @@ IDENTITY = "#age-0123456789abcdef"
 
 
 def warn(*destinations: str) -> list[str]:
-    return unlisted_keys.list_warnings("web1", "deploy", destinations, ["/keys//a.key", "/keys/age.txt"], "Declare it")
+    found = unlisted_keys.describe("web1", "deploy", destinations, ["/keys//a.key", "/keys/age.txt"], is_written=False)
+    return [message.format() for message in found]
 
 
 @pytest.mark.parametrize(

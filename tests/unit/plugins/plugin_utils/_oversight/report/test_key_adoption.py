@@ -335,13 +335,14 @@ def test_bad_input_and_an_incomplete_search_write_nothing(etc):
     assert not (etc.parent / "adopt").exists()
 
 
-def test_a_missing_search_path_is_a_warning_in_every_run(etc):
+def test_a_missing_search_path_is_a_warning_in_every_run(etc, reported):
     issue(etc / "www", *TLS)
     found = discovering.look(etc, etc / "typo", propose=True, missing_paths="tell")
     for changed in (True, False):
         result = write(etc, found)
-        (warning,) = result["warnings"]
-        assert warning.startswith(f"web1: {etc}/typo: is not a directory") and "keyops_audit_paths" in warning
+        message = reported.pop()
+        assert message.cause.startswith(f"{etc}/typo: is not a directory") and not reported
+        assert "keyops_audit_paths" in message.remedy.text
         assert result["changed"] is changed and result["adopted"] == [f"{etc}/www.key"]
 
 
@@ -356,13 +357,14 @@ def test_a_search_without_any_existing_path_keeps_the_earlier_proposal(etc, chec
     assert file.read_bytes() == before
 
 
-def test_an_empty_directory_and_missing_default_paths_are_no_mistake(etc):
+def test_an_empty_directory_and_missing_default_paths_are_no_mistake(etc, reported):
     result = write(etc, discovering.look(etc, etc / "srv", propose=True, missing_paths="ignore"))
-    assert result["warnings"] == [] and result["adopted"] == []
-    assert len(write(etc, discovering.look(etc, etc / "srv", propose=True, missing_paths="tell"))["warnings"]) == 1
+    assert not reported and result["adopted"] == []
+    write(etc, discovering.look(etc, etc / "srv", propose=True, missing_paths="tell"))
+    assert [message.id for message in reported] == ["search-path-missing"]
 
 
-def test_check_mode_repetition_and_edits(etc):
+def test_check_mode_repetition_and_edits(etc, reported):
     issue(etc / "a", *TLS)
     predicted = adopt(etc, check_mode=True)
     assert predicted["changed"] and not (etc.parent / "adopt").exists()
@@ -375,7 +377,8 @@ def test_check_mode_repetition_and_edits(etc):
     assert not adopt(etc)["changed"]
     issue(etc / "c", *TLS)
     result = adopt(etc)
-    assert result["file"] == f"{file}.new" and result["warnings"] and len(read_items(result)) == 3
+    assert result["file"] == f"{file}.new" and len(read_items(result)) == 3
+    assert reported[-1].id == "edited-proposal-kept"
     assert not adopt(etc)["changed"] and file.read_text() == edited
     Path(result["file"]).write_text("mine")
     with pytest.raises(FileError):
@@ -383,7 +386,7 @@ def test_check_mode_repetition_and_edits(etc):
 
 
 @pytest.mark.system
-def test_what_a_rotation_cannot_keep_is_a_warning_and_a_comment(etc, tmp_path):
+def test_what_a_rotation_cannot_keep_is_a_warning_and_a_comment(etc, tmp_path, reported):
     issue(etc / "public", *TLS).key.chmod(0o644)
     issue(etc / "private", *TLS).key.chmod(0o640)
     add_to_keystore(etc / "store.p12").chmod(0o644)
@@ -396,14 +399,16 @@ def test_what_a_rotation_cannot_keep_is_a_warning_and_a_comment(etc, tmp_path):
     result = adopt(etc)
 
     warnings = {}
-    for warning in result["warnings"]:
-        _host, path, text = warning.split(": ", 2)
+    first = reported.copy()
+    for message in first:
+        path, text = message.cause.split(": ", 1)
         warnings[Path(path).name] = text
         assert f"# WARNING: {text}\n" in Path(result["file"]).read_text()
     assert list(warnings) == ["code.key", "linked.key", "public.key", "store.p12"] and not result["not_adopted"]
     assert "PKCS#8" in warnings["code.key"] and "hard links" in warnings["linked.key"]
     assert all(word in warnings["store.p12"] for word in ("0644", "mode", "group", "refuses"))
-    assert adopt(etc)["warnings"] == result["warnings"]
+    adopt(etc)
+    assert reported == first * 2
 
 
 def test_client_auth_in_a_server_certificate_gets_a_comment(etc, ca):

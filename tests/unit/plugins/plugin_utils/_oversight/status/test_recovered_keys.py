@@ -37,7 +37,7 @@ def test_only_a_later_recovery_to_the_same_host_and_location_counts(tmp_path):
             report = certificate_states.read_report(vault, ["mail1"], activity.read_events(vault))
             return [row["key"] for row in report.rows if row["recovered"]]
 
-        assert observed_keys.update(vault, "mail1", miss_keys) == []
+        observed_keys.update(vault, "mail1", miss_keys)
         log_recovery("mail1", "refused")
         log_recovery("mail2", "success")
         assert list_recovered() == []
@@ -45,5 +45,5 @@ def test_only_a_later_recovery_to_the_same_host_and_location_counts(tmp_path):
         log_recovery("mail1", "success")
         assert list_recovered() == [key]
 
-        assert observed_keys.update(vault, "mail1", miss_keys) == []
+        observed_keys.update(vault, "mail1", miss_keys)
         assert list_recovered() == []

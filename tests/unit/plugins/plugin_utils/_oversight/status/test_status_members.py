@@ -12,8 +12,10 @@ from types import SimpleNamespace
 
 import pytest
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import VaultRolledBack
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats.record import Record, RecordedGroup
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.messages import Message
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import Status
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._custody.membership.roster import Agent, Roster
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._custody.recoverability import assessment
@@ -203,23 +205,25 @@ def test_invalid_objects_of_every_kind_are_counted_in_one_problem(vault, monkeyp
 )
 def test_a_stale_vault_is_reported_with_its_most_basic_cause(vault, monkeypatch, migration, rollback, stale):
     set_result(monkeypatch, status_data.event_log, "find_migration", migration)
-    set_result(monkeypatch, status_data.known_heads, "list_warnings", rollback)
-    set_result(monkeypatch, status_data.lost_bans, "explain", "bans are lost")
+    set_result(
+        monkeypatch, status_data.known_heads, "list_doubts", [Message("vault-rolled-back", text) for text in rollback]
+    )
+    set_result(monkeypatch, status_data.lost_bans, "find_error", VaultRolledBack("bans are lost"))
 
     assert read_status(vault)["stale"] == stale
 
 
 def test_facts_that_the_caller_has_read_are_reported(vault):
-    disks = read_status(vault)["disks"]
+    volume = {"host": "mail", "uuid": "1", "device": "/dev/a", "key_id": None, "state": "untested", "detail": ""}
     report = certificate_states.read_report(vault, HOSTS, [], (), InventoryItems())
     report.summary["unrecorded_hosts"] = ["web", "station"]
     row = {"host": "station", "state": "valid", "owner": "pia", "expires": EXPIRES}
     delivered = replace(deliveries.read(vault, {}, []), rows=[row])
     open_steps = [Obligation(Kind.FINISH_DEPARTURE, person="pia"), Obligation(Kind.REBUILD_HOST, host="mail")]
 
-    status = read_status(vault, disks=disks, certificates=report, delivered=delivered, open_steps=open_steps)
+    status = read_status(vault, volumes=[volume], certificates=report, delivered=delivered, open_steps=open_steps)
 
-    assert status["disks"] is disks
+    assert status["disks"]["examples"] == [volume]
     assert status["certificates"]["unrecorded_hosts"] == ["web"]
     assert status["unfinished_departures"] == ["pia"]
 

@@ -153,7 +153,7 @@ def sqlite(folder, name="vault.db"):
 
 @pytest.mark.parametrize("new", ["memory", "sqlite"])
 @pytest.mark.parametrize("old", ["memory", "sqlite"])
-def test_everything_moves_and_the_log_goes_on(old, new, tmp_path):
+def test_everything_moves_and_the_log_goes_on(old, new, tmp_path, reported):
     source = filled(MemoryVault() if old == "memory" else sqlite(tmp_path, "one"))
     destination = MemoryVault() if new == "memory" else sqlite(tmp_path, "two")
     before = content(source)
@@ -171,7 +171,7 @@ def test_everything_moves_and_the_log_goes_on(old, new, tmp_path):
         assert rows["records/"] == {"prefix": "records/", "objects": 14, "copied": 14, "destroyed": 1}
         assert rows["events/"] == {"prefix": "events/", "objects": 13, "copied": 13, "destroyed": 0}
         head = {"number": 13, "digest": canonical.hash_bytes(after[added])}
-        assert result["changed"] and result["head"] == head and result["warnings"] == []
+        assert result["changed"] and result["head"] == head and not reported
         assert happened(destination).number == 14
         assert event_log.verify(destination).problems == ()
 
@@ -363,11 +363,11 @@ def test_destroyed_on_one_side_only(source):
         migrate(source, destination)
 
 
-def test_problems_of_the_log_come_along_as_warnings(source):
+def test_problems_of_the_log_come_along_as_warnings(source, reported):
     source.create({paths.event(13): b"no event"})
     destination = MemoryVault()
-    result = migrate(source, destination)
-    assert len(result["warnings"]) == 1 and "event 13" in result["warnings"][0]
+    migrate(source, destination)
+    assert len(reported) == 1 and "event 13" in reported[0].cause
     assert content(destination) == content(source)
 
 

@@ -205,7 +205,7 @@ def test_a_deletion_in_the_future_is_none(year, exists):
 
 
 @pytest.mark.parametrize(("days", "remarked"), [(20, True), (40, False), (None, False)])
-def test_a_secret_id_that_ends_soon_is_remarked(days, remarked):
+def test_a_secret_id_that_ends_soon_is_remarked(days, remarked, reported):
     """Of 90 days; or its end may not be asked."""
     ends = datetime.now(timezone.utc) + timedelta(days=days or 0)
     life = {"secret_id_ttl": 90 * 86400, "expiration_time": ends.strftime("%Y-%m-%dT%H:%M:%S.123456789Z")}
@@ -214,10 +214,10 @@ def test_a_secret_id_that_ends_soon_is_remarked(days, remarked):
     answers = login, own, (200, {"data": life}) if days else DENIED
     approle = {"auth_method": "approle", "role_id": f"r{days}", "secret_id": "hidden"}
     with ScriptedServer(in_turn(*answers)) as server, opened(server, **approle) as vault:
-        remarks = vault.credential_warnings()
+        vault.report_expiring_credential()
         assert server.requests[2].path == "auth/approle/role/keyops-agent-x/secret-id/lookup"
-    assert bool(remarks) is remarked and "hidden" not in str(remarks)
-    assert not remarked or f"{ends:%Y-%m-%d}" in remarks[0]
+    assert bool(reported) is remarked and "hidden" not in str(reported)
+    assert not remarked or f"{ends:%Y-%m-%d}" in reported[0].cause
 
 
 def test_what_does_not_pass_by_is_told_at_once():

@@ -291,9 +291,9 @@ def test_the_vault_gets_the_pages_that_tell_how_to_open_its_keys():
 
 
 @pytest.mark.parametrize("method", ["get", "post"])
-def test_an_administrator_who_may_not_write_the_pages_is_told_how(method):
+def test_an_administrator_who_may_not_write_the_pages_is_told_how(method, reported):
     result = run(FakeServer(**{method: (403, {})}), readme=True)
-    assert not result["changed"] and f'path "{README}"' in result["warnings"][0]
+    assert not result["changed"] and f'path "{README}"' in reported[0].remedy.text
     with pytest.raises(VaultError):
         run(FakeServer(**{method: (500, {})}), readme=True)
 

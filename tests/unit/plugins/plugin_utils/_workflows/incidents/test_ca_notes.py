@@ -73,7 +73,7 @@ def ban(vault, certificate):
 def revoke(vault, certificate, reason="cessationOfOperation"):
     digests = [canonical.hash_bytes(certificate)]
     reported_revocations.record(vault, digests)
-    assert ca_notes.record_reported(vault, [certificate], digests, reason) == []
+    ca_notes.record_reported(vault, [certificate], digests, reason)
 
 
 def is_invalid(vault, *chain):
