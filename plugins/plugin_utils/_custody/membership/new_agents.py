@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Find the agents to whom archiving would give shares of existing keys although their handover was declined."""
+"""Find the agents to whom archiving would give shares of existing keys before their handover is complete."""
 
 from __future__ import annotations
 
@@ -63,7 +63,10 @@ def read_unconfirmed(
                 replace(declined, cause=f"Archived keys keep their recovery groups, because {declined.cause}")
             )
     if found.declined:
-        found.unrecoverable_key_ids = _find_unrecoverable(known, build_roster(options))
+        roster = build_roster(options)
+        found.unrecoverable_key_ids = frozenset(
+            key_id for key_id in known.revisions if not _is_recoverable(key_id, known, roster)
+        )
 
     # A scheduled run may have given the agent shares of new keys while the handover was still pending.
     holder_ids: set[str] = set()
@@ -77,14 +80,19 @@ def read_unconfirmed(
     return found
 
 
-def _find_unrecoverable(known: KeysInVault, roster: Roster) -> frozenset[str]:
-    """Return the IDs of the keys that have no intact archive with a quorum of the inventory's agents."""
-    recoverable = set()
-    for key_id in known.revisions:
-        for archive in known.list_intact(key_id):
-            if any(_has_quorum(group, roster) for group in archive.groups):
-                recoverable.add(key_id)
-    return frozenset(known.revisions.keys() - recoverable)
+def review_pending(advice: Message, key_id: str, known: KeysInVault, options: Sequence[GroupOption]) -> Message | None:
+    """Return what to report for a key whose group's change is pending, or None if it must be sealed all the same."""
+    if not known.list_intact(key_id):  # the agents cannot hand over a damaged archive
+        return None
+    if _is_recoverable(key_id, known, build_roster(options)):
+        return advice
+    cause = f"{advice.cause}. Until then, the agents in the inventory cannot recover such a key without former agents"
+    return Message("group-change-without-quorum", cause, advice.remedy)
+
+
+def _is_recoverable(key_id: str, known: KeysInVault, roster: Roster) -> bool:
+    """Return whether a key has an intact archive with a quorum of the inventory's agents."""
+    return any(_has_quorum(group, roster) for archive in known.list_intact(key_id) for group in archive.groups)
 
 
 def _has_quorum(group: RecordedGroup, roster: Roster) -> bool:

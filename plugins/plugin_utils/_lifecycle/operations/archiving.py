@@ -360,8 +360,9 @@ def _refuse_doubtful_groups(
         if decision.state == "seal" and not decision.revision:
             revisions = in_vault.list_valid(decision.key_id) if decision.row["key_id"] else ()
             refusal = doubt or find_refusal(allowed_groups.list_current(revisions, host.name))
-        if refusal and refusal.id == allowed_groups.PENDING and not in_vault.list_intact(decision.key_id):
-            refusal = None  # the agents cannot hand over a damaged archive
+        if refusal and refusal.id == allowed_groups.PENDING:
+            options = job.settings["recovery_groups"] or []
+            refusal = new_agents.review_pending(refusal, decision.key_id, in_vault, options)
         if refusal is None:
             allowed.append(decision)
             continue

@@ -137,6 +137,13 @@ ENTRIES: tuple[Entry, ...] = (
         is_about_host=False,
     ),
     Entry(
+        "group-change-without-quorum",
+        Kind.PROBLEM,
+        "The change of a group is pending, and the agents who stay are too few to recover its archived keys",
+        "Run `agents`, and collect the replies to its letters. List the agents who cannot answer in the group's `lost`",
+        is_acceptable=False,
+    ),
+    Entry(
         "handover-declined",
         Kind.ADVICE,
         "Archived keys keep their recovery groups, because the handover to a new agent was declined",

@@ -126,7 +126,7 @@ def test_recording_a_changed_group_reseals_a_key_only_after_a_lost_quorum(host, 
 
     keys = [{"key": str(host.folder / "old.key"), "usage": "key_agreement"}]
     assert host.run("key_archive", keys=keys, key_owner="alice", **options)["changed"] != has_quorum
-    assert [message.id for message in reported] == (["group-change-pending"] if has_quorum else [])
+    assert [message.id for message in reported] == (["group-change-without-quorum"] if has_quorum else [])
 
 
 def test_an_archived_key_keeps_its_groups_until_an_added_one_is_recorded(host, agents, reported):

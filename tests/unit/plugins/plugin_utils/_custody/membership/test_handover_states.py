@@ -108,6 +108,18 @@ def test_a_decline_is_reported_also_for_a_key_from_the_time_of_the_pending_hando
     assert "'dora' already has shares" in join_lines(result["warnings"])
 
 
+def test_a_pending_change_is_a_problem_while_the_remaining_agents_are_no_quorum(firm, officer, pending, reported):
+    firm.replace("office", "ben", "emil")
+    officer.run()
+    assert not archive(firm)["changed"]
+    assert reported.pop().id == "group-change-without-quorum"
+
+    officer.finish()
+    reported.clear()
+    assert not archive(firm)["changed"]
+    assert not [message for message in reported if message.id.startswith("group-change")]
+
+
 def test_a_damaged_archive_is_replaced_while_the_handover_is_pending(firm, pending):
     with contextlib.closing(open_vault({"backend": "sqlite", "path": str(firm.path)}, False)) as vault:
         vault.destroy(list(vault.list(paths.SEALED_KEYS)))

@@ -16,6 +16,7 @@ from agents import lost_quorum
 from agents.lost_quorum import Firm, Officer, join_lines, list_commands
 from plays import story
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import messages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
     RecoveryGroupError,
     VaultRolledBack,
@@ -480,8 +481,9 @@ def test_a_migrated_vault_has_the_revision_retired(firm, officer, retired, tmp_p
             "source": NamedVault(source, "source", source.address),
             "destination": NamedVault(destination, "destination", destination.address),
         }
-        result = vault_migration.run(ControllerTask({}, None, False, "localhost", "tester", None, None, vaults))
-    assert result["warnings"] == []
+        with messages.hold() as reported:
+            vault_migration.run(ControllerTask({}, None, False, "localhost", "tester", None, None, vaults))
+    assert not reported
     firm.path = firm.controller.vault_path = moved
     assert firm.count_first_shares() == 0
     assert_clean(firm, Officer(firm))

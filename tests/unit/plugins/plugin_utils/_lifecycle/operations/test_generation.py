@@ -18,7 +18,7 @@ from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._base import errors
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import errors, messages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.key_access import removal_evidence
 from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.key_access.key_removal import Removal
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.statements import signing_proof
@@ -413,9 +413,10 @@ def remove_from_token(site, item=None, relay=None, **options):
     """Remove the key at TOKEN, and return whether the host may destroy it."""
     question = build_reply(on_tokens={TOKEN: KEY_ID}, **(relay or {}))
     items = [{**(item or build_item(TOKEN)), "state": "absent"}]
-    outcome = site.run(items, question, build_reply(build_row(TOKEN)), **options)
+    with messages.hold() as reported:
+        site.run(items, question, build_reply(build_row(TOKEN)), **options)
     is_destroyed = site.requests[1]["unshared"] == [KEY_ID]
-    assert is_destroyed != any("stays on the token" in warning for warning in outcome.warnings)
+    assert is_destroyed != any(message.id == "shared-token-key-kept" for message in reported)
     return is_destroyed
 
 
