@@ -74,7 +74,7 @@ def test_only_a_free_destination_is_used(found, expected_id, is_present, warning
     usable, warnings = own_requests.drop_obstructed([key], rows, {KEY: expected_id})
 
     assert usable == ([] if warning else [{**key, "is_present": is_present}])
-    assert [warning in text for text in warnings] == ([True] if warning else [])
+    assert [warning in message.cause for message in warnings] == ([True] if warning else [])
 
 
 @pytest.mark.parametrize("check_mode", [False, True])
