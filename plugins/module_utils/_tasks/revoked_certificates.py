@@ -80,20 +80,20 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[str, RevocationRow]:
         return outcome
 
     extra = dict(outcome.extra)
+    records = Records(task.params["records"], task.params["certificate"], ca.key_id)
     days = task.params.get("days")
     if days is not None:
         messages.report(*ca.check_expiry(days, times.now(), task.params["certificate"]))
         extra["ca_lineage"] = ca.list_key_identifiers()
         extra["ca_subject"] = {"name_id": ca.name_id, "is_root": ca.chain[0].subject == ca.chain[0].issuer}
     if days is not None or outcome.changed:
-        extra["ca_dates"] = crl_dates.describe(
-            ca, Records(task.params["records"], task.params["certificate"], ca.key_id)
-        )
+        extra["ca_dates"] = crl_dates.describe(ca, records)
+    if days is not None and not outcome.changed and not records.exists():
+        extra["missing_records"] = records.path
     if days is not None or task.params.get("offline"):
         extra["ca_copy"] = ca_copy.build(task.params, ca)
     notes = task.read_relay(protocol.REVOKE)
     if notes and notes.get("lists_revoked"):
-        records = Records(task.params["records"], task.params["certificate"], ca.key_id)
         extra["revoked_keys"] = records.read_revoked_keys()
     return replace(outcome, extra=extra)
 

@@ -23,6 +23,8 @@ class Renewal(TypedDict):
     key_index: int
     #: The validity period of that key's certificates.
     days: object
+    #: Whether any of the host's issuers with this CA has a ``crl_url``.
+    publishes_crl: bool
 
 
 def list_issuers(keys: Iterable[Declaration], default: object) -> dict[int, Mapping[str, Any]]:
@@ -40,8 +42,11 @@ def select(issuers_by_index: Mapping[int, Mapping[str, Any]]) -> list[Renewal]:
             continue
         ca = issuer.compute_crl_id()
         days = issuer.settings.get("days") or option_specs.SIGNING_CA["days"]["default"]
-        if ca not in renewals or _count_days(days) > _count_days(renewals[ca]["days"]):
-            renewals[ca] = Renewal(ca=ca, key_index=index, days=days)
+        renewal = renewals.setdefault(ca, Renewal(ca=ca, key_index=index, days=days, publishes_crl=False))
+        if _count_days(days) > _count_days(renewal["days"]):
+            renewal.update({"key_index": index, "days": days})
+        if issuer.settings.get("crl_url"):
+            renewal["publishes_crl"] = True
     return list(renewals.values())
 
 

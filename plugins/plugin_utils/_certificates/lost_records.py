@@ -1,9 +1,10 @@
 # Copyright: keyops.lifecycle contributors
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Notice that a CA has had to start its records anew, so that the report of a compromise can fail for it.
+"""Notice that a CA's records are missing, or that it has had to start them anew.
 
-The vault gets the dates of a CA's first CRL. So if it has any, new records are not those of a first use.
+The vault gets the dates of a CA's first CRL. So if it has any, new records are not those of a first use. The report of
+a compromise fails for that.
 """
 
 from __future__ import annotations
@@ -45,6 +46,19 @@ def check(vault: Vault | None, reported: object, check_mode: bool) -> None:
             run_notes.add(_TOPIC, escape_controls(started["path"]))
         if not check_mode:
             observed_cas.record(vault, started["dates"])
+
+
+def report_if_lost(vault: Vault | None, ca_id: str, certificate: str, path: str) -> bool:
+    """Report a problem if a CA without records at ``path`` has had a CRL, and return whether it has."""
+    if vault is None or not known_cas.has_had_crl(vault, ca_id):
+        return False
+    cause = escape_controls(f"The CA {certificate} has signed CRLs, but its records are missing from {path}")
+    remedy = offer("Restore that directory from a backup", "restore_file", path=path) + (
+        "; in AWX or CI, set the CA's option records to a persistent directory. Without a backup, copy the last "
+        "published CRL into the directory of the CA certificate, and run the module revoked_certificates."
+    )
+    messages.report(Message("missing-ca-records", cause, remedy, place=certificate))
+    return True
 
 
 def list_obligations() -> list[Obligation]:

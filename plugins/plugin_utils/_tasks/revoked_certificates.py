@@ -28,7 +28,7 @@ from .._ansible.controller_task import ControllerTask
 from .._ansible.failures import Failure
 from .._ansible.host_reply import HostFailed, HostReply
 from .._ansible.play_access import PlayAccess
-from .._certificates import absent_cas, ca_lineages, present_cas, revocation_notes
+from .._certificates import absent_cas, ca_lineages, lost_records, present_cas, revocation_notes
 from .._lifecycle.trust import ca_reports, delivered_crls
 from .._state.ledger import ca_notes, certificate_standing, known_cas, standing
 from .._state.ledger.entries import reported_revocations
@@ -38,10 +38,11 @@ from .._state.vault.contract import Vault
 _Task = ControllerTask[protocol.Options, Vault | None]
 
 
-def run(task: _Task, lists_revoked: bool = False) -> TaskResult:
+def run(task: _Task, lists_revoked: bool = False, publishes_crl: bool = False) -> TaskResult:
     """Revoke certificates on the CA's host. Raise HostFailed, with ``results``, if any revocation failed.
 
-    With ``lists_revoked``, the rest of the run learns all that the CA has revoked.
+    With ``lists_revoked``, the rest of the run learns all that the CA has revoked. With ``publishes_crl``, its
+    issuer has a ``crl_url``, so the loss of its records is a problem.
     """
 
     def call(notes: Notes | None) -> HostReply[str, RevocationRow]:
@@ -86,12 +87,12 @@ def run(task: _Task, lists_revoked: bool = False) -> TaskResult:
         if row["state"] == "failed":
             _add_remedy(row, reply.relay, task)
 
+    missing_records = result.pop("missing_records", None)
+    if publishes_crl and missing_records:
+        ca_id = absent_cas.parse_copy(task.host, task.params, reported_copy).id
+        lost_records.report_if_lost(task.vault, ca_id, task.params["certificate"], str(missing_records))
     revocation_notes.record_reply(task.vault, result, task.check_mode)
-    lineage = result.pop("ca_lineage", None)
-    reported_subject = result.pop("ca_subject", None)
-    if isinstance(lineage, list) and isinstance(reported_subject, dict):
-        subject = ca_lineages.Subject(str(reported_subject.get("name_id")), bool(reported_subject.get("is_root")))
-        ca_lineages.announce(ca_lineages.name_ca(task.host, task.params["certificate"]), map(str, lineage), subject)
+    _announce_lineage(task, result.pop("ca_lineage", None), result.pop("ca_subject", None))
 
     problems = [row["problem"] or "" for row in reply.results if row["state"] == "failed"]
     if problems:
@@ -104,6 +105,13 @@ def run(task: _Task, lists_revoked: bool = False) -> TaskResult:
         copy = known_cas.drop_banned(task.vault, absent_cas.parse_copy(task.host, task.params, reported_copy))
         task.show(absent_cas.describe_need(copy, task.inventory).format())
     return result
+
+
+def _announce_lineage(task: _Task, lineage: object, reported_subject: object) -> None:
+    """Tell the rest of the run the CA's key identifiers and subject, if its host has reported them."""
+    if isinstance(lineage, list) and isinstance(reported_subject, dict):
+        subject = ca_lineages.Subject(str(reported_subject.get("name_id")), bool(reported_subject.get("is_root")))
+        ca_lineages.announce(ca_lineages.name_ca(task.host, task.params["certificate"]), map(str, lineage), subject)
 
 
 def _add_remedy(row: RevocationRow, error_class: str, task: _Task) -> None:

@@ -15,7 +15,7 @@ from ....module_utils._base import messages, remedies
 from ....module_utils._base.errors import KeyopsError
 from ....module_utils._base.fs import safe_directories
 from ....module_utils._base.host_task import FlowResult, HostTask
-from ....module_utils._base.remedies import Remedy, offer
+from ....module_utils._base.remedies import Remedy
 from ....module_utils._pki.ca import ca_settings, crl_dates, former_keys, shared_revocations
 from ....module_utils._pki.ca.authority import CertificateAuthority
 from ....module_utils._pki.ca.ca_records import Records
@@ -25,8 +25,7 @@ from ....module_utils._protocol.issuer_types import RevocationRow
 from ....module_utils._protocol.signed_certificates import Options
 from ..._ansible import run_notes
 from ..._ansible.failures import Failure
-from ..._state.ledger import known_cas
-from .. import issuer_settings, revocation_notes
+from .. import issuer_settings, lost_records, revocation_notes
 from . import authority_checks
 from .issuer import CrlContext
 
@@ -124,17 +123,9 @@ def _needs_attention(params: Options, ca: CertificateAuthority, context: CrlCont
 def _report_missing_records(params: Options, ca: CertificateAuthority, records: Records, context: CrlContext) -> None:
     """Report a problem if the vault shows that the CA has had a CRL. Otherwise the CA may be new."""
     ca_id = crl_dates.describe_without_crl(ca)["id"]
-    if context.vault is None or not known_cas.has_had_crl(context.vault, ca_id):
+    if not lost_records.report_if_lost(context.vault, ca_id, params["certificate"], records.path):
         cause = f"A CA has no records in {records.path}, so its CRL is not renewed"
         messages.report(messages.Message("no-ca-records", cause, place=params["certificate"]))
-        return
-    cause = f"The CA {params['certificate']} has signed CRLs, but its records are missing from {records.path}"
-    restore = offer("Restore that directory from a backup", "restore_file", path=records.path)
-    remedy = restore + (
-        "; in AWX or CI, set the CA's option records to a persistent directory. Without a backup, copy the "
-        "last published CRL into the directory of the CA certificate, and run the module revoked_certificates."
-    )
-    messages.report(messages.Message("missing-ca-records", cause, remedy, place=params["certificate"]))
 
 
 def _has_new_notes(records: Records, context: CrlContext) -> bool:

@@ -87,6 +87,7 @@ class RenewCrl(CaErrand[None]):
         days: The validity period of the CA's certificates.
         dependants: The host's keys that may be due if a CA has changed.
         lists_revoked: Whether the reply must also show what the CA has revoked.
+        publishes_crl: Whether an issuer with this CA has a ``crl_url``.
     """
 
     has_common_answer: ClassVar[bool] = True
@@ -94,6 +95,7 @@ class RenewCrl(CaErrand[None]):
     days: object
     dependants: Mapping[str, ca_dependants.Dependant]
     lists_revoked: bool = False
+    publishes_crl: bool = False
 
     @classmethod
     def perform(cls, errands: Sequence[RenewCrl], supplies: Supplies) -> Sequence[Answer[None]]:
@@ -101,7 +103,8 @@ class RenewCrl(CaErrand[None]):
 
         options = calls.CrlOptions(days=errands[0].days, create_crl=False)
         lists_revoked = any(errand.lists_revoked for errand in errands)
-        entry = partial(revoked_certificates.run, lists_revoked=True) if lists_revoked else None
+        publishes_crl = any(errand.publishes_crl for errand in errands)
+        entry = partial(revoked_certificates.run, lists_revoked=lists_revoked, publishes_crl=publishes_crl)
         result = supplies.call(calls.UPDATE_CRL, options, _select_settings(supplies, _CA_SETTINGS), entry)
         return [Answer(failure=result.failure)]
 

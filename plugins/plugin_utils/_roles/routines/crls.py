@@ -47,6 +47,7 @@ def ask_issuers(
             days=renewal["days"],
             dependants=dependants,
             lists_revoked=lists_revoked,
+            publishes_crl=renewal["publishes_crl"],
         )
         sent.append((_describe_failure(host, certificate), run.send(errand)))
     return sent

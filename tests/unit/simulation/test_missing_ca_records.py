@@ -1,0 +1,35 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""A published CRL does not expire unnoticed because its CA has lost its records."""
+
+from pathlib import Path
+
+import pytest
+from issuers.new_fleet import NewFleet, build_issuer
+from simulation.player.runs import Run
+
+
+@pytest.mark.system(except_first=1)
+@pytest.mark.parametrize(
+    ("ca_host", "crl_url"),
+    [("ca1", "http://pki.example.com/ca.crl"), (None, "http://pki.example.com/ca.crl"), ("ca1", False)],
+    ids=["host", "controller", "unpublished"],
+)
+def test_missing_records_fail_the_run_until_they_are_restored(tmp_path, ca_host, crl_url):
+    fleet = NewFleet(tmp_path, "web1", "ca1")
+    root = fleet.declare("ca1", "root", "ca", "self_signed")
+    fleet.declare("web1", "www", "tls_server", build_issuer(root, ca_host, crl_url=crl_url))
+    vault = {"path": str(tmp_path / "vault/vault.db"), "create": True}
+    assert fleet.provision(keyops_vault=vault).succeeded
+    records = Path(root["certificate"]).with_name("ca-records")
+    records.rename(tmp_path / "backup")
+
+    for check_mode in (True, False):
+        outcome = fleet.play(Run("rotate", check_mode=check_mode), keyops_vault=vault)
+        assert {problem.id for problem in outcome.problems} == ({"missing-ca-records"} if crl_url else set())
+        assert not records.exists()
+
+    (tmp_path / "backup").rename(records)
+    assert fleet.play(Run("rotate"), keyops_vault=vault).succeeded
