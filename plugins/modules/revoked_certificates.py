@@ -95,6 +95,11 @@ results:
       description: Why it failed, or V(null).
       type: str
       returned: always
+    remedies:
+      description: The steps that RV(results[].problem) offers, for a program. See C(docs/reference/errors.md).
+      type: list
+      elements: dict
+      returned: if it offers any
     recorded:
       description: Whether the CA has recorded the revocation, so that its next CRL will list it.
       type: bool

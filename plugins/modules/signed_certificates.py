@@ -164,6 +164,11 @@ results:
       description: Why the CA refused this CSR. RV(results[].issued) is then V(null).
       type: str
       returned: for a refused CSR, with O(on_refusal=skip)
+    remedies:
+      description: The steps that RV(results[].error) offers, for a program. See C(docs/reference/errors.md).
+      type: list
+      elements: dict
+      returned: if it offers any
 error_class:
   description: Class of the error, stable across releases.
   returned: on failure

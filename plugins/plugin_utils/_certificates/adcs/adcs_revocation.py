@@ -13,6 +13,7 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Sequence
 
+from ....module_utils._base import remedies
 from ....module_utils._base.errors import KeyopsError, record_missing_library
 from ....module_utils._base.formats import x509_loading
 from ....module_utils._pki.keys import certificate_signature
@@ -37,10 +38,11 @@ def report_commands(settings: AdcsSettings, certificates: Sequence[str], reason:
         cas = _fetch_cas(settings)
     except KeyopsError as error:
         problem = (
-            f"AD CS at {settings.url} could not be asked whether it has issued it: {error}. If it has, run certutil "
-            "with -revoke and the serial number on the CA"
+            f"AD CS at {settings.url} could not be asked whether it has issued it: {error.cause}. If it has, run "
+            "certutil with -revoke and the serial number on the CA"
         )
-        return revocation_outcomes.revoke_each(certificates, lambda _certificate: Outcome("failed", problem=problem))
+        failed = Outcome("failed", problem=remedies.format_line(problem, error.remedy), remedy=error.remedy)
+        return revocation_outcomes.revoke_each(certificates, lambda _certificate: failed)
 
     def report(certificate: x509.Certificate) -> Outcome:
         if not any(_has_issued(ca, certificate) for ca in cas):

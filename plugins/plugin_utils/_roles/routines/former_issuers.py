@@ -13,6 +13,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import asdict
 from typing import Any
 
+from ....module_utils._base import remedies
 from ....module_utils._base.errors import OptionError
 from ....module_utils._base.formats import canonical
 from ....module_utils._base.messages import Message
@@ -103,4 +104,5 @@ def _combine(row: RevocationRow, answer: RevocationRow, ca: InventoryCa) -> Revo
     if _is_accepted(answer):
         return answer
     problems = [row["problem"], f"{ca.describe()} may have issued it, but has failed: {answer['problem']}"]
-    return {**row, "problem": "; ".join(filter(None, problems))}
+    steps = remedies.list_steps(map(remedies.read, (row, answer)))
+    return {**row, "problem": "; ".join(filter(None, problems)), "remedies": steps}

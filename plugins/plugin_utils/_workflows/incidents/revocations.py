@@ -10,6 +10,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
+from ....module_utils._base import remedies
 from ....module_utils._base.errors import OptionError
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.remedies import Remedy, offer
@@ -31,10 +32,11 @@ _DECLARE_FORMER = (
 
 @dataclass(frozen=True)
 class Unrevoked:
-    """A certificate that is still valid, and why."""
+    """A certificate that is still valid, and why. ``remedy`` has the steps that ``problem`` offers."""
 
     certificate: Certificate
     problem: str
+    remedy: Remedy = remedies.NONE
 
     def describe(self) -> str:
         """Return its line in a report."""
@@ -128,8 +130,10 @@ class RevocationStatus:
 
 
 def _build_obligations(kind: Kind, unrevoked: Iterable[Unrevoked], remedy: Remedy) -> list[Obligation]:
-    certificates = [item.certificate for item in unrevoked]
-    return [Obligation(kind, key_id=item.key_id, certificate=item, remedy=remedy) for item in certificates]
+    return [
+        Obligation(kind, key_id=item.certificate.key_id, certificate=item.certificate, remedy=remedy + item.remedy)
+        for item in unrevoked
+    ]
 
 
 def read_certificates(
@@ -213,7 +217,7 @@ def _add_certificate(status: RevocationStatus, certificate: Certificate, evidenc
         if not evidence.is_noted:
             status.newly_revoked[certificate.digest] = "issuer" if is_revoked_by_issuer else "operator"
     elif outcome.get("recorded"):
-        status.unpublished.append(Unrevoked(certificate, str(outcome.get("problem"))))
+        status.unpublished.append(Unrevoked(certificate, str(outcome.get("problem")), remedies.read(outcome)))
         if not evidence.is_recorded:  # any later run may publish it, so the vault must know of it now
             status.newly_revoked[certificate.digest] = "issuer"
     elif evidence.is_noted:
@@ -225,7 +229,7 @@ def _add_certificate(status: RevocationStatus, certificate: Certificate, evidenc
         status.waiting.append(certificate.summary)
     else:
         status.to_revoke.append(pem.write("CERTIFICATE", certificate.der).decode())
-        status.by_hand.append(Unrevoked(certificate, _explain_unrevoked(outcome)))
+        status.by_hand.append(Unrevoked(certificate, _explain_unrevoked(outcome), remedies.read(outcome)))
 
 
 def _explain_unrevoked(outcome: Mapping[str, Any]) -> str:
