@@ -19,6 +19,8 @@ class _Optional(TypedDict, total=False):
     banned: list[str]
     #: Asks for the extra result ``revoked_keys``: the key ID of each revoked certificate, by serial number.
     lists_revoked: bool
+    #: There is no vault at the task's path, so it is unknown which revocations it notes.
+    lacks_vault: bool
 
 
 class Notes(_Optional):

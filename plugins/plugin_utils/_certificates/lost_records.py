@@ -39,8 +39,9 @@ def check(vault: Vault | None, reported: object, check_mode: bool) -> None:
         try:
             has_had_crl = known_cas.has_had_crl(vault, str(started["dates"].get("id")))
         except VaultError as error:
-            cause = f"It is unknown whether a CA has lost its records: {error.cause}"
-            messages.report(Message("uncompared-ca-records", cause, error.remedy, escape_controls(started["path"])))
+            path = escape_controls(started["path"])
+            cause = f"It is unknown whether a CA has lost its records, which are new in {path}: {error}"
+            messages.report(Message("uncompared-ca-records", cause, place=path))
             continue
         if has_had_crl:
             run_notes.add(_TOPIC, escape_controls(started["path"]))

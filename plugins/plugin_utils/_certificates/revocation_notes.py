@@ -12,8 +12,6 @@ import re
 from collections.abc import Callable
 from typing import Any, TypeVar
 
-from ...module_utils._base import messages
-from ...module_utils._base.messages import Message
 from ...module_utils._pki.keys import pem
 from ...module_utils._protocol.revocation_notes import BANS_NEEDED, NOTES_NEEDED, Notes
 from .._state.ledger import certificate_standing, standing
@@ -40,20 +38,17 @@ def call_ca(
     """
     if vault is None:
         return call(None)
-    has_no_notes = digest == "" and not isinstance(vault, EmptyVault)
-    outcome = call(Notes(certificates=[] if has_no_notes else None, digest=digest or ""))
+    notes = Notes(certificates=[] if digest == "" else None, digest=digest or "")
+    if isinstance(vault, EmptyVault) and not check_mode:  # in check mode, an earlier task may be about to create it
+        notes["lacks_vault"] = True
+    outcome = call(notes)
     relay = getattr(outcome, "relay", None)  # a failure has none
     if relay != NOTES_NEEDED and not _read_former_key_ids(outcome):
         return outcome
 
-    if isinstance(vault, EmptyVault) and not check_mode:
-        cause = (
-            "vault.path: there is no vault, so the CA's records were not compared with the revocations that it notes"
-        )
-        messages.report(Message("crl-without-vault", cause))
     revoked = certificate_standing.list_noted_as_revoked(vault)
     certificates = [pem.write("CERTIFICATE", der).decode() for der in revoked]
-    notes = Notes(certificates=certificates, digest=digest or "")
+    notes = {**notes, "certificates": certificates}
     if relay == NOTES_NEEDED:
         outcome = call(notes)
         if not _read_former_key_ids(outcome):  # a former key's CRL may have become due meanwhile

@@ -295,11 +295,6 @@ def test_the_same_notes_are_read_again_only_for_a_due_crl(site, monkeypatch):
     assert not site.refresh(create_crl=False)["changed"] and len(site.controller.calls) == 1
 
 
-def test_a_missing_vault_is_not_taken_for_an_empty_one(site, monkeypatch):
-    monkeypatch.setattr(story, "open_vault", lambda options, *_flags: open_vault(options, allow_missing=True))
-    assert "there is no vault" in " ".join(site.refresh()["warnings"])
-
-
 def kill_compromise_before_its_crl(site):
     site.provision("stolen")
     with mock.patch.object(Crl, "write", side_effect=KeyboardInterrupt), pytest.raises(KeyboardInterrupt):

@@ -6,8 +6,8 @@
 1. The records take over the revocations of the CA's other keys, and must have every entry of the current CRL.
 2. The vault's notes are requested only if a CRL is due, or they have changed since the last comparison.
 3. Earlier CRLs are imported before the first CRL, and whenever the records lack a noted revocation.
-4. If they still lack one, the CRL is withheld. So is a first CRL that may lack the entries of an earlier one. New
-   revocations are recorded nevertheless, so that lost ones can be repeated one by one.
+4. If they still lack one, the CRL is withheld. So is a first CRL that may lack the entries of an earlier one, or
+   those of a missing vault. New revocations are recorded nevertheless, so that lost ones can be repeated one by one.
 5. A CRL that lists an earlier run's revocation for the first time is reported, because that run may have been killed
    before it told the vault.
 """
@@ -77,6 +77,16 @@ def _describe_relative_records(certificate: str, directory: str) -> messages.Mes
     )
     remedy = offer("Set records to the absolute path of the CA's records.", "correct")
     return messages.Message("relative-ca-records", escape_controls(cause), remedy, place=certificate)
+
+
+def _describe_missing_vault(certificate: str) -> messages.Message:
+    cause = (
+        f"vault.path: there is no vault, so the records of the CA {certificate} were not compared with the "
+        "revocations that it notes"
+    )
+    remedy = offer("Correct vault.path, or restore the vault", "correct")
+    remedy += ", and run again before you publish a CRL. For a new vault, run the playbook vault first"
+    return messages.Message("crl-without-vault", escape_controls(cause), remedy, place=certificate)
 
 
 def _locate_ca_directory(params: CaOptions) -> str:
@@ -165,9 +175,19 @@ class CrlUpdate:
         if unrecorded or self.crl.next_update is None:  # 3
             self.is_due = True
             self._import_earlier_crls(unrecorded, check_mode)
+        if notes and notes.get("lacks_vault"):
+            self._doubt_notes()
         self._unrecorded = [item for item in unrecorded if f"{item.serial_number:x}" not in self.revocations]
         if self._unrecorded:  # 4
             self.refusal = noted_revocations.explain(self._records, self._unrecorded, self._params["certificate"])
+
+    def _doubt_notes(self) -> None:
+        """Withhold a first CRL for a missing vault. A later one has all entries of its predecessor, and is signed."""
+        doubt = _describe_missing_vault(self._params["certificate"])
+        if self.crl.next_update is not None:
+            messages.report(doubt)
+        elif not messages.is_accepted(doubt):
+            self.doubts.append(doubt)
 
     def apply(self, key: Any) -> None:
         """Record what has changed, and sign the CRL unless it is withheld. ``key`` is used only if a CRL is due."""

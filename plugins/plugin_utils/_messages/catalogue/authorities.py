@@ -159,17 +159,16 @@ ENTRIES: tuple[Entry, ...] = (
     ),
     Entry(
         "uncompared-ca-records",
-        Kind.ADVICE,
-        "The vault could not be asked whether a CA with new records has signed CRLs before",
-        _CORRECT_CAUSE,
-        is_about_host=False,
+        Kind.PROBLEM,
+        "A CA has started new records, and the vault could not be asked whether it has signed CRLs before",
+        "If this CA has been used before, restore its records before you publish its CRL. Run again once the vault is "
+        "available",
     ),
     Entry(
         "crl-without-vault",
-        Kind.ADVICE,
-        "A CA's records were not compared with the vault's notes, because there is no vault at the path",
-        "Correct the path before you publish the CRL",
-        is_about_host=False,
+        Kind.REFUSAL,
+        "A CA signs no first CRL, because the vault that notes its revocations is missing. It still renews a CRL",
+        "Correct `vault.path`, or restore the vault. For a new vault, run the playbook `vault` first",
     ),
     Entry(
         "relative-records-path",
