@@ -235,7 +235,7 @@ ENTRIES: tuple[Entry, ...] = (
         "offline-ca-needed",
         Kind.ADVICE,
         "The CRL or the certificate of an offline CA is due",
-        "Bring its host and key online, and run `rotate`",
+        "Bring its host and key online, and run the printed command",
         is_about_host=False,
     ),
     Entry(

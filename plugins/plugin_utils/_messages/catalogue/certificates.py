@@ -53,7 +53,7 @@ ENTRIES: tuple[Entry, ...] = (
         "short-lived-certificate",
         Kind.ADVICE,
         "A certificate can become due and expire between two daily runs",
-        "Run `rotate` more often, or have the CA issue for at least three days",
+        "Renew more often than daily, or have the CA issue for at least three days",
     ),
     Entry(
         "certificate-differs-from-csr",
@@ -87,7 +87,7 @@ ENTRIES: tuple[Entry, ...] = (
         "foreign-certificate-differs",
         Kind.ADVICE,
         "Another tool's certificate is kept, although it differs from the item",
-        "Correct the item, or replace the key with `rotate`",
+        "Correct the item, or replace the key with the printed command",
     ),
     Entry(
         "foreign-certificate-replaced",
@@ -98,25 +98,25 @@ ENTRIES: tuple[Entry, ...] = (
         "uncompared-certificate",
         Kind.ADVICE,
         "A certificate is kept, although the library cryptography cannot parse it",
-        "Replace the key with `rotate`",
+        "Replace the key with the printed command",
     ),
     Entry(
         "certificate-from-other-issuer",
         Kind.ADVICE,
         "A certificate is from another issuer than the item's",
-        "Run `rotate`",
+        "Run `apply`",
     ),
     Entry(
         "unmet-ca-limits",
         Kind.ADVICE,
         "A CA's certificate lacks the declared path length or name constraints",
-        "Run `rotate`, or ask its issuer for a certificate with these limits",
+        "Run `apply`, or ask its issuer for a certificate with these limits",
     ),
     Entry(
         "kept-placeholder",
         Kind.ADVICE,
         "A self-signed certificate stays in service, although a CA is configured",
-        "Give the key a `purpose`, and run `provision`",
+        "Give the key a `purpose`, and run `apply`",
     ),
     Entry(
         "rejected-certificate-retried",
