@@ -33,7 +33,6 @@ class StepReply(TypedDict, total=False):
     results: list[Any]
     relay: object
     diff: list[Diff]
-    warnings: list[str]
     messages: list[MessageRow]
     failed: bool
     msg: str

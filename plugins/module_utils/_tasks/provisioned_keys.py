@@ -167,8 +167,6 @@ def _run_flow(flow: Flow, task: HostTask[Any]) -> StepReply:
     reply = cast(StepReply, dict(result.extra))
     if result.diff:
         reply["diff"] = result.diff
-    if result.warnings:
-        reply["warnings"] = result.warnings
     reply["changed"] = result.changed
     reply["results"] = result.results
     reply["relay"] = result.relay

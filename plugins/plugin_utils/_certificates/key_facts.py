@@ -137,10 +137,12 @@ class SuppliedCertificate:
 
     Attributes:
         problem: Why it is refused.
+        remedy: The steps that ``problem`` offers.
     """
 
     not_before: datetime.datetime | None = None
     problem: str | None = None
+    remedy: Remedy = remedies.NONE
 
 
 @dataclass(frozen=True)

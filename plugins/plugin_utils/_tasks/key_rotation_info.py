@@ -73,7 +73,7 @@ def run(task: ControllerTask[protocol.Options, Vault | None]) -> TaskResult:
     result = {**reply.raw, "changed": False, "results": [key.build_result_row() for key in planned]}
     loss = explain_lost(task, find_lost(task, reply, planned))
     result["lost"] = str(loss) if loss else None
-    offered = [key.reported_problem.remedy for key in planned if key.reported_problem]
+    offered = [key.reported_remedy for key in planned]
     if loss:
         offered.append(loss.remedy)
     if steps := remedies.list_steps(offered):

@@ -27,7 +27,7 @@ from ...module_utils._protocol import key_services as protocol
 from ...module_utils._protocol.common import TaskResult
 from .._ansible.controller_task import ControllerTask
 from .._ansible.failures import Failure
-from .._ansible.host_reply import HostReply, KeysFailed, add_warnings, explain_malformed_reply
+from .._ansible.host_reply import HostReply, KeysFailed, explain_malformed_reply
 from .._ansible.outcomes import Outcome
 from .._ansible.step_deadlines import ServiceOverdue
 from .._certificates import observed_certificates
@@ -57,7 +57,7 @@ def run(task: _Task) -> TaskResult:
         notification = service_outcomes.start(result["results"])
         if not task.check_mode:  # in which earlier tasks have only predicted their certificates
             service_outcomes.note_unready_keys(notification, result["results"])
-        result = add_warnings(result, _record_loaded(task, result["results"]))
+        _record_loaded(task, result["results"])
     else:
         notification = copy.deepcopy(observed["notification"])
         step = _record_attempt if "before" in observed else _conclude
@@ -203,8 +203,8 @@ def _conclude(task: _Task, notification: Notification, observed: Mapping[str, An
     notification["busy"] = {}
     notification["failed_earlier"] = {}
     notified = [outcome["key"] for outcome in reply.results if outcome["is_same_version"]]
-    warnings = _record_observations(task, notification, notified, to_restore)
-    return {"changed": bool(to_restore), "results": rows, "warnings": warnings}
+    _record_observations(task, notification, notified, to_restore)
+    return {"changed": bool(to_restore), "results": rows}
 
 
 def _confirm(
@@ -245,24 +245,24 @@ def _needs_attempt(task: _Task, notification: Notification, outcome: protocol.Co
     return service_outcomes.find_restore_obstacle(outcome["previous"], task.vault) is not None
 
 
-def _record_loaded(task: _Task, rows: Collection[protocol.Row]) -> list[str]:
+def _record_loaded(task: _Task, rows: Collection[protocol.Row]) -> None:
     """Record for the status which keys need no notification, as when a shared certificate is installed again."""
     loaded = {row["key"] for row in rows if not (row["pending"] or row["error"])}
     if task.check_mode or not loaded:
-        return []
+        return
 
     def change(keys: observed_keys.ObservedKeys) -> None:
         for key in keys.keys() & loaded:
             keys[key].is_pending = False
 
     observed_keys.update(task.vault, task.host, change)
-    return []
+    return
 
 
 def _record_observations(
     task: _Task, notification: Notification, notified: Collection[str], previous: Mapping[str, protocol.Previous]
-) -> list[str]:
-    """Record for the status which keys the services have loaded and which were restored, and return warnings."""
+) -> None:
+    """Record for the status which keys the services have loaded and which were restored."""
     loaded = {*notification["confirmed"], *notification["recovered"]}
 
     def change(keys: observed_keys.ObservedKeys) -> None:
@@ -276,7 +276,7 @@ def _record_observations(
                 keys[key].set_rolled_back()
 
     observed_keys.update(task.vault, task.host, change)
-    return []
+    return
 
 
 def _record_outcome(

@@ -35,7 +35,7 @@ from ...module_utils._protocol.provisioned_keys import ApplyOptions, Options
 from .._ansible.controller_task import ControllerTask
 from .._ansible.declared_cas import DeclaredCas
 from .._ansible.failures import Failure
-from .._ansible.host_reply import HostFailed, KeysFailed, add_warnings
+from .._ansible.host_reply import HostFailed, KeysFailed
 from .._ansible.managed_host import Placement
 from .._ansible.outcomes import ErrorClasses, Outcome
 from .._certificates import absent_cas, due_dates, new_ca_keys
@@ -126,7 +126,6 @@ def _run_for_keys(
 
     result = pass_results.build_result(outcome)
     messages.report(*left_to_roles.values())
-    result = add_warnings(result, dict.fromkeys(connection.warnings))
     values = ProvisionedValues()
     changes = outcome.archived.has_only_new_certificates if outcome.archived else {}
     if declared and any(changes.values()):

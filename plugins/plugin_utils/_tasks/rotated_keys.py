@@ -43,7 +43,7 @@ from ...module_utils._protocol.common import TaskResult
 from ...module_utils._protocol.disk_keys import DiskItem
 from ...module_utils._protocol.rotated_keys import Options
 from .._ansible.controller_task import ControllerTask
-from .._ansible.host_reply import HostFailed, KeysFailed, add_warnings
+from .._ansible.host_reply import HostFailed, KeysFailed
 from .._ansible.managed_host import ManagedHost
 from .._ansible.outcomes import Outcome
 from .._certificates import due_dates
@@ -156,7 +156,7 @@ def _attempt(state: RotationState, work: Callable[[], None]) -> None:
     """Call ``work``. If the host or the vault fails, raise HostFailed with the changes so far."""
     stopped = Outcome[None].attempt(work)
     if stopped.failure:  # its rows would be another module's
-        changes = add_warnings(rotation_results.build_changes(state), stopped.warnings)
+        changes = rotation_results.build_changes(state)
         raise HostFailed({**stopped.further_values, **stopped.failure.build_result(), **changes})
 
 
@@ -407,7 +407,7 @@ def _record_findings(task: _Task, state: RotationState) -> None:
         state.criteria.compromised,
     )
     progress.results = [key.build_result_row() for key in planned]
-    progress.remedies += remedies.list_steps(key.reported_problem.remedy for key in planned if key.reported_problem)
+    progress.remedies += remedies.list_steps(key.reported_remedy for key in planned)
     progress.unrecorded = _list_unrecorded(planned, task.expected or {})
     reply = state.inspections.build_reply(keys)
     progress.key_ids = key_rotation_info.find_known_key_ids(task, reply, sorted(state.criteria.key_ids))

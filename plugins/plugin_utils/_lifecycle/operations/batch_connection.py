@@ -23,6 +23,7 @@ from typing import Any, Generic
 
 from ....module_utils._base import messages
 from ....module_utils._base.errors import FormatError
+from ....module_utils._base.messages import Message
 from ....module_utils._protocol.batch import BatchReply, BatchStep, StepReply
 from ....module_utils._protocol.disk_keys import DiskItem
 from ....module_utils._protocol.passphrases import Change
@@ -119,7 +120,6 @@ class BatchConnection(HostConnection, abc.ABC):
 
     Attributes:
         volumes: The host's unvalidated report on the disks, once a call has returned one.
-        warnings: The warnings of the calls themselves, which belong to no step.
         predicted_passphrases: In check mode, the changes of passphrases that each batch must presume.
     """
 
@@ -132,7 +132,6 @@ class BatchConnection(HostConnection, abc.ABC):
         """
         super().__init__(send)
         self.volumes: object = None
-        self.warnings: list[str] = []
         self.predicted_passphrases: list[Change] = []
         self._disks = declared_disks.list_to_inspect(disks)
         self._withheld_options = withheld_options
@@ -205,7 +204,7 @@ class BatchConnection(HostConnection, abc.ABC):
     def _send_batch(self, step: Step[RequestT, ReplyT, None], relay: RequestT, **options: object) -> ReplyT:
         """Make one call, and return its relay."""
         batch = super().call(step, relay, False, disks=self._disks, **options)
-        self.warnings += batch.warnings
+        messages.report(*(Message("warning-from-ansible", text) for text in batch.raw.get("warnings") or ()))
         if self._disks and isinstance(batch.relay, dict):
             self.volumes = batch.relay.get("volumes")
         self._disks = []

@@ -79,10 +79,10 @@ def report(host: ManagedHost, decisions: Sequence[ArchiveDecision]) -> None:
         cause = escape_controls(f"{key.location}: {text.detail}")
         remedy = text.build_remedy()
         remedy = Remedy(escape_controls(remedy.text), remedy.steps)
-        messages.report(Message("key-of-replaced-host", cause, remedy, key.location, key.key_id))
+        messages.report(Message("former-hosts-key-missing", cause, remedy, key.location, key.key_id))
     if len(found) > _MAX_WARNINGS:
         cause = f"it lacks {len(found) - _MAX_WARNINGS} more keys of former hosts"
-        messages.report(Message("key-of-replaced-host", cause, Remedy("run the audit")))
+        messages.report(Message("former-hosts-key-missing", cause, Remedy("run the audit")))
 
 
 def _find_left_keys(

@@ -83,8 +83,8 @@ def select(
             else:
                 return None
 
+    # The messages of the prediction are about the missing receipts, and are left out.
     written = HostReply(True, draft["rows"], None, {**prediction.raw, "results": draft["rows"]})
-    written.raw.pop("warnings", None)  # they are about the missing receipts
     return Drafts(draft["csrs"], written, replace(inspection, results=rows))
 
 

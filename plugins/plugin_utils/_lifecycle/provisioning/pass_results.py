@@ -130,14 +130,13 @@ def merge_archives(first: Archived, second: Archived) -> Archived:
         changed=first.changed or second.changed,
         rows=[updated_rows.get(row["key"], row) for row in first.rows],
         diff=[*first.diff, *second.diff],
-        warnings=list(dict.fromkeys([*first.warnings, *second.warnings])),
         failure=second.failure or first.failure,
         has_only_new_certificates=first.join_changes(second),
     )
 
 
 def build_result(outcome: PassOutcome) -> TaskResult:
-    """Return the task's result: each operation's under its name, with all diffs, warnings and failures."""
+    """Return the task's result: each operation's under its name, with all diffs and failures."""
     outcomes = outcome.list_all()
     result: TaskResult = {"changed": any(part.changed for part in outcomes)}
     reported: dict[str, Outcome[Any] | None] = {
@@ -157,8 +156,6 @@ def build_result(outcome: PassOutcome) -> TaskResult:
     for part in outcomes:
         if part.diff:
             result.setdefault("diff", []).extend(part.diff)
-        if part.warnings:
-            result.setdefault("warnings", []).extend(part.warnings)
 
     failure = Failure.join(_select_failures(outcomes))
     if failure:

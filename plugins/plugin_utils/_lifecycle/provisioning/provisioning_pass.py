@@ -477,7 +477,7 @@ def find_unarchivable(items: ItemsByModule, settings: RecoveryGroupOptions) -> d
     locations = [item["key"] for item in items["key_archive"] if item["key"] in kem_keys]
     if not locations:
         return {}
-    groups, recipients, _warnings = archiving.read_groups(settings)
+    groups, recipients, _advice = archiving.read_groups(settings)
     refusal = layered_archives.find_refusal(groups, recipients.keys())
     if not refusal:
         return {}

@@ -487,10 +487,10 @@ def _plan_supplied(
 
     cause = f"{options.key} keeps its certificate, because the next one is unusable: {problem}"
     if plan.problem is None:
-        remedy = Remedy("Replace or remove that file")
+        remedy = supplied.remedy + "Replace or remove that file"
         return plan.add_messages(Message("unusable-supplied-certificate", cause, remedy, place=options.key))
     remedy = offer("Save a valid certificate of this key there, and run again", "certify", key=options.key)
-    return replace(plan, problem=CertificateRefused(cause, remedy))
+    return replace(plan, problem=CertificateRefused(cause, supplied.remedy + remedy))
 
 
 def _plan_successor(

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from ....module_utils._base import messages
-from ....module_utils._base.errors import IssuerRefused, KeyNotFound
+from ....module_utils._base.errors import KeyNotFound
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.messages import Message
 from ..._certificates import absent_cas, due_reasons
@@ -66,7 +66,7 @@ def postpone_renewals(state: RotationState) -> None:
         is_requested = is_named or (criteria.before is not None and planned.plan.step is not NextStep.CERTIFY)
         is_renewal_requested = bool(due_reasons.select(planned.plan.reasons, [due_reasons.Check.INSTALLED_BEFORE]))
         if is_requested or is_renewal_requested or planned.plan.is_urgent or not planned.row["not_after"]:
-            state.progress.fail(key, IssuerRefused(str(progress.refusal)))
+            state.progress.fail(key, progress.explain_refusal())
             continue
         progress.is_stopped = True
         cause = (

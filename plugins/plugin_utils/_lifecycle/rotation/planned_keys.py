@@ -17,6 +17,7 @@ from ....module_utils._base.formats import times
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.locations.location import KeyLocation, build_successor_name
 from ....module_utils._base.messages import Message
+from ....module_utils._base.remedies import Remedy
 from ....module_utils._lifecycle.rotation import rotation_files
 from ....module_utils._pki.ca import ca_replies
 from ....module_utils._pki.ca.ca_records import Records
@@ -137,6 +138,11 @@ class PlannedKey:
     def reported_problem(self) -> KeyopsError | None:
         """The plan's problem, if the key's item in the results has it."""
         return self.plan.problem if self.plan.state in ("due", "shared") else None
+
+    @property
+    def reported_remedy(self) -> Remedy:
+        """The steps that the problem in that item offers."""
+        return self.reported_problem.remedy if self.reported_problem else rotation_rows.get_problem_remedy(self.row)
 
     def build_result_row(self) -> Row:
         """Return the key's item in the results of key_rotation_info."""
@@ -514,11 +520,13 @@ def _build_host_facts(key: InspectedKey) -> HostFacts:
             problem=row["problem"],
             needs_revocation=_needs_revocation(row),
             has_clock_conflict=rotation_rows.has_clock_conflict(row),
-            remedy=(row["verdict"].remedy if "verdict" in row else remedies.NONE) or remedies.read(row),
+            remedy=rotation_rows.get_problem_remedy(row) or remedies.read(row),
         )
     supplied = None
     if "supplied" in row and not row["is_supplied_installed"]:
-        supplied = SuppliedCertificate(parse_optional_time(row["supplied"].not_before), row["supplied"].problem)
+        supplied = SuppliedCertificate(
+            parse_optional_time(row["supplied"].not_before), row["supplied"].problem, row["supplied"].remedy
+        )
     holds_key_history = KeyLocation.of_item(key.item).capabilities.holds_key_history
     return HostFacts(
         key_id=row["key_id"],

@@ -156,7 +156,7 @@ class RotationItems:
         if not (leaf and issuer and registry.load(issuer).copies_ca_limits):
             return ()
         try:
-            limits, _warnings = validation.read(option_specs.CA_LIMITS, declared)
+            limits, _advice = validation.read(option_specs.CA_LIMITS, declared)
             return tuple(ca_limits.list_unmet(cast(LimitOptions, limits), bytes.fromhex(leaf)))
         except (OptionError, FormatError, ValueError):  # the renewal reports the cause, and stops only this key
             return tuple(declared)

@@ -29,7 +29,7 @@ from ..operations import archiving
 from ..provisioning import first_certificates, item_mistakes
 from ..provisioning.pass_results import PassOutcome
 from ..provisioning.provisioning_pass import PassSettings, ProvisioningPass
-from . import pending_orders, rotation_steps
+from . import pending_orders, rotation_rows, rotation_steps
 from .key_plans import NextStep
 from .planned_keys import PlannedKey
 from .rotation_items import ModuleLists
@@ -144,7 +144,9 @@ def _evaluate_tasks(state: RotationState, key: PlannedKey) -> None:
         return
     problem = key.row["problem"] or f"{key.inspected.item['certificate']} is unchanged"
     message = f"Its issuer left no usable certificate: {problem}. The old key stays in use"
-    remedy = offer("Get a valid certificate from the CA and run again", "repeat")
+    remedy = rotation_rows.get_problem_remedy(key.row) + offer(
+        "Get a valid certificate from the CA and run again", "repeat"
+    )
     state.progress.fail(key.key, IssuerRefused(message, remedy))
 
 

@@ -16,9 +16,9 @@ from collections.abc import Collection, Mapping
 from dataclasses import asdict, dataclass, field
 from typing import Any, TypedDict
 
-from ....module_utils._base.errors import KeyopsError
+from ....module_utils._base.errors import IssuerRefused, KeyopsError
 from ....module_utils._base.messages import MessageRow
-from ....module_utils._base.remedies import RemedyRow
+from ....module_utils._base.remedies import Remedy, RemedyRow
 from ....module_utils._protocol import disk_keys
 from ....module_utils._protocol.common import ErrorRow
 from ....module_utils._protocol.key_certificate import HeldRow, WaitingRow
@@ -44,6 +44,8 @@ class Previous(TypedDict, total=False):
     starts_ca_pass: bool
     #: By the key in a waiting row, why it has got no certificate.
     certify_problems: dict[str, str]
+    #: The steps that they offer.
+    certify_remedies: dict[str, list[RemedyRow]]
     held: dict[str, HeldRow]
     #: Present if services were requested.
     notification: Notification
@@ -81,6 +83,7 @@ class KeyProgress:
         is_replaced: This run has given the key a successor or a certificate, and gives it no other.
         asked: The fingerprint of the key's files when tasks were asked for its certificate.
         refusal: Why those tasks have failed, if they have.
+        refusal_remedies: The steps that ``refusal`` offers.
         held: The request for its next certificate, if the CA holds it for approval or has denied it.
         awaited_request: The reference of that request, if the key has failed only because it cannot wait for it.
         is_confirmed: Its services have been observed with the key in use.
@@ -99,6 +102,7 @@ class KeyProgress:
     is_replaced: bool = False
     asked: str | None = None
     refusal: str | None = None
+    refusal_remedies: list[RemedyRow] = field(default_factory=list)
     held: HeldRow | None = None
     awaited_request: str = ""
     is_confirmed: bool = False
@@ -108,6 +112,10 @@ class KeyProgress:
     not_notified: dict[str, str] = field(default_factory=dict)
     awaited: list[str] = field(default_factory=list)
     postponement: MessageRow | None = None
+
+    def explain_refusal(self) -> IssuerRefused:
+        """Return the error for a key whose issuer's tasks have failed."""
+        return IssuerRefused(str(self.refusal), Remedy(steps=tuple(self.refusal_remedies)))
 
 
 @dataclass
@@ -235,6 +243,8 @@ def resume(previous: Previous, services: Mapping[str, Collection[str]]) -> Progr
         if row["key"] in certify_problems:
             message = f"No certificate for {row['key']}: {certify_problems[row['key']]}"
             progress.of(row["declared_key"]).refusal = message
+            steps = previous.get("certify_remedies", {}).get(str(row["key"]), [])
+            progress.of(row["declared_key"]).refusal_remedies = steps
     if requests.served:
         _apply_notification(progress, requests, previous["notification"], services)
     return progress

@@ -20,7 +20,7 @@ from ....module_utils._protocol.common import ErrorRow, TaskResult
 from ....module_utils._protocol.key_certificate import HeldRow
 from ....module_utils._protocol.key_rotation_info import OldKeyRow, Row
 from ..._ansible.failures import Failure
-from . import rotation_observations, shared_switches, supplied_certificates
+from . import rotation_observations, rotation_rows, shared_switches, supplied_certificates
 from .key_plans import NextStep
 from .planned_keys import PlannedKey
 from .rotation_progress import DumpedProgress, Progress
@@ -93,7 +93,9 @@ def _settle_waiting(state: RotationState, key: PlannedKey) -> None:
         message = f"There is no usable certificate: {row['problem']}. The old key stays in use"
         if key.plan.is_urgent:
             message += f", although {key.plan.describe_reasons()}"
-        remedy = _offer_certification("Get a valid certificate and run again", key)
+        remedy = rotation_rows.get_problem_remedy(row) + _offer_certification(
+            "Get a valid certificate and run again", key
+        )
         state.progress.fail(key.key, CertificateRefused(message, remedy))
     elif rotation_observations.is_rolled_back(state, row):
         message = f"Its last change was rolled back, and its successor waits: {row['problem']}"
@@ -171,8 +173,7 @@ def _is_time_for_outdated(state: RotationState) -> bool:
 
 def build_changes(state: RotationState) -> TaskResult:
     """Return the members of a result that report what the task has changed."""
-    warnings = [*state.connection.warnings, *state.warnings]
-    changes: TaskResult = {"changed": state.changed, "diff": state.diff, "warnings": list(dict.fromkeys(warnings))}
+    changes: TaskResult = {"changed": state.changed, "diff": state.diff}
     if state.new_passphrases:
         changes["_new_passphrases"] = list(state.new_passphrases)
     return changes

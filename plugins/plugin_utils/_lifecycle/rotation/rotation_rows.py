@@ -10,9 +10,11 @@ from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, TypeVar, cast
 
+from ....module_utils._base import remedies
 from ....module_utils._base.errors import FormatError
 from ....module_utils._base.formats import canonical, times
 from ....module_utils._base.formats.canonical import check_digest
+from ....module_utils._base.remedies import Remedy
 from ....module_utils._protocol.key_rotation import InspectionReply, InspectionRow, KeyItem, Row
 from ..._ansible.host_reply import HostReply, explain_malformed_reply
 from ..._certificates import successor_certificates
@@ -227,3 +229,8 @@ def _check_members(row: Any, fields: Mapping[str, type], nullable_strings: Itera
     for name in _TIMES:
         if row.get(name) is not None:
             times.parse(row[name])
+
+
+def get_problem_remedy(row: CheckedRow) -> Remedy:
+    """Return the steps that the problem of a successor's certificate offers."""
+    return row["verdict"].remedy if "verdict" in row else remedies.NONE

@@ -85,7 +85,6 @@ class RotationState:
     new_passphrases: Sequence[str] = ()
     changed: bool = False
     diff: list[Diff] = field(default_factory=list)
-    warnings: list[str] = field(default_factory=list)
 
     def list_open(self, keys: Iterable[str] | None = None) -> list[str]:
         """Return those of the keys, by default of all, that the run has not stopped."""
@@ -141,7 +140,7 @@ class RotationState:
         def inspect_some(some: Sequence[key_rotation.KeyItem]) -> Outcome[None]:
             some_reply = self.connection.call(key_rotation.INSPECT, None, keys=list(some))
             self.inspections.add(some, some_reply)
-            return Outcome(warnings=some_reply.warnings)
+            return Outcome()
 
         self.run_isolated(items, inspect_some)
 
@@ -260,9 +259,8 @@ class RotationState:
         return isolated.outcome.rows
 
     def absorb(self, outcome: Outcome[Any]) -> None:
-        """Add an operation's changes and warnings to the task's."""
+        """Add an operation's changes to the task's."""
         self.diff += outcome.diff
-        self.warnings += outcome.warnings
         if outcome.changed:
             self.changed = True
             self.expected = None

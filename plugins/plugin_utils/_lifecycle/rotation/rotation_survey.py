@@ -10,7 +10,7 @@ from collections.abc import Collection, Mapping
 
 from ....module_utils._base import messages, remedies
 from ....module_utils._base.algorithms import NONSIGNING
-from ....module_utils._base.errors import IssuerRefused, OwnerRefused, RotationRefused
+from ....module_utils._base.errors import OwnerRefused, RotationRefused
 from ....module_utils._base.formats import times
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.messages import Message
@@ -207,7 +207,7 @@ def _evaluate_refusals(state: RotationState) -> None:
         if not refusal or offline_cas.is_waiting(state, key):
             continue
         if state.inspections.rows[key]["key_id"] == first_key_ids[key]:
-            state.progress.fail(key, IssuerRefused(refusal))
+            state.progress.fail(key, state.progress.of(key).explain_refusal())
         else:
             state.leave(key)
 

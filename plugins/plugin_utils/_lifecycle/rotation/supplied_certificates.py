@@ -87,5 +87,6 @@ def _run_step(state: RotationState, key: PlannedKey, step: Step[SuppliedRequest,
         with explain_malformed_reply("its certificates"):
             canonical.check_fields(row, {"path": str, "replaced": str, "error": object}, "a row")
             if row["error"]:
-                canonical.check_fields(row["error"], {"class": str, "message": str}, "an error")
+                steps = {"remedies": list} if isinstance(row["error"], dict) and "remedies" in row["error"] else {}
+                canonical.check_fields(row["error"], {"class": str, "message": str, **steps}, "an error")
                 state.progress.fail(key.key, row["error"])

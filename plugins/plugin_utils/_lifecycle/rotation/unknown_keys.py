@@ -100,7 +100,7 @@ def _build_item(key: PlannedKey) -> private_key.KeyItem:
     item = key.inspected.item
     options = {"key": key.key, "usage": key.row["usage"], "passphrase": item["passphrase"], "pin": item["pin"]}
     given = {name: value for name, value in options.items() if value}
-    params, _warnings = validation.read(option_specs.NEW_KEYS, {"keys": [given]})
+    params, _advice = validation.read(option_specs.NEW_KEYS, {"keys": [given]})
     validated: private_key.KeyItem = params["keys"][0]
     return validated
 

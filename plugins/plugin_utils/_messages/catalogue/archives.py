@@ -59,7 +59,7 @@ ENTRIES = (
         "A key that a rotation had replaced is back at its location, and the later key is lost",
     ),
     Entry(
-        "key-of-replaced-host",
+        "former-hosts-key-missing",
         Kind.ADVICE,
         "A host that has left the inventory had a key at the same location for the same owner",
         "Recover that key, or retire the former host",

@@ -168,7 +168,10 @@ class Rotate(Routine[Inputs]):
             certification = self._certify(requests)
             self.run.owes_notification = False
             previous = Previous(
-                progress=self._values["progress"], certify_problems=certification.list_causes(), held=certification.held
+                progress=self._values["progress"],
+                certify_problems=certification.list_causes(),
+                certify_remedies={key: list(failure.remedies) for key, failure in certification.failures.items()},
+                held=certification.held,
             )
             if requests.served:
                 previous["notification"] = self._notify(requests)

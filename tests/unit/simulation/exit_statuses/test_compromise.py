@@ -4,6 +4,7 @@
 
 """What is left after the playbook compromise, and the exit status."""
 
+import datetime
 import json
 import shutil
 from pathlib import Path
@@ -73,6 +74,9 @@ def share_key(fleet):
     directory = fleet.world.find_host("host2").keys_dir
     copies = {option: shutil.copy(item[option], directory) for option in ("key", "certificate")}
     fleet.site.hosts["host2"]["keyops_keys"].append({**copies, "usage": item["usage"]})
+    expires = fleet.clock.now().date() + datetime.timedelta(days=300)
+    accepted = {"id": "cloned-signing-key", "place": copies["key"], "reason": "one cluster", "expires": str(expires)}
+    fleet.site.hosts["host2"]["keyops_audit_accepted"] = [accepted]
     fleet.succeed("provision")
 
 
