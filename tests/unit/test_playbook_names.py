@@ -51,6 +51,7 @@ EXCEPTIONS = {
     "its texts are for the manual": (
         "plugin_utils/_ansible/guards.py",
         "plugin_utils/_items/key_schema.py",
+        "plugin_utils/_messages/catalogue/rotation.py",  # a message that names a playbook has its own remedy
         "plugin_utils/_state/ledger/risks.py",
     ),
 }

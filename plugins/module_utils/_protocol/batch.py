@@ -7,8 +7,6 @@ from __future__ import annotations
 
 from typing import Any, TypedDict
 
-from .._base.messages import MessageRow
-from .._base.remedies import RemedyRow
 from .common import Diff
 from .disk_keys import Volume
 from .passphrases import Change
@@ -33,11 +31,12 @@ class StepReply(TypedDict, total=False):
     results: list[Any]
     relay: object
     diff: list[Diff]
-    messages: list[MessageRow]
+    #: As ``Message.dump`` returns them.
+    messages: list[object]
     failed: bool
     msg: str
     error_class: str
-    remedies: list[RemedyRow]
+    remedies: list[dict[str, str]]
 
 
 class Predictions(TypedDict, total=False):

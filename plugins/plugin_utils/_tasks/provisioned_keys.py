@@ -154,7 +154,7 @@ def _run_for_keys(
     _record_managed_keys(task)
     _record_observations(task, provisioned, certificates, owned)
     compare_addresses(task, [*task.params["generate"], *task.params["certify"]], declared)
-    cloned_keys.report(cloned_keys.Context.of(task), task.params["generate"], outcome, certificates)
+    cloned_keys.report(build_clone_context(task), task.params["generate"], outcome, certificates)
     _record_owners(task, owned, outcome)
     return outcome, {**result, **values}
 
@@ -243,7 +243,7 @@ def _build_job(
         adopts_keys=True,
         unarchivable=unarchivable,
         owned=[item for item in owned if item.location not in rotating],
-        clones=cloned_keys.Context.of(task),
+        clones=build_clone_context(task),
         refusals=_refuse_second_keys(task, declared, expected),
     )
     return Provisioning(host, connection, items, settings)
@@ -397,6 +397,13 @@ def _record_observations(
     service_rows = {row["key"]: row for row in services.results} if services else {}
     observations = PassObservations(task.params, provisioned.outcome, certificates, service_rows)
     observations.record(task.vault, task.host, task.playbook_dir, owned)
+
+
+def build_clone_context(task: ControllerTask[object, Vault | None]) -> cloned_keys.Context:
+    """Return what the search for cloned keys needs of a task."""
+    return cloned_keys.Context(
+        task.vault, task.host, task.hosts, task.inventory, task.list_key_locations, task.read_shared_keys
+    )
 
 
 def compare_addresses(

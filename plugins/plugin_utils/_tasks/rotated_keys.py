@@ -247,7 +247,7 @@ def _check_clones(task: _Task, state: RotationState) -> None:
         return
     staying = [key for key in state.select(NextStep.CERTIFY) if not key.inspected.item["shared_hsm"]]
     key_ids = {key.key: str(key.row["key_id"]) for key in staying if key.row["usage"] in SIGNING}
-    for key, message in cloned_keys.find_signing_clones(cloned_keys.Context.of(task), key_ids).items():
+    for key, message in cloned_keys.find_signing_clones(provisioned_keys.build_clone_context(task), key_ids).items():
         if state.planned[key].row["leaf"]:
             messages.report(message)
         else:

@@ -56,6 +56,11 @@ _COLLECTION = Path(__file__).parents[3]
 _PLUGINS = "ansible_collections.keyops.lifecycle.plugins"
 
 
+def _add_advice(result: dict, reported: list[messages.Message]) -> dict:
+    advice = [message for message in reported if entries.BY_ID[message.id].kind is Kind.ADVICE]
+    return task_messages.publish(result, advice, host="")
+
+
 @functools.cache
 def _load_module_parts(module: str) -> tuple[dict, Callable[[HostTask], FlowResult], Callable[[ControllerTask], dict]]:
     """Return a module's argument spec, and the functions that implement it on the host and on the controller."""
@@ -136,10 +141,13 @@ class Machine:
         try:
             with messages.hold() as reported:
                 result = self._run(module, check_mode, transport, options)
+        except KeyopsError as error:
+            if hasattr(error, "result"):
+                error.result = _add_advice(error.result, reported)
+            raise
         finally:
             messages.report(*reported)  # for the fixture ``reported``
-        advice = [message for message in reported if entries.BY_ID[message.id].kind is Kind.ADVICE]
-        result = task_messages.publish(result, advice, host="")
+        result = _add_advice(result, reported)
         return {**result, "warnings": drop_unreadable_ssh_files(result.get("warnings") or [])}
 
     def _run(self, module: str, check_mode: bool, transport: str, options: dict) -> dict:

@@ -26,7 +26,6 @@ from ....module_utils._base.remedies import offer
 from ....module_utils._pki.usage import usages
 from ....module_utils._protocol import private_key
 from ..._ansible import run_notes
-from ..._ansible.controller_task import ControllerTask
 from ..._ansible.hsm_keys import ReadSharedKeys
 from ..._ansible.managed_host import ListLocations
 from ..._certificates import issued
@@ -48,11 +47,6 @@ class Context:
     inventory: Sequence[str]
     list_key_locations: ListLocations
     read_shared_keys: ReadSharedKeys
-
-    @classmethod
-    def of(cls, task: ControllerTask[object, Vault | None]) -> Context:
-        """Return those of a task."""
-        return cls(task.vault, task.host, task.hosts, task.inventory, task.list_key_locations, task.read_shared_keys)
 
 
 @dataclass(frozen=True)

@@ -28,7 +28,6 @@ from ..._items.declarations import Declaration
 from ..._state.ledger import address_keys, records
 from ..._state.ledger.address_keys import AddressKey, Split
 from ..._state.ledger.commands import format_command, format_limit, format_variables
-from ..._state.ledger.entries import observed_keys
 from ..._state.vault.contract import Vault
 
 _SHARING_PAGE = "docs/reference/rotation.md, Keys that hosts share"
@@ -67,9 +66,9 @@ def find_refusals(context: Context, declared: Sequence[Declaration]) -> dict[str
     addresses = list_addresses(declared) if len(context.hosts) > 1 else {}
     if not addresses:
         return {}
-    certified = observed_keys.list_certified(observed_keys.read_all(context.vault, [context.host])[context.host])
+    certified = address_keys.list_locations(context.vault, context.host)
     refusals = {}
-    for location in addresses.keys() - certified.keys():
+    for location in addresses.keys() - certified:
         for address in sorted(addresses[location]):
             message = _find_other_key(context, location, address)
             if message:

@@ -68,6 +68,11 @@ def find_splits(vault: Vault, host: str, hosts: Collection[str], check_mode: boo
                 break
 
 
+def list_locations(vault: Vault, host: str) -> set[str]:
+    """Return the locations at which runs have recorded a certificate on a host."""
+    return set(observed_keys.list_certified(observed_keys.read_all(vault, [host])[host]))
+
+
 def find_key_to_share(vault: Vault, host: str, hosts: Collection[str], address: str) -> AddressKey | None:
     """Return a usable key that another host of the inventory has for an address, or None."""
     for other in sorted(address_hosts.read(vault, [address])[address]):
