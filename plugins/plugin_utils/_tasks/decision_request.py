@@ -158,8 +158,7 @@ def _find_exclusion_reasons(task: ControllerTask[protocol.Options], key_ids: Seq
         return {key_id: "there is no hold on it" for key_id in key_ids if key_id not in held}
 
     if purpose == "destroy":
-        covered = owner_holds.find_covered(task.vault)
-        held = {**{key_id: covered[key_id] for key_id in key_ids if key_id in covered}, **held}
+        held = {**owner_holds.find_covered(task.vault, key_ids), **held}
 
     reasons = {}
     if purpose != "protect":  # protect keeps the archived key, so neither its use nor a hold prevents it

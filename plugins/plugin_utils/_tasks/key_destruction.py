@@ -73,7 +73,8 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
             result = _destroy_old_shares(task, decision_id, decision)
         else:
             rows: list[protocol.Row] = []
-            held_with_owner = owner_holds.find_covered(task.vault).keys()
+            key_ids = [target.key_id for page in pages for target in page]
+            held_with_owner = owner_holds.find_covered(task.vault, key_ids).keys()
             for page in pages:
                 rows += _destroy(task, decision_id, page, decision, held_with_owner)
             rows += _list_expired(task.vault, decision, rows)

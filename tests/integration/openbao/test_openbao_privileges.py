@@ -49,7 +49,7 @@ lifts/k/f/OTHER/        RM       RM       RM    RML     -         CRML
 deliveries/o/           CM       RML      -     ML      -         CRML
 deposits/g/             -        -        -     RML     ML        CRML
 decisions/              RM       CRM      RM    RML     RM        CRML
-holds/k/                RM       CRM      RM    RML     RM        CRML
+holds/k/                RM       CRML     RM    RML     RML       CRML
 destroyed/              RML      RM       RM    RML     CRM       CRML
 elsewhere/              -        -        -     -       -         -
 """

@@ -13,14 +13,14 @@ ENTRIES: tuple[Entry, ...] = (
         "crl-file-lacks-revocation",
         Kind.ADVICE,
         "After an incident, a `crl_file` may still accept a revoked certificate",
-        "Run `rotate` for its host",
+        "Run `apply` for its host",
         is_about_host=False,
     ),
     Entry(
         "incident-record-open",
         Kind.ADVICE,
         "The vault shows a stolen or retired key that the run has neither found nor removed",
-        "If the key is not needed, give it an item with `state: absent`, and run `provision`",
+        "If the key is not needed, give it an item with `state: absent`, and run `apply`",
         is_about_host=False,
     ),
     Entry(

@@ -159,7 +159,7 @@ def test_a_hold_on_an_owner_covers_later_keys_until_it_is_released(archive, monk
         archive.ask("destroy", **later)
 
     with monkeypatch.context() as patch:  # the requester's copy of the vault lacks the hold
-        patch.setattr(owner_holds, "find_covered", lambda _vault: {})
+        patch.setattr(owner_holds, "find_covered", lambda _vault, _key_ids: {})
         decision_id = archive.ask("destroy", **later)
     archive.approve(decision_id, *archive.scene.agents[1:])
     assert archive.destroy(decision_id) == ["held"]
