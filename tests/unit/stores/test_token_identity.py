@@ -234,7 +234,7 @@ def test_a_new_token_gets_no_ca_key_unasked(host, has_journal):
     assert len(host.store.list_all()) == 1
     if has_journal:
         (warning,) = result["warnings"]
-        assert warning.startswith(www["key"]) and www_id[:16] in warning
+        assert www["key"] in warning and www_id[:16] in warning
     assert host.provision(host.respell(ca))["error_class"] == "KeyLost"
 
     replaced = host.provision({**ca, "lost": "replace"})

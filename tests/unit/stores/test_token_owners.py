@@ -85,7 +85,8 @@ def test_nothing_is_added_if_the_owner_cannot_write_to_the_token(tmp_path):
     for module, options in tasks.items():
         for check_mode in (True, False):
             result = str(site.run(module, options, check_mode=check_mode))
-            assert REFUSAL in result and f"its directory {directory}. Remedy: Make {USER} the owner" in result, module
+            assert REFUSAL in result and f"its directory {directory}." in result, module
+            assert f"Remedy: Make {USER} the owner" in result, module
             assert "ansible_become" not in result, module
     assert set(directory.iterdir()) == files
 

@@ -53,7 +53,6 @@ from ....module_utils._pki.keys import post_quantum
 from ....module_utils._protocol import private_key as protocol
 from ....module_utils._protocol.common import Presealing
 from ....module_utils._protocol.removal import CheckedKey
-from ....module_utils._protocol.step import Step
 from ....module_utils._stores.age import item_options as age_options
 from ..._ansible import agent_doubts, hsm_keys, stray_secrets
 from ..._ansible.failures import Failure
@@ -74,7 +73,7 @@ from . import extractable_keys, former_names, generation_plans, hsm_sharers, una
 from .generation_plans import Findings, KnownKeys
 
 _Reply = HostReply[protocol.ProvisionReply | None, protocol.Row]
-#: Their failure includes the outcome of the host's work, because no later run repeats its warnings.
+#: Their failure includes the outcome of the host's work, because no later run repeats it.
 _LATE_REFUSALS = (BannedRefused, SigningRegisterRefused)
 
 
@@ -474,27 +473,27 @@ def _call_host(
     if job.derived is not None:
         relay = {**relay, "checked": _encode_derived(job, job.derived)}
     if host.vault is None:
-        return _call(job, protocol.PROVISION, relay or None), expected
+        return _provision(job, relay or None), expected
 
     if any(KeyLocation.of_item(item).capabilities.can_be_shared_by_hosts for item in job.items):
         relay = {**relay, "unshared": []}
     request: protocol.ProvisionRequest = {**relay, "belongs": sorted(expected.in_task), "locate": True}
     if "unshared" in request and not job.knows_namesakes:
         request["find_namesakes"] = True
-    reply = _call(job, protocol.PROVISION, request)
+    reply = _provision(job, request)
     if "find_namesakes" in request and "namesakes" in _get_relay(reply):
         raise _NamesakesFound(_read_namesakes(reply))
     if "unlocated" in _get_relay(reply):
         located = lost_keys.locate_v1_receipts(host.vault, host.name, job.items, reply)
         expected = expected.merge_receipts(located)
         request = {**relay, "belongs": sorted(expected.in_task)}
-        reply = _call(job, protocol.PROVISION, request)
+        reply = _provision(job, request)
     return reply, expected
 
 
-def _call(job: Generation, step: Step[Any, Any, Any], request: protocol.ProvisionRequest | None) -> _Reply:
+def _provision(job: Generation, request: protocol.ProvisionRequest | None) -> _Reply:
     """Call the host, and hold its messages: a later call may supersede the reply."""
-    return hold_messages(lambda: job.call(step, request))
+    return hold_messages(lambda: job.call(protocol.PROVISION, request))
 
 
 def _encode_derived(job: Generation, derived: Mapping[str, DerivedRemoval]) -> dict[str, CheckedKey]:
@@ -550,7 +549,7 @@ def _confirm_removals(
             request["others"] = list(job.placement.other_locations)
         if host.vault is not None:
             request["unshared"] = [key_id for location, key_id in on_tokens.items() if location not in left]
-        reply = _call(job, protocol.CONFIRMED, request)
+        reply = hold_messages(lambda: job.call(protocol.CONFIRMED, request))
         messages.report(*(obstacle.explain_leaving() for obstacle in left.values()), *shared_files.values())
     return reply, expected.merge_receipts(lost_keys.read_expected_by_receipts(reply))
 

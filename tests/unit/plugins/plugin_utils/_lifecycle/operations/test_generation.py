@@ -448,7 +448,7 @@ def test_no_key_on_a_token_is_removed_after_a_rollback_of_the_vault(site, monkey
 
 
 @pytest.mark.parametrize(
-    ("reported", "issuers", "options", "is_destroyed"),
+    ("irreplaceable", "issuers", "options", "is_destroyed"),
     [
         ([], [], {}, True),
         ([TOKEN], [], {}, False),
@@ -458,12 +458,12 @@ def test_no_key_on_a_token_is_removed_after_a_rollback_of_the_vault(site, monkey
         ([TOKEN], [], {"derived": {TOKEN: DerivedRemoval(KEY_ID, ())}}, False),
     ],
 )
-def test_a_ban_alone_costs_no_other_host_an_irreplaceable_key(site, reported, issuers, options, is_destroyed):
+def test_a_ban_alone_costs_no_other_host_an_irreplaceable_key(site, irreplaceable, issuers, options, is_destroyed):
     item = site.share()
     bans.add(site.vault, {KEY_ID: ""}, "stolen")
     site.issuers = issuers
 
-    assert remove_from_token(site, item, {"irreplaceable": reported}, **options) == is_destroyed
+    assert remove_from_token(site, item, {"irreplaceable": irreplaceable}, **options) == is_destroyed
 
 
 @pytest.mark.parametrize(
@@ -572,19 +572,19 @@ def test_a_host_without_the_shared_key_fails_and_is_no_sharer(site, row, found):
 
 
 @pytest.mark.parametrize(("action", "is_warned"), [("kept", True), ("adjusted", True), ("created", False)])
-def test_a_user_of_an_existing_key_that_the_inventory_lacks_causes_a_warning(site, action, is_warned):
+def test_a_user_of_an_existing_key_that_the_inventory_lacks_causes_a_warning(site, reported, action, is_warned):
     token_users.record(site.vault, "old-name", {TOKEN: KEY_ID})
-    outcome = site.run([build_item(TOKEN)], build_reply(build_row(TOKEN, action)))
+    site.run([build_item(TOKEN)], build_reply(build_row(TOKEN, action)))
 
-    assert any("lacks old-name" in warning for warning in outcome.warnings) == is_warned
+    assert any("lacks old-name" in message.cause for message in reported) == is_warned
 
 
-def test_a_key_that_is_already_absent_is_not_compared_with_the_vault(site):
+def test_a_key_that_is_already_absent_is_not_compared_with_the_vault(site, reported):
     site.expect({FILE: KEY_ID})
     reply = build_reply(build_row(key_id=None, state="absent"), build_row(TOKEN, key_id=None, state="absent"))
     outcome = site.run([build_item(state="absent"), build_item(TOKEN, state="absent")], reply)
 
-    assert (outcome.failure, outcome.warnings) == (None, [])
+    assert (outcome.failure, reported) == (None, [])
 
 
 # Signing keys
@@ -663,7 +663,7 @@ def test_a_former_key_is_refused_without_a_sign_that_it_is_wanted(
     assert bool(outcome.failure) == is_refused
     assert outcome.lost_keys == ({FILE: OTHER_ID} if is_refused else {})
     assert [keys for _action, _outcome, keys in site.read_events()] == ([[(OTHER_ID, "")]] if is_refused else [])
-    assert any("is back there" in warning for warning in outcome.warnings) != is_refused
+    assert any("is back there" in message.cause for message in reported) != is_refused
     assert any(message.id == "reappeared-replaced-key" for message in reported)
 
 
