@@ -45,7 +45,7 @@ def explain_obstacle(assessed: Recoverability, roster: Roster) -> Cause:
         return Cause("destroyed by a decision of its agents", Remedy())
     if assessed.obstacle == assessment.APPROVED_FOR_DESTRUCTION:
         remedy = unfinished_decisions.advise_completing(str(key.destruction_decision_id))
-        return Cause("marked as destroyed, but the ciphertext is still in the vault", Remedy() + remedy)
+        return Cause("marked as destroyed, but the ciphertext is still in the vault", remedy)
     if assessed.obstacle == assessment.DAMAGED:
         text = "the sealed key or too many shares are missing or damaged" if key.revisions else "no valid record"
         restore = "Restore the vault from a backup. On a vault server, first try the command bao kv undelete."

@@ -19,7 +19,7 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "unarchivable-key",
         Kind.PROBLEM,
-        "A decryption key exists on a host without a recovery group, or its task does not archive it. It gets no successor",
+        "A decryption key exists, but its host has no recovery group, or its task does not archive it",
         "Set `keyops_vault` and `keyops_recovery_groups` for the host, or `archive: false` in the item",
         is_acceptable=False,
     ),

@@ -12,7 +12,6 @@ import pytest
 from auditing import gathered_facts as made
 from plays import story
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._base import remedy_rows
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import signing_register
@@ -103,26 +102,25 @@ def test_the_remedy_follows_the_plan(audit, days, options, facts, remedy):
 @pytest.mark.parametrize(
     ("usage", "actions"), [("signature", {"investigate"}), ("key_agreement", {"investigate", "accept_finding"})]
 )
-def test_certificate_that_nothing_renews_may_be_accepted_for_old_data(audit, monkeypatch, usage, actions):
-    monkeypatch.setattr(remedy_rows, "_offers", {})
+def test_certificate_that_nothing_renews_may_be_accepted_for_old_data(audit, usage, actions):
     host = made.Host()
     key = made.new_key()
     host.key("/k", key, usage=usage)
     host.certificate("/k.pem", key, start=times.parse(in_days(-400)), days=365)
 
-    (finding,) = select(audit({"web1": host}, declared={"web1": [{"key": "/k"}]}))
+    result = audit({"web1": host}, declared={"web1": [{"key": "/k"}]})
 
+    (finding,) = select(result)
     assert "Replace the certificate yourself" in finding["remedy"]
-    offered = remedy_rows.attach({"remedy": finding["remedy"]})["remedies"]
+    offered = [remedy for remedy in result["remedies"] if remedy["text"] in finding["remedy"]]
     assert {remedy["action"] for remedy in offered} == actions
 
 
-def test_programs_are_offered_only_the_path_of_the_expiring_chain(audit, monkeypatch):
-    monkeypatch.setattr(remedy_rows, "_offers", {})
+def test_programs_are_offered_only_the_path_of_the_expiring_chain(audit):
     result = audit({"web1": build_host(0, 200, 2)}, declared={"web1": [ITEM]}, renewal=WITH_ISSUER)
 
-    (finding,) = select(result)
-    assert [remedy["path"] for remedy in remedy_rows.attach(finding)["remedies"]] == ["/k.pem"]
+    assert len(select(result)) == 1
+    assert [remedy["path"] for remedy in result["remedies"] if "path" in remedy] == ["/k.pem"]
 
 
 @pytest.mark.parametrize("selector", ["object=sign", "id=%01"])
