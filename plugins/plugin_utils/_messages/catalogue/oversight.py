@@ -14,6 +14,7 @@ ENTRIES: tuple[Entry, ...] = (
         Kind.ADVICE,
         "A key, CSR or certificate violates a rule of the policy that is not enforced",
         "Change the option that the message names",
+        is_about_host=False,  # many hosts share an item
     ),
     Entry(
         "group-violates-advisory-rule",

@@ -9,6 +9,7 @@ from __future__ import annotations
 import json
 import subprocess
 from pathlib import Path
+from unittest import mock
 
 import pytest
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
@@ -56,7 +57,8 @@ def run(monkeypatch: pytest.MonkeyPatch, tmp_path: Path):
         made = object.__new__(action)
         options = {"keys": keys, "state_dir": str(tmp_path / "state"), **({"policy": policy} if policy else {})}
         made._task, made._connection = Task(f"keyops.lifecycle.{action.__module__}", options, check_mode), None
-        made._templar = made._loader = made._display = None
+        made._templar = made._loader = None
+        made._display = mock.Mock()
         return made.run(task_vars={}), calls
 
     return start
