@@ -10,9 +10,10 @@ from collections.abc import Iterable, Mapping, Sequence, Set
 from dataclasses import replace
 from typing import Any
 
-from ....module_utils._base import messages
+from ....module_utils._base import messages, remedies
 from ....module_utils._base.errors import NotRevoked, StateError
 from ....module_utils._base.messages import Message
+from ....module_utils._base.remedies import Remedy
 from ....module_utils._pki.keys import pem
 from ....module_utils._protocol._people_keys import OpenRevocations
 from ..._certificates import lost_records
@@ -99,13 +100,15 @@ def _report(run: PeopleRun, person: Person, status: RevocationStatus) -> None:
         cause = f"{person.id}: self-signed, so remove it wherever it is trusted: {line}"
         messages.report(Message("self-signed-certificate-of-person", cause, place=person.id))
 
-    steps = list_left(status.list_obligations(Kind.FINISH_DEPARTURE))
-    if steps:
+    unrevoked = status.list_obligations(Kind.FINISH_DEPARTURE)
+    if unrevoked:
         lines = "; ".join(item.describe() for item in (*status.by_hand, *status.unpublished))
-        message = f"not revoked: {lines}. {' '.join(steps)}"
-        run.record_problem(person.id, {"class": NotRevoked.__name__, "message": message})
-    for step in list_left(lost_records.list_obligations()):
-        run.record_problem(person.id, {"class": StateError.__name__, "message": step})
+        steps = Remedy(steps=tuple(remedies.list_steps(obligation.remedy for obligation in unrevoked)))
+        error = NotRevoked(f"not revoked: {lines}. {' '.join(list_left(unrevoked))}", steps)
+        run.record_problem(person.id, error.build_row())
+    for obligation in lost_records.list_obligations():
+        error_row = StateError(obligation.describe(), Remedy(steps=obligation.remedy.steps)).build_row()
+        run.record_problem(person.id, error_row)
 
 
 def _drop_finished(run: PeopleRun, person: Person, selected: SelectedKeys, finished: Set[str]) -> Person:
