@@ -38,7 +38,6 @@ from ._base import (
     predictions,
     rejected_pins,
     remedies,
-    remedy_rows,
     sudo_listing,
     supported,
 )
@@ -129,11 +128,9 @@ def run_module(argument_spec: ArgumentSpec, flow: Callable[[HostTask[Any]], AnyF
     if collector.reported:
         for_action["messages"] = _escape_file_names([message.dump() for message in collector.reported])
     if isinstance(outcome, dict):
-        return module.fail_json(invocation=invocation, **for_action, **_escape_file_names(remedy_rows.attach(outcome)))
+        return module.fail_json(invocation=invocation, **for_action, **_escape_file_names(outcome))
 
-    for warning in outcome.warnings:
-        module.warn(escape_bytes(warning))
-    result = remedy_rows.attach(_build_module_result(module, outcome))
+    result = _build_module_result(module, outcome)
     return module.exit_json(invocation=invocation, **for_action, **result)
 
 

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._base import playbook_names, remedy_rows
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import playbook_names, remedies
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import apply_calls
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import commands
 
@@ -137,12 +137,11 @@ def test_the_play_is_named_only_under_apply():
     assert commands.format_key_run([], "rotate") == "ansible-playbook keyops.lifecycle.rotate"
 
 
-def test_a_program_is_told_to_repeat_the_play(monkeypatch):
-    monkeypatch.setattr(remedy_rows, "_offers", {})
+def test_a_program_is_told_to_repeat_the_play():
     with playbook_names.use(True):
-        remedy_rows.offer("replace it", "run", playbook="rotate", keyops_rotate_key_ids="ab")
-        remedy_rows.offer("merge them", "run", playbook="merge")
-    assert remedy_rows.find(["replace it", "merge them"]) == [
+        replace = remedies.offer("replace it", "run", playbook="rotate", keyops_rotate_key_ids="ab")
+        merge = remedies.offer("merge them", "run", playbook="merge")
+    assert remedies.list_steps([replace, merge]) == [
         {"text": "replace it", "action": "repeat", "keyops_rotate_key_ids": "ab"},
         {"text": "merge them", "action": "run", "playbook": "merge"},
     ]

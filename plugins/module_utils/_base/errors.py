@@ -13,13 +13,10 @@ with ``msg`` and ``error_class``.
 from __future__ import annotations
 
 import sys
-from typing import TYPE_CHECKING
 
+from .._protocol.common import ErrorRow
 from . import remedies
 from .remedies import Remedy
-
-if TYPE_CHECKING:
-    from .._protocol.common import ErrorRow
 
 #: The failed imports of this process, which ``require_libraries`` reports as one error.
 _missing_libraries: list[ImportError] = []

@@ -52,7 +52,6 @@ class FlowResult(Generic[ReplyT, RowT]):
         results: One row for each item that the task names.
         diff: The public facts before and after each change.
         relay: A JSON value for the controller, or None.
-        warnings: Warnings for the user.
         extra: Additional return values of the module.
     """
 
@@ -60,7 +59,6 @@ class FlowResult(Generic[ReplyT, RowT]):
     results: list[RowT]
     diff: list[Diff] = field(default_factory=list)
     relay: ReplyT | None = None
-    warnings: list[str] = field(default_factory=list)
     extra: Mapping[str, object] = field(default_factory=dict)
 
 

@@ -19,22 +19,12 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from typing import TypedDict, TypeVar
 
-from . import remedies, remedy_rows
+from .._protocol.common import MessageRow
+from . import remedies
 from .errors import KeyopsError
-from .remedies import Remedy, RemedyRow
+from .remedies import Remedy
 
 ErrorT = TypeVar("ErrorT", bound=KeyopsError)
-
-
-class MessageRow(TypedDict):
-    """A message in JSON."""
-
-    id: str
-    cause: str
-    remedy: str
-    remedies: list[RemedyRow]
-    place: str
-    key_id: str
 
 
 @dataclass(frozen=True)
@@ -53,11 +43,6 @@ class Message:
     remedy: Remedy = remedies.NONE
     place: str = ""
     key_id: str = ""
-
-    def __post_init__(self) -> None:
-        """Accept a remedy that is a text."""
-        if isinstance(self.remedy, str):
-            object.__setattr__(self, "remedy", Remedy(self.remedy, tuple(remedy_rows.find([self.remedy]))))
 
     @classmethod
     def load(cls, row: MessageRow) -> Message:

@@ -15,10 +15,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from . import playbook_names, remedy_rows
-
-#: ``text``, ``action``, and the action's details.
-RemedyRow = dict[str, str]
+from .._protocol.common import RemedyRow
+from . import playbook_names
 
 #: A host's remedy for a missing quorum. The controller adds where the replies belong.
 COLLECT_REPLIES = "Collect replies from more agents, and run this again"
@@ -69,7 +67,6 @@ def offer(text: str, action: str, **details: str) -> Remedy:
     if playbook_names.is_apply() and details.get("playbook") in playbook_names.NAMES:
         step["action"] = "repeat"  # the play does the work of that playbook
         del step["playbook"]
-    remedy_rows.offer(text, action, **details)
     return Remedy(text, (step,))
 
 

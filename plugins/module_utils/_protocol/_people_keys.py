@@ -11,8 +11,7 @@ from __future__ import annotations
 
 from typing import Any, TypedDict
 
-from .._base.messages import MessageRow
-from .common import ErrorRow, PolicyOptions, RecoveryGroupOptions, StateDirOptions
+from .common import ErrorRow, MessageRow, PolicyOptions, RecoveryGroupOptions, StateDirOptions
 from .step import Step
 
 #: The subdirectories of the option ``directory``.

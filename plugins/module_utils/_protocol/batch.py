@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import Any, TypedDict
 
-from .common import Diff
+from .common import Diff, MessageRow, RemedyRow
 from .disk_keys import Volume
 from .passphrases import Change
 
@@ -31,12 +31,11 @@ class StepReply(TypedDict, total=False):
     results: list[Any]
     relay: object
     diff: list[Diff]
-    #: As ``Message.dump`` returns them.
-    messages: list[object]
+    messages: list[MessageRow]
     failed: bool
     msg: str
     error_class: str
-    remedies: list[dict[str, str]]
+    remedies: list[RemedyRow]
 
 
 class Predictions(TypedDict, total=False):

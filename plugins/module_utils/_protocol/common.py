@@ -80,13 +80,28 @@ class LogHead(TypedDict):
 
 
 #: The class and message of an error or refusal that affects one key.
+#: One step of a remedy: ``text``, ``action``, and the action's details.
+RemedyRow = dict[str, str]
+
+
+class MessageRow(TypedDict):
+    """Advice, a problem or a refusal in JSON (_base/messages.py)."""
+
+    id: str
+    cause: str
+    remedy: str
+    remedies: list[RemedyRow]
+    place: str
+    key_id: str
+
+
 _ErrorText = TypedDict("_ErrorText", {"class": str, "message": str})
 
 
 class ErrorRow(_ErrorText, total=False):
     """The error of one key or file. ``message`` ends with the text of the steps in ``remedies``."""
 
-    remedies: list[dict[str, str]]
+    remedies: list[RemedyRow]
 
 
 class AliasOption(TypedDict, total=False):

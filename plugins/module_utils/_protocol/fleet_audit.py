@@ -7,9 +7,8 @@ from __future__ import annotations
 
 from typing import Any, TypedDict
 
-from .._base.remedies import RemedyRow
 from .archive_status import DeliveredRow, Status
-from .common import LogHead, PolicyOptions
+from .common import LogHead, PolicyOptions, RemedyRow
 
 
 class AcceptedItem(TypedDict):

@@ -7,8 +7,7 @@ from __future__ import annotations
 
 from typing import TypedDict
 
-from .._base.remedies import RemedyRow
-from .common import ExistingKeyItem, FormatOption, PatternOption, StateDirOptions
+from .common import ExistingKeyItem, FormatOption, PatternOption, RemedyRow, StateDirOptions
 from .descriptions import SubjectAndExpiry
 from .step import Step
 

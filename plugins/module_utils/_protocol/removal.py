@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import Any, TypedDict
 
-from .._base.messages import MessageRow
+from .common import MessageRow
 
 
 class EvidenceMessage(TypedDict):

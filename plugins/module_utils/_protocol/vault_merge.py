@@ -7,8 +7,7 @@ from __future__ import annotations
 
 from typing import TypedDict
 
-from .._base.remedies import RemedyRow
-from .common import RecoveryGroupOptions
+from .common import RecoveryGroupOptions, RemedyRow
 
 
 class Options(RecoveryGroupOptions):

@@ -73,7 +73,6 @@ class ControllerTask(Generic[OptionsT_co, VaultT_co]):
         explain_unreadable_lists: Returns why a role's list is missing from those keys; None if they are complete.
         transport: Ansible's connection type; ``local`` is this machine.
         show: Displays a line to the user immediately, while the task continues.
-        warn: Displays a warning immediately.
         playbook_dir: The playbook's directory, in which a CA's files may be.
         lockstep: Whether all hosts of the play finish a task before any host starts the next.
         expected: The IDs of the keys that the vault expects on the host, by location; None if not read yet.
@@ -107,7 +106,6 @@ class ControllerTask(Generic[OptionsT_co, VaultT_co]):
     explain_unreadable_lists: Callable[[], OptionError | None] = field(default=lambda: None, repr=False)
     transport: str = ""
     show: Callable[[str], None] = field(default=_show_nothing, repr=False)
-    warn: Callable[[str], None] = field(default=_show_nothing, repr=False)
     playbook_dir: str = ""
     lockstep: bool = False
     expected: Mapping[str, str] | None = field(default=None, repr=False)
@@ -162,7 +160,6 @@ class ControllerTask(Generic[OptionsT_co, VaultT_co]):
             is_issuer=self.is_issuer,
             has_fixed_crl_url=self.has_fixed_crl_url,
             show=self.show,
-            warn=self.warn,
             explain_unreadable_lists=self.explain_unreadable_lists,
         )
 

@@ -14,10 +14,9 @@ from dataclasses import dataclass, field, replace
 from typing import Any, TypedDict
 
 from ...module_utils._base import errors as error_classes
-from ...module_utils._base import remedy_rows
 from ...module_utils._base.formats.names import escape_controls
-from ...module_utils._base.remedies import Remedy, RemedyRow, join_failures, join_lines, list_steps
-from ...module_utils._protocol.common import ErrorRow, TaskResult
+from ...module_utils._base.remedies import Remedy, join_failures, join_lines, list_steps
+from ...module_utils._protocol.common import ErrorRow, RemedyRow, TaskResult
 from . import quoted_variables
 from .host_reply import HostFailed
 
@@ -57,7 +56,7 @@ class Failure:
         error_class = type(error).__name__
         if isinstance(error, HostFailed):
             error_class = error.result.get("error_class") or ""
-        return cls(str(error), error_class, remedies=error.remedy.steps or remedy_rows.find([str(error)]))
+        return cls(str(error), error_class, remedies=error.remedy.steps)
 
     @classmethod
     def of_row(cls, error: ErrorRow, key: str = "") -> Failure:

@@ -8,11 +8,8 @@ from __future__ import annotations
 
 import re
 
-from ...module_utils._base import remedy_rows
-
 _NAME = re.compile("[a-z_]+")
 #: Each text costs a search of the result, so a host cannot make the controller's work grow without a limit.
-_MAX_TEXTS = 100
 #: In one reply. The controller compares steps with each other, so a host could make its work grow without a limit.
 _MAX_STEPS = 1000
 
@@ -35,22 +32,6 @@ def restrict(reply: object) -> None:
                 value["remedies"] = list(filter(_is_well_formed, steps))[:remaining]
                 remaining -= len(value["remedies"])
             pending += [member for name, member in value.items() if name != "remedies"]
-
-
-def offer_again(remedies: object) -> None:
-    """Offer a host's remedies on the controller, which builds the task's result from the host's messages.
-
-    A malformed one is ignored, because the message has its text. So are variables of a playbook: a host may name a
-    playbook, but never the keys or hosts that it acts on.
-    """
-    if not isinstance(remedies, list):
-        return
-    texts = set()
-    for remedy in filter(_is_well_formed, remedies):
-        texts.add(remedy["text"])
-        if len(texts) > _MAX_TEXTS:
-            return
-        remedy_rows.offer(**remedy)
 
 
 def _is_well_formed(remedy: object) -> bool:

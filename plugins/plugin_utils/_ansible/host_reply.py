@@ -7,7 +7,7 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, Generic, Protocol
 
@@ -46,11 +46,6 @@ class HostReply(Generic[ReplyT, RowT]):
     relay: ReplyT
     raw: TaskResult = field(repr=False)
     messages: Sequence[Message] = ()
-
-    @property
-    def warnings(self) -> list[str]:
-        """The module's warnings."""
-        return list(self.raw.get("warnings") or [])
 
 
 #: A reply whose step is not known statically.
@@ -112,12 +107,3 @@ def explain_malformed_reply(what: str) -> Iterator[None]:
             f"the host's reply is malformed ({what}: {error.cause}) and was discarded; check the host's Python "
             "interpreter, and run again"
         ) from error
-
-
-def add_warnings(raw: Mapping[str, Any], more: Iterable[str]) -> TaskResult:
-    """Return a copy of a module's result with further warnings appended to its own."""
-    result = dict(raw)
-    warnings = [*(raw.get("warnings") or []), *more]
-    if warnings:
-        result["warnings"] = warnings
-    return result

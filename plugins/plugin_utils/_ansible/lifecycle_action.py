@@ -46,7 +46,6 @@ from ...module_utils._base import (
     playbook_names,
     predictions,
     remedies,
-    remedy_rows,
     supported,
 )
 from ...module_utils._base.errors import (
@@ -443,7 +442,6 @@ class LifecycleAction(ModuleRunner):
             explain_unreadable_lists=cache(self._explain_unreadable_lists),
             transport=self._transport,
             show=self._show,
-            warn=self._warn,
             playbook_dir=str(self._variables.get("playbook_dir", "")),
             lockstep=self._is_in_lockstep(),
             expected=expected,
@@ -510,7 +508,7 @@ class LifecycleAction(ModuleRunner):
         if listing := result.pop("sudo_listing", None):
             sudo_settings.report_input_log(listing, own_host, host)
         messages.report(*task_messages.read_from_host(result.pop("messages", [])))
-        host_remedies.offer_again(result.get("remedies"))
+        messages.report(*(messages.Message("warning-of-ansible", text) for text in result.pop("warnings", ())))
         if result.get("failed") or "digest" not in result:
             result.pop("results", None)
             host_remedies.restrict(result)
@@ -522,7 +520,6 @@ class LifecycleAction(ModuleRunner):
             raise FormatError("the host's reply has no results; check the host's Python interpreter, and run again")
         if result.pop("digest") != compute_result_digest(result["results"], answer):
             raise DigestMismatch("the host's reply was altered in transit (digest mismatch) and was discarded")
-        result.pop("remedies", None)
         host_remedies.restrict([result, answer])
         if result.get("changed") and not self._is_check_mode:
             changes = {name: result[name] for name in ("changed", "results", "diff") if result.get(name)}
@@ -658,7 +655,7 @@ class LifecycleAction(ModuleRunner):
         return {**result, "id_file": path} if path else result
 
     def _finish(self, result: TaskResult) -> TaskResult:
-        """Return the task's result for the user: with warnings and remedies, and without secrets or internal data."""
+        """Return the task's result for the user, without secrets or internal data."""
         if self.recorded:
             result = self._record_ids(result)
         internal = {"relay", "digest"}.difference(self.recorded)
@@ -668,7 +665,7 @@ class LifecycleAction(ModuleRunner):
         supported.report_untested("the controller", supported.CONTROLLERS)
         for vault in self._vaults:
             messages.report(*vault.list_messages())
-        return remedy_rows.attach(result)
+        return result
 
 
 def _list_inventory_arguments(variables: Mapping[str, Any]) -> tuple[str, ...]:

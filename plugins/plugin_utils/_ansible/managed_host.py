@@ -50,7 +50,6 @@ class ManagedHost:
     read_inventory_groups: ReadGroups = field(repr=False)
     is_issuer: Callable[[str], bool] = field(repr=False)
     show: Callable[[str], None] = field(repr=False)
-    warn: Callable[[str], None] = field(repr=False)
     explain_unreadable_lists: Callable[[], OptionError | None] = field(default=lambda: None, repr=False)
     has_fixed_crl_url: Callable[[str], bool] = field(default=lambda _location: False, repr=False)
     list_absent_keys: Callable[[str], Sequence[str]] = field(default=lambda _host: (), repr=False)

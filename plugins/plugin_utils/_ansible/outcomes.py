@@ -9,12 +9,12 @@ An operation raises an error if it has nothing else to report. If it has finishe
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field
 from typing import Any, Generic, TypeVar
 
 from ...module_utils._base import errors
-from ...module_utils._protocol.common import Diff, ErrorRow, TaskResult
+from ...module_utils._protocol.common import Diff, TaskResult
 from ...module_utils._protocol.step import RowT
 from .failures import Failure
 from .host_reply import HostFailed, HostReply
@@ -23,7 +23,7 @@ OutcomeT = TypeVar("OutcomeT", bound="Outcome[Any]")
 ErrorClasses = tuple[type[errors.KeyopsError], ...]
 
 #: The return values that are attributes of an Outcome or of its Failure.
-_TYPED_VALUES = ("changed", "results", "diff", "warnings", "failed", "msg", "error_class", "remedies")
+_TYPED_VALUES = ("changed", "results", "diff", "failed", "msg", "error_class", "remedies")
 
 
 @dataclass(frozen=True)
@@ -40,7 +40,6 @@ class Outcome(Generic[RowT]):
     changed: bool = False
     rows: Sequence[RowT] = ()
     diff: Sequence[Diff] = ()
-    warnings: Sequence[str] = ()
     failure: Failure | None = None
     lost_keys: Mapping[str, str] = field(default_factory=dict)
     is_skipped: bool = False
@@ -50,7 +49,7 @@ class Outcome(Generic[RowT]):
     def of_reply(cls: type[OutcomeT], reply: HostReply[Any, Any]) -> OutcomeT:
         """Return the outcome that a step on the host has reported."""
         diff = reply.raw.get("diff", ())
-        return cls(reply.changed, reply.results, diff, reply.warnings, further_values=_select_further(reply.raw))
+        return cls(reply.changed, reply.results, diff, further_values=_select_further(reply.raw))
 
     @classmethod
     def attempt(cls: type[OutcomeT], work: Callable[[], OutcomeT | None]) -> OutcomeT:
@@ -62,16 +61,11 @@ class Outcome(Generic[RowT]):
                 changed=bool(error.result.get("changed")),
                 rows=error.result.get("results", ()),
                 diff=error.result.get("diff", ()),
-                warnings=error.result.get("warnings") or (),
                 failure=Failure.of_error(error),
                 further_values=_select_further(error.result),
             )
         except errors.KeyopsError as error:
             return cls(failure=Failure.of_error(error))
-
-    def add_warnings(self: OutcomeT, warnings: Iterable[str]) -> OutcomeT:
-        """Return a copy with further warnings."""
-        return replace(self, warnings=[*self.warnings, *warnings])
 
     def merge(self: OutcomeT, later: OutcomeT) -> OutcomeT:
         """Return one outcome for two attempts, without a failure. Each row must have the member ``key``."""
@@ -83,7 +77,6 @@ class Outcome(Generic[RowT]):
             changed=self.changed or later.changed,
             rows=list(rows.values()),
             diff=[*self.diff, *(entry for entry in later.diff if entry not in self.diff)],
-            warnings=list(dict.fromkeys([*self.warnings, *later.warnings])),
             lost_keys={**self.lost_keys, **later.lost_keys},
         )
 
@@ -96,7 +89,6 @@ class Outcome(Generic[RowT]):
             "changed": self.changed,
             "results": list(self.rows),
             "diff": list(self.diff),
-            "warnings": list(self.warnings),
         }
         if self.lost_keys:
             result["lost_keys"] = dict(self.lost_keys)
@@ -110,11 +102,6 @@ class Outcome(Generic[RowT]):
         if self.failure:
             raise HostFailed(result)
         return result
-
-
-def build_error_row(error: errors.KeyopsError) -> ErrorRow:
-    """Return the class and message of an error."""
-    return error.build_row()
 
 
 def _select_further(values: Mapping[str, object]) -> dict[str, object]:

@@ -19,7 +19,7 @@ from typing import NoReturn
 
 from ...module_utils._base import messages, remedies
 from ...module_utils._base.formats.names import escape_controls, join_first
-from ...module_utils._base.remedies import RemedyRow
+from ...module_utils._protocol.common import RemedyRow
 from . import run_logins, run_notes
 
 _TOPIC = "problems of the run"

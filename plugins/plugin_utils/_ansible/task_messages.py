@@ -21,9 +21,9 @@ from typing import Any
 from ...module_utils._base import messages, remedies
 from ...module_utils._base.errors import FormatError, OptionError
 from ...module_utils._base.formats import names, times
-from ...module_utils._base.messages import Message, MessageRow
+from ...module_utils._base.messages import Message
 from ...module_utils._base.remedies import Remedy
-from ...module_utils._protocol.common import TaskResult
+from ...module_utils._protocol.common import MessageRow, TaskResult
 from . import host_remedies, run_problems
 from .host_reply import explain_malformed_reply
 from .variable_scope import VariableScope

@@ -256,7 +256,6 @@ def _record_loaded(task: _Task, rows: Collection[protocol.Row]) -> None:
             keys[key].is_pending = False
 
     observed_keys.update(task.vault, task.host, change)
-    return
 
 
 def _record_observations(
@@ -276,7 +275,6 @@ def _record_observations(
                 keys[key].set_rolled_back()
 
     observed_keys.update(task.vault, task.host, change)
-    return
 
 
 def _record_outcome(

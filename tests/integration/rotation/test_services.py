@@ -436,15 +436,16 @@ def test_copies_follow_the_certificate(estate):
     assert estate.serve(item).results[0]["error"]["class"] == "FileError"
 
 
-def test_a_key_is_pending_until_the_services_know(estate):
+def test_a_key_is_pending_until_the_services_know(estate, reported):
     item = estate.plant("www", *TLS)
     assert not estate.serve(item).results[0]["pending"], "moving in restarts nothing"
     old, first = read_files(item)[1], key_id(Path(item["key"]))
     estate.plant("www", *TLS)
     new = read_files(item)[1]
     Path(item["certificate"]).write_bytes(old)
-    result = estate.serve(item)
-    assert not result.results[0]["pending"] and len(result.warnings) == 1
+    reported.clear()
+    assert not estate.serve(item).results[0]["pending"]
+    assert len(reported) == 1
     Path(item["certificate"]).write_bytes(new)
     rows = [estate.serve(item).results[0] for dummy in range(2)]
     assert [(row["pending"], row["old_key_id"]) for row in rows] == [(True, first)] * 2

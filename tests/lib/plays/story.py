@@ -197,7 +197,7 @@ class Machine:
             assert compute_result_digest(results, back) == compute_result_digest(outcome.results, outcome.relay)
             if self.on_reply:
                 results, back = self.on_reply(step, results, back)
-            raw = {**outcome.extra, "changed": outcome.changed, "results": results, "warnings": outcome.warnings}
+            raw = {**outcome.extra, "changed": outcome.changed, "results": results}
             return HostReply(outcome.changed, results, back, raw)
 
         signing_key = read_private_key(self.log_signing_key, None, "log") if self.log_signing_key else None
@@ -297,7 +297,7 @@ class Agent:
         validated = ArgumentSpecValidator(agent_steps.POST_QUANTUM_KEY).validate({**own, **files, **more})
         assert not validated.error_messages
         done = make_key(HostTask(validated.validated_parameters, check_mode, None, None))
-        return {"changed": done.changed, "results": done.results, "warnings": done.warnings}
+        return {"changed": done.changed, "results": done.results}
 
     @property
     def wraps(self) -> bool:

@@ -122,7 +122,7 @@ class Roles:
         declared = declarations.read(keys)
         certified = declarations.read([csr.item for csr in declared_csrs.describe(declared, rows)])
         (group,) = issuers.group_by_issuer(certified, options["issuer"])
-        records = declared_csrs.describe_records(options, declared, certified, self.warnings.append)
+        records = declared_csrs.describe_records(options, declared, certified)
         self.host.run("provisioned_keys", certify=group["certificates"], **records)
 
     def _reset(self) -> None:

@@ -23,7 +23,7 @@ from simulation.runner import Manner
 from simulation.staff_site import StaffSite
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import FileError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._base.remedy_rows import offer
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.people import packing, releases
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import key_recovery
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._workflows.people import leftovers, orders
@@ -474,7 +474,7 @@ def test_a_delivery_that_is_finished_after_its_expiry_ends_in_valid_keys(
 
 
 def _fail_with_full_disk(*_arguments):
-    raise FileError(offer("free some space", "free_space"))
+    raise FileError("the disk is full", offer("free some space", "free_space"))
 
 
 def _deliver_with_kill(number):

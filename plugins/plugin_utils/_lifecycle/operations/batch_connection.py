@@ -23,7 +23,6 @@ from typing import Any, Generic
 
 from ....module_utils._base import messages
 from ....module_utils._base.errors import FormatError
-from ....module_utils._base.messages import Message
 from ....module_utils._protocol.batch import BatchReply, BatchStep, StepReply
 from ....module_utils._protocol.disk_keys import DiskItem
 from ....module_utils._protocol.passphrases import Change
@@ -204,7 +203,6 @@ class BatchConnection(HostConnection, abc.ABC):
     def _send_batch(self, step: Step[RequestT, ReplyT, None], relay: RequestT, **options: object) -> ReplyT:
         """Make one call, and return its relay."""
         batch = super().call(step, relay, False, disks=self._disks, **options)
-        messages.report(*(Message("warning-from-ansible", text) for text in batch.raw.get("warnings") or ()))
         if self._disks and isinstance(batch.relay, dict):
             self.volumes = batch.relay.get("volumes")
         self._disks = []

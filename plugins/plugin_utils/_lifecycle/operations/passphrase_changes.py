@@ -23,7 +23,7 @@ from ....module_utils._protocol.common import Diff, ErrorRow
 from ....module_utils._protocol.passphrases import CHANGE_PASSPHRASES, Change, Row
 from ..._ansible import run_files, stray_secrets, validation
 from ..._ansible.managed_host import ManagedHost
-from ..._ansible.outcomes import Outcome, build_error_row
+from ..._ansible.outcomes import Outcome
 from ..._items.declarations import Declaration
 from .batch_connection import BatchConnection
 
@@ -135,7 +135,7 @@ def _find_policy_refusals(host: ManagedHost, items: Sequence[Declaration]) -> di
         try:
             policy_enforcement.check_encryption(host.policy, item.key, item.usage, is_encrypted)
         except PolicyRefused as error:
-            errors[item.key] = build_error_row(error)
+            errors[item.key] = error.build_row()
     return errors
 
 

@@ -17,10 +17,9 @@ from dataclasses import asdict, dataclass, field
 from typing import Any, TypedDict
 
 from ....module_utils._base.errors import IssuerRefused, KeyopsError
-from ....module_utils._base.messages import MessageRow
-from ....module_utils._base.remedies import Remedy, RemedyRow
+from ....module_utils._base.remedies import Remedy
 from ....module_utils._protocol import disk_keys
-from ....module_utils._protocol.common import ErrorRow
+from ....module_utils._protocol.common import ErrorRow, MessageRow, RemedyRow
 from ....module_utils._protocol.key_certificate import HeldRow, WaitingRow
 from ....module_utils._protocol.key_rotation_info import OldKeyRow, Row
 from ..._certificates import ca_lineages

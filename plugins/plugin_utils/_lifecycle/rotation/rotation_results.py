@@ -13,10 +13,10 @@ from ....module_utils._base import algorithms, remedies
 from ....module_utils._base.errors import CertificateRefused, OptionError, ServiceError
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.locations.location import build_successor_name
-from ....module_utils._base.remedies import Remedy, RemedyRow, offer
+from ....module_utils._base.remedies import Remedy, offer
 from ....module_utils._lifecycle.rotation import rotation_files
 from ....module_utils._protocol import disk_keys
-from ....module_utils._protocol.common import ErrorRow, TaskResult
+from ....module_utils._protocol.common import ErrorRow, RemedyRow, TaskResult
 from ....module_utils._protocol.key_certificate import HeldRow
 from ....module_utils._protocol.key_rotation_info import OldKeyRow, Row
 from ..._ansible.failures import Failure

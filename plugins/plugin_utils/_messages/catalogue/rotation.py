@@ -233,10 +233,4 @@ ENTRIES: tuple[Entry, ...] = (
         Kind.ADVICE,
         "A host's keys or email addresses were not compared with those of other hosts, because the vault failed",
     ),
-    Entry(
-        "warning-from-ansible",
-        Kind.ADVICE,
-        "Ansible itself has warned during a call, for example of the host's Python",
-        is_about_host=False,
-    ),
 )

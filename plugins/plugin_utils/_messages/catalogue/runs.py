@@ -9,6 +9,7 @@ from __future__ import annotations
 from .entry import Entry, Kind
 
 ENTRIES: tuple[Entry, ...] = (
+    Entry("warning-of-ansible", Kind.ADVICE, "Ansible has warned while it ran a module", is_about_host=False),
     Entry(
         "untested-version",
         Kind.ADVICE,

@@ -23,7 +23,8 @@ from ....module_utils._base import remedies
 from ....module_utils._base.errors import FileError, OptionError
 from ....module_utils._base.formats import names, times
 from ....module_utils._base.messages import Message
-from ....module_utils._base.remedies import Remedy, RemedyRow
+from ....module_utils._base.remedies import Remedy
+from ....module_utils._protocol.common import RemedyRow
 from ..._ansible import controller_paths
 from ..._state.ledger import owner_spellings
 from . import mail_domains, staff_cells, staff_columns, staff_dates, staff_sources

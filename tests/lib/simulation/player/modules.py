@@ -26,7 +26,7 @@ from hsm import in_process
 from hsm.tokens import SOFTHSM
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _module
-from ansible_collections.keyops.lifecycle.plugins.module_utils._base import messages, predictions, remedy_rows
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import messages, predictions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.step_deadlines import ServiceOverdue
 from simulation import services
 from simulation.player.runs import Site
@@ -150,7 +150,6 @@ def _own_process() -> Iterator[None]:
     with (
         mock.patch.object(messages, "_collectors", []),
         mock.patch.dict(predictions._state, is_check_mode=False),
-        mock.patch.dict(remedy_rows._offers, clear=True),
     ):
         yield
 

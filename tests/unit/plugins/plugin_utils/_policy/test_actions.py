@@ -50,7 +50,7 @@ def run(monkeypatch: pytest.MonkeyPatch, tmp_path: Path):
             done = flow(HostTask(params, self._task.check_mode, None, json.loads(module_args.get("relay", "null"))))
             results, relay = json.loads(json.dumps([done.results, done.relay]))
             digest = compute_result_digest(results, relay)
-            reply = {"changed": done.changed, "results": results, "warnings": done.warnings, "digest": digest}
+            reply = {"changed": done.changed, "results": results, "digest": digest}
             return {**reply, **({"relay": relay} if relay is not None else {})}
 
         monkeypatch.setattr(action, "run_module", run_module)

@@ -19,7 +19,6 @@ from faults.durable_steps import run_until_step
 from key_files.exporting import Host, openssl, read_pkcs12
 from key_files.people_station import Station, find_password
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._base import remedy_rows
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import StateError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.fs import file_locks
 from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.pkcs12 import pkcs12_summary, pkcs12_write
@@ -226,7 +225,7 @@ def test_nothing_is_packed_after_a_release(station, is_record_damaged):
     assert station.inspect()["work"]["a"]["is_released"]
     error = station.pack(package).results[0]["error"]
     assert error["class"] == "StateError"
-    actions = [remedy["action"] for remedy in remedy_rows.find(error)]
+    actions = [remedy["action"] for remedy in error.get("remedies", ())]
     assert ("repeat" in actions) == (not is_record_damaged)
     assert os.listdir(station.work / "a" / "package") == ["record.json"]
 

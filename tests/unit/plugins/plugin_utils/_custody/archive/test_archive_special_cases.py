@@ -14,7 +14,6 @@ from cryptography import x509
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from cryptography.hazmat.primitives.serialization import Encoding
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._base import remedy_rows
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats.record import (
     Record,
     RecordedAgent,
@@ -66,11 +65,6 @@ DECLINED = replace(NEW_AGENT, declined_handovers={DORA.agent_id: Message("handov
 SHARER = replace(SPEC, key_owner="mail2", host="mail2", shared_locations=(LOCATION,))
 
 PRESEALED = {"sealed_key": SEALED, "settings": hash_settings("mail", (OFFICE,))}
-
-
-@pytest.fixture(autouse=True)
-def forget_earlier_offers(monkeypatch):
-    monkeypatch.setattr(remedy_rows, "_offers", {})
 
 
 def vault_with(*revisions, **facts):
@@ -301,7 +295,7 @@ def test_the_wrong_kind_of_encryption_raises_an_alarm_only_with_evidence_in_the_
 def test_a_key_that_was_never_wrappable_can_be_used_without_an_archive():
     decision = decide(vault_with(), refusal=NOT_WRAPPABLE)
     assert outcome(decision) == "NotWrappable"
-    (remedy,) = remedy_rows.find(decision.refusal)
+    (remedy,) = decision.refusal["remedies"]
     assert (remedy["option"], remedy["value"]) == ("archive", "false")
 
 
@@ -309,7 +303,7 @@ def test_a_missing_receipt_is_replaced_by_a_recovery_for_the_latest_owner():
     vault = vault_with(ARCHIVE, replace(ARCHIVE, number=2, key_owner="sales"))
     decision = decide(vault, refusal=NOT_WRAPPABLE)
     assert outcome(decision) == "NotWrappable"
-    (remedy,) = remedy_rows.find(decision.refusal)
+    (remedy,) = decision.refusal["remedies"]
     assert (remedy["action"], remedy["keyops_key_owner"]) == ("verify_archive", "sales")
 
 
@@ -328,7 +322,7 @@ def test_the_remedy_for_an_outdated_unextractable_key_depends_on_the_change(spec
     decision = decide(vault_with(ARCHIVE), spec, stays_inside=STAYS, needs_import=needs_import)
     assert outcome(decision) == "RestoredNotWrappable"
     assert advice in decision.refusal["message"]
-    offered = remedy_rows.find(decision.refusal)
+    offered = decision.refusal["remedies"]
     assert [remedy.get("option", remedy["action"]) for remedy in offered] == remedies
 
 

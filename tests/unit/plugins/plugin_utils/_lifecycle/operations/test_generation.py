@@ -111,7 +111,6 @@ class Site:
         self.issuers = []
         self.policy = None
         self.check_mode = False
-        self.warnings = []
 
     def run(self, items, *replies, name="web1", placement=None, **job_options):
         self.replies = list(replies)
@@ -131,7 +130,6 @@ class Site:
             read_inventory_groups=lambda _has_no_others: [],
             is_issuer=self.issuers.__contains__,
             show=pytest.fail,
-            warn=self.warnings.append,
         )
         outcome = generation.generate(generation.Generation(host, items, [], placement or Placement(), **job_options))
         assert not self.replies

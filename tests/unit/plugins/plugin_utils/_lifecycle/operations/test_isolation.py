@@ -60,16 +60,6 @@ def test_a_success_or_a_failure_of_the_vault_takes_one_call(errors, is_fatal):
     assert module.calls == 1
 
 
-def test_the_warnings_of_all_attempts_are_kept():
-    module = Module({"/c": FileError("it is a directory")})
-
-    def run(items):
-        return module.run(items).add_warnings(f"{item['key']} was skipped" for item in items)
-
-    isolated = isolation.run_isolated(Outcome, build_items(["/a", "/b", "/c", "/d"]), run)
-    assert isolated.outcome.warnings == ["/a was skipped", "/b was skipped", "/d was skipped"]
-
-
 def test_a_wrong_pin_stops_only_the_keys_of_its_token():
     on_token = ["pkcs11:token=t;object=a", "pkcs11:token=t;object=b"]
     others = ["pkcs11:token=u;object=a", "pkcs11:token=t;object=a?module-path=/other.so", "/file.key"]

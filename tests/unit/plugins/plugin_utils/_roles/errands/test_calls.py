@@ -10,7 +10,7 @@ import re
 
 import pytest
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._base import remedy_rows
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import remedies
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import HostError, KeyLost
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import failures
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.failures import Failure
@@ -42,17 +42,15 @@ def test_only_the_action_can_call_a_failed_result_complete(members, is_complete)
     assert IS_COMPLETE not in result.raw
 
 
-def test_a_failure_carries_its_remedy_to_another_process(monkeypatch):
-    monkeypatch.setattr(remedy_rows, "_offers", {})
-    error = KeyLost(f"it is gone; {remedy_rows.offer('restore it', 'repeat')}")
+def test_a_failure_carries_its_remedy_to_another_process():
+    error = KeyLost("it is gone", remedies.offer("restore it", "repeat"))
     stored = json.dumps(Answer(failure=Failure.of_error(error)).dump())
-    monkeypatch.setattr(remedy_rows, "_offers", {})
 
     failure = Answer.load(json.loads(stored)).failure.add_context("/a.key", HostError)
 
     assert failures.defer([None, failure]) == {
         "fails_later": True,
-        "msg": "/a.key: it is gone; restore it",
+        "msg": "/a.key: it is gone. Remedy: restore it",
         "error_class": "KeyLost",
         "remedies": [{"text": "restore it", "action": "repeat"}],
     }
