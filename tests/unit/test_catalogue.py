@@ -18,6 +18,14 @@ PLUGINS = Path(__file__).parents[2] / "plugins"
 IMPORT = re.compile(r"^\s*from [\w.]+ import [^\n]*\bmessages\b|^    messages,$|\.messages import", re.MULTILINE)
 #: It rebuilds the messages of a host, after it has looked up their IDs.
 RELAY = PLUGINS / "plugin_utils/_ansible/task_messages.py"
+#: They display the catalogue's advice, or pass on the result of an action that has it already.
+PUBLISHERS = {"task_messages.py", "late_warnings.py", "lifecycle_action.py", "module_calls.py", "joined_results.py"}
+#: They read the warnings of Ansible or of a vault server, or have a member of that name in their own data.
+READERS = {
+    *("host_output.py", "module_runner.py", "service_reloads.py"),
+    *("pki_engine.py", "pki_revocation.py"),
+    *("adoption_text.py", "job_inputs.py"),
+}
 
 
 def list_reported_ids(path):
@@ -41,3 +49,20 @@ def test_ids_are_distinct_from_each_other_and_from_the_audits():
     assert len(entries.BY_ID) == len(entries.ENTRIES)
     assert not entries.BY_ID.keys() & finding_kinds.BY_NAME.keys()
     assert all(re.fullmatch("[a-z0-9]+(-[a-z0-9]+)+", name) for name in entries.BY_ID)
+
+
+def list_direct_warnings(path):
+    """Yield the lines that display a warning, or put one into a result."""
+    for node in ast.walk(ast.parse(path.read_text())):
+        is_call = isinstance(node, ast.Attribute) and node.attr in ("warn", "_warn", "warning")
+        is_member = isinstance(node, ast.Constant) and node.value == "warnings"
+        if is_call or is_member:
+            yield node.lineno
+
+
+def test_code_cannot_warn_without_an_entry():
+    warning_files = set()
+    for path in PLUGINS.rglob("*.py"):
+        if "warn" in path.read_text() and any(list_direct_warnings(path)):
+            warning_files.add(path.name)
+    assert warning_files == PUBLISHERS | READERS

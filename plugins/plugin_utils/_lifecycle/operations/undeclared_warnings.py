@@ -94,7 +94,7 @@ def _examine(host: ManagedHost, keys: Sequence[UndeclaredKey], recovery_groups: 
         remedy = Remedy(escape_controls(_advise(host, key, is_gone)))
         place = key.location.partition("?")[0]
         if is_gone and key.archived_ids:
-            message = Message("undeclared-key-lost", cause, remedy, place)
+            message = Message("lost-key-without-item", cause, remedy, place)
         elif causes:
             message = Message("undeclared-key-unrecoverable", cause, remedy, place)
         else:

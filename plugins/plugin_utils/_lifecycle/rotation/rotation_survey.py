@@ -79,7 +79,7 @@ def survey(state: RotationState, peers: Peers) -> None:
     if state.criteria.compromised:
         _stop_departed(state)
     _check_service_files(state)
-    unapplied_changes.warn(state, [key for key in absent if key in existing])
+    unapplied_changes.report(state, [key for key in absent if key in existing])
 
 
 def _inspect_with_other_keys(state: RotationState, certificate_paths: dict[str, str]) -> dict[str, str]:

@@ -38,7 +38,7 @@ def list_absent_files(state: RotationState) -> list[str]:
     return [item.key for item in state.items.declared if item.is_absent and item.location.file == item.key]
 
 
-def warn(state: RotationState, unremoved: Iterable[str]) -> None:
+def report(state: RotationState, unremoved: Iterable[str]) -> None:
     """Warn once in a run, except in an incident. ``unremoved`` has the keys that exist despite ``state: absent``."""
     if not state.progress.is_first or state.criteria.compromised or state.params["_apply"] is not None:
         return

@@ -119,7 +119,7 @@ ENTRIES = (
         "needs a passphrase of its own",
     ),
     Entry(
-        "undeclared-key-lost",
+        "lost-key-without-item",
         Kind.ADVICE,
         "An archived key has no item, and its file is gone",
         "Add an item for it, with `state: absent` to give it up",

@@ -72,7 +72,7 @@ ENTRIES: tuple[Entry, ...] = (
         "reappeared-replaced-key",
         Kind.ADVICE,
         "A key that a rotation has replaced is in use again",
-        "Replace it again with `rotate`",
+        "Replace it again",
     ),
     Entry("unreadable-key-lists", Kind.ADVICE, "A search cannot read all of its host's lists of keys"),
     Entry(
@@ -97,7 +97,7 @@ ENTRIES: tuple[Entry, ...] = (
         "kept-trust-entry",
         Kind.ADVICE,
         "A root or CRL that its CA no longer reports stays, because valid certificates depend on it",
-        "Run `rotate` to replace those",
+        "Have those replaced",
     ),
     Entry(
         "dropped-trust-entry",
@@ -111,7 +111,7 @@ ENTRIES: tuple[Entry, ...] = (
         "expiring-trusted-crl",
         Kind.ADVICE,
         "A CRL in a `crl_file` expires within two days",
-        "Run `rotate` with its CA online, or update its file in `keyops_crls`",
+        "Run again with its CA online, or update its file in `keyops_crls`",
     ),
     Entry(
         "excluded-ca-host",

@@ -195,7 +195,7 @@ ENTRIES = (
         "exposed-volume-is-absent",
         Kind.ADVICE,
         "A volume whose disk key was released or compromised is absent",
-        "Attach it, and run `rotate`",
+        "Attach it, and run again",
     ),
     Entry(
         "disk-header-damaged",

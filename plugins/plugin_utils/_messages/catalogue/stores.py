@@ -120,7 +120,7 @@ ENTRIES: tuple[Entry, ...] = (
         "ca-successor-without-backup",
         Kind.ADVICE,
         "A rotation gives a CA another key that its device's backup omits",
-        "Set `extractable: true`, allow that in the policy, and rotate again; or set `extractable: false`",
+        "Set `extractable: true`, allow that in the policy, and replace the key again; or set `extractable: false`",
     ),
     Entry(
         "skipped-token-rehearsal", Kind.ADVICE, "Check mode skips the rehearsal on a token, because it generates keys"
