@@ -18,6 +18,7 @@ from issuers import authorities
 from rotation import removal_site, renewing
 
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import messages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
     KeyExists,
     RotationRefused,
@@ -81,7 +82,8 @@ def share_certified(site):
     for each in (site, other):
         request = {"path": str(each.key_dir / "www.csr"), "subject": "CN=www", "extended_key_usage": ["clientAuth"]}
         each.keys[0]["request"] = request
-        result = each.host.run("provisioned_keys", keys=each.keys, issuer=issuer, key_owner="owner")
+        with messages.collect([{"id": "cloned-signing-key", "place": each.keys[0]["key"], "key_id": ""}]):
+            result = each.host.run("provisioned_keys", keys=each.keys, issuer=issuer, key_owner="owner")
     return other, result["generated"]["results"][0]["key_id"], issuer
 
 
@@ -241,16 +243,19 @@ def test_split_shared_gives_hosts_with_separate_tokens_their_own_keys(first):
 
 
 @pytest.mark.full
-def test_a_cloned_token_causes_a_warning_whose_remedy_works(first):
+def test_a_cloned_token_is_a_problem_whose_remedy_works(first, reported):
     first.declare("www", usage="signature")
     second, key_id = copy_token(first)
     first.host.hosts = second.host.hosts = ["mail1", "mail2"]
-    assert "new label (object=)" in str(second.provision()["warnings"])
+    second.provision()
+    (problem,) = {message for message in reported if message.id == "cloned-signing-key"}
+    assert "new label (object=)" in problem.remedy.text
+    reported.clear()
 
     second.declare("www2", usage="signature")
     second.keys[0]["state"] = "absent"
     result = second.provision()
-    assert "is a clone" not in str(result.get("warnings"))
+    assert "cloned-signing-key" not in [message.id for message in reported]
     assert first.has(key_id) and not first.has(result["generated"]["results"][-1]["key_id"])
 
 
