@@ -132,10 +132,10 @@ def test_what_is_ambiguous_is_refused_without_quoting_it(tmp_path: Path, content
 def test_a_list_in_a_dos_code_page_is_read_with_a_warning(tmp_path):
     (tmp_path / "list.csv").write_bytes("file,owner,password\na.pfx,Jürgen,x\n".encode("cp850"))
 
-    rows, warnings = import_list.read(str(tmp_path / "list.csv"))
+    rows, advice = import_list.read(str(tmp_path / "list.csv"))
 
     assert [row.file for row in rows] == ["a.pfx"]
-    assert "save it as CSV UTF-8" in warnings[0]
+    assert advice[0].id == "import-list-not-utf8"
 
 
 def test_an_unlisted_pkcs12_file_is_named_whatever_its_extension(workshop):

@@ -36,7 +36,8 @@ def inspect(path, content, **options) -> MatchedFile:
 
 
 def warn(files, **options) -> list[str]:
-    return matched_formats.list_warnings("/keys/enc-*", {"format": None, **options}, files)
+    differences = matched_formats.list_differences("/keys/enc-*", {"format": None, **options}, files)
+    return [message.format() for message in differences]
 
 
 @pytest.mark.parametrize("is_rsa", [True, False])

@@ -26,7 +26,7 @@ def build_further(key, index=0, certificate=None):
     return {"index": index, "certificate": certificate, "row": build_row(key)}
 
 
-def plan(items, states, declared_count=None, on_refusal="fail", warns=True, **members):
+def plan(items, states, declared_count=None, on_refusal="fail", **members):
     rows = [build_row(item["key"], **{"key_id": str(index) * 64, **members}) for index, item in enumerate(items)]
     refusal = {"class": "SigningUsageRefused", "message": "it signs"}
     decisions = [
@@ -34,7 +34,7 @@ def plan(items, states, declared_count=None, on_refusal="fail", warns=True, **me
         for index, state in enumerate(states)
     ]
     keys = archive_plans.ReportedKeys(items, rows, declared_count or len(items), len(items))
-    return archive_plans.plan_task(keys, decisions, on_refusal, warns)
+    return archive_plans.plan_task(keys, decisions, on_refusal)
 
 
 @pytest.mark.parametrize(
@@ -77,23 +77,24 @@ def test_declared_keys_come_before_matches_and_predecessors():
 
 
 @pytest.mark.parametrize(
-    ("items", "states", "options", "must_fail", "stops", "warning_count"),
+    ("items", "states", "options", "must_fail", "stops", "refused_count"),
     [
         ([FILE], ["seal"], {}, False, False, 0),
         ([FILE], ["seal"], {"on_refusal": "skip"}, False, False, 0),
-        ([FILE], ["refused"], {}, True, True, 0),
-        ([AGE], ["refused"], {}, True, False, 0),
-        ([FILE, AGE], ["seal", "refused"], {}, True, False, 0),
-        ([AGE, FILE], ["refused", "refused"], {}, True, True, 0),
+        ([FILE], ["refused"], {}, True, True, 1),
+        ([AGE], ["refused"], {}, True, False, 1),
+        ([FILE, AGE], ["seal", "refused"], {}, True, False, 1),
+        ([AGE, FILE], ["refused", "refused"], {}, True, True, 2),
         ([FILE], ["refused"], {"on_refusal": "skip"}, False, False, 1),
-        ([FILE], ["refused"], {"on_refusal": "skip", "warns": False}, False, False, 0),
         ([AGE, FILE], ["seal", "refused"], {"declared_count": 1}, False, False, 0),
     ],
 )
-def test_the_refusal_of_a_declared_key_fails_or_warns(items, states, options, must_fail, stops, warning_count):
+def test_the_refusal_of_a_declared_key_fails_unless_it_is_skipped(
+    items, states, options, must_fail, stops, refused_count
+):
     planned = plan(items, states, **options)
 
-    assert (planned.must_fail, planned.stops, len(planned.warnings)) == (must_fail, stops, warning_count)
+    assert (planned.must_fail, planned.stops, len(planned.refused)) == (must_fail, stops, refused_count)
 
 
 @pytest.mark.parametrize(

@@ -275,7 +275,7 @@ def test_an_invalid_record_is_listed_once_if_its_key_may_be_archived(facts, coun
 def test_an_archived_key_that_signs_raises_an_alarm_unless_only_its_token_says_so():
     decision = decide(vault_with(ARCHIVE), refusal=SIGNS)
     assert (outcome(decision), decision.is_alarm) == (SIGNS["class"], True)
-    assert decision.refusal["message"].startswith("it signs ALARM")
+    assert decision.refusal["message"].startswith("it signs. ALARM")
 
     decision = decide(vault_with(ARCHIVE), refusal=SIGNS, without_mark=None)
     assert (decision.refusal, decision.is_alarm) == (SIGNS, False)
@@ -310,7 +310,7 @@ def test_a_missing_receipt_is_replaced_by_a_recovery_for_the_latest_owner():
 @pytest.mark.parametrize(
     ("spec", "needs_import", "advice", "remedies"),
     [
-        (NEW_OWNER, False, f"{STAYS}. To archive it with these settings", ["recover_extractable"]),
+        (NEW_OWNER, False, f"{STAYS}. Remedy: To archive it with these settings", ["recover_extractable"]),
         (NEW_GROUP, False, "the new group board,", ["recover_extractable"]),
         (NEW_AGENT, False, "To change the agents", ["run", "recover_extractable"]),
         (NEW_OWNER, True, "imported as unextractable", ["key_owner"]),

@@ -243,7 +243,7 @@ def test_a_hold_and_a_departure_by_a_former_owner_cover_the_person(scene, statio
     vault = open_scene_vault(scene)
 
     assert hold(station, ALICE) == ({imported, new}, "")
-    for_decisions, _warnings = key_history.read_selected_keys(vault, None, ALICE)
+    for_decisions = key_history.read_selected_keys(vault, None, ALICE)
     assert set(for_decisions) == {imported}
     station.run("key_compromise", departed_owner=ALICE, reason="left")
     assert standing.find_departed_keys(vault, [imported, new]) == {imported, new}

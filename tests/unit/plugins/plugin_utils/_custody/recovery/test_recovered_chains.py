@@ -44,14 +44,15 @@ def test_only_the_issuers_own_chain_is_used_and_without_its_root(tmp_path: Path)
     assert complete([], []) == expected
 
 
-def test_a_certificate_gets_a_warning_unless_its_issuer_is_known(tmp_path: Path) -> None:
+def test_a_certificate_gets_a_warning_unless_its_issuer_is_known(tmp_path: Path, reported: list) -> None:
     root = authority(tmp_path / "Root")
     ca = authority(tmp_path / "Issuing", root)
     csr = create_csr(tmp_path, "mail")
 
     def explain(certificate: str, sources: list[Path]) -> str | None:
         finder = ChainFinder({"texts": [], "paths": [str(path) for path in sources]}, str(tmp_path))
-        return finder.explain_missing_chain(read_ders(certificate)[0], "/mail.pem")
+        finder.report_missing_chain(read_ders(certificate)[0], "/mail.pem")
+        return reported.pop().cause if reported else None
 
     warning = explain(signed_by_openssl(ca, csr), [root.certificate])
     assert warning.startswith("/mail.pem: the certificate is restored without a chain")

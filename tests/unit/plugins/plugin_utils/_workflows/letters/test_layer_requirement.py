@@ -147,7 +147,7 @@ def test_an_old_library_neither_requests_nor_approves_but_serves_other_keys(firm
 def test_a_request_without_a_key_for_the_layer_is_not_approved(firm):
     host = firm.scene.machine("mail1")
     key_ids = [firm.key_ids["mail1"]]
-    with mock.patch.object(layered_approvals, "generate_request_key", return_value=(None, [])):  # as 1.0.0 could
+    with mock.patch.object(layered_approvals, "generate_request_key", return_value=None):  # as 1.0.0 could
         request_id = firm.scene.ask(host, key_ids, "owner")
     with pytest.raises(PostQuantumLayerRefused, match="with another reason"):
         firm.people["ben"].approve(firm.path, request_id, "owner")
