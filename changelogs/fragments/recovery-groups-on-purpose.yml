@@ -8,6 +8,7 @@ breaking_changes:
     A key is sealed only to recovery groups that are in use, or that the playbook ``agents`` has recorded, so a missing or wrong file cannot change who can
     recover it. After you change or add a group, run ``agents`` once before ``apply``, ``archive`` or ``people``. On a vault server, that needs the duty
     ``migrator``. A group whose change was declined is refused for new keys too. Unchanged groups need no step.
+    While a group is refused, ``apply``, ``provision`` and ``people`` generate no decryption key for it.
     Archived keys get a changed group only through its handover or resharing, unless the group has lost its quorum: ``archive`` does not replace that procedure.
 security_fixes:
   - >-

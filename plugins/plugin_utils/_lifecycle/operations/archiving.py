@@ -188,6 +188,18 @@ def require_allowed_groups(host: ManagedHost, settings: RecoveryGroupOptions, us
     _check_policy(host, settings, [usage], groups, missing_layers)
 
 
+def predict_refusal(host: ManagedHost, settings: RecoveryGroupOptions) -> Message | None:
+    """Return why a new key would not be sealed, so that it is not generated; or None."""
+    if host.vault is None:
+        return None
+    options = settings["recovery_groups"] or []
+    try:
+        groups = parse_groups(options, 1, None)
+    except RecoveryGroupError:  # require_usable reports that for the keys that need the groups
+        return None
+    return agent_doubts.find(options) or allowed_groups.predict_refusal(host.vault, groups, host.inventory)
+
+
 def archive(job: Archiving, facts: _Reply | None = None) -> Archived:
     """Have the host seal its eligible keys, and store them in the vault. The numbers are the steps of this module.
 

@@ -25,7 +25,8 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from ....module_utils._base.algorithms import is_kem
-from ....module_utils._base.errors import FileMissing, MissingLibrary, Refusal
+from ....module_utils._base.errors import FileMissing, MissingLibrary, RecoveryGroupRefused, Refusal
+from ....module_utils._base.formats import age_locations
 from ....module_utils._base.locations.location import KeyLocation, can_be_shared
 from ....module_utils._base.option_specs import KEYS_OPTION_BY_MODULE
 from ....module_utils._protocol import csr, key_archive, key_certificate, key_services, private_key
@@ -156,9 +157,7 @@ class ProvisioningPass:
 
     def _run_until_fatal(self) -> None:
         outcome = self._outcome
-        unarchivable = find_unarchivable(self._items, self._settings.archiving)
-        unarchivable.update(self._settings.unarchivable)
-        generated = self._generate({**self._settings.refusals, **unarchivable}, self._settings.fatal_at_first)  # 1
+        generated = self._generate(self._find_refusals(), self._settings.fatal_at_first)  # 1
         outcome.generated = outcome.accept(generated)
         if outcome.fatal:
             return
@@ -184,6 +183,31 @@ class ProvisioningPass:
         self._inspections.csrs.detach()
         self._inspections.certificates.detach()
         self._record_certificates()  # 5
+
+    def _find_refusals(self) -> dict[str, Refusal]:
+        """Return, by location, why no key may be generated there, such as that step 2 would refuse it."""
+        settings = self._settings
+        refusals = {**settings.refusals, **find_unarchivable(self._items, settings.archiving)}
+        refusals.update(settings.unarchivable)
+
+        locations = [] if settings.is_rotation else self._list_possible_new_keys()  # a rotation's plans have asked
+        refusal = archiving.predict_refusal(self._host, settings.archiving) if locations else None
+        if refusal:
+            for location in locations:
+                message = replace(refusal, cause=f"{location} was not generated. {refusal.cause}")
+                refusals.setdefault(location, message.build_error(RecoveryGroupRefused))
+        return refusals
+
+    def _list_possible_new_keys(self) -> list[str]:
+        """Return the locations of step 2 at which step 1 may generate a key. An idle run has none by default."""
+        archived = {item["key"] for item in self._items["key_archive"]}
+        expected = set(map(age_locations.get_file, self._facts_request.get("belongs", ())))
+        locations = []
+        for item in self._items["private_key"]:
+            may_replace = item["lost"] == "replace" or item["regenerate"] not in ("never", "fail")
+            if item["key"] in archived and (may_replace or item["key"] not in expected):
+                locations.append(item["key"])
+        return locations
 
     def _refuse_takeovers(self) -> None:
         """Fail the existing keys whose items name another owner."""

@@ -11,22 +11,18 @@ from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any
 
 from ....module_utils._base import messages
-from ....module_utils._base.errors import RecoveryGroupError
 from ....module_utils._base.messages import Message
-from ....module_utils._custody.sealing.groups import parse_groups
 from ....module_utils._protocol import key_archive, key_rotation, key_services
 from ....module_utils._protocol.common import Diff, ErrorRow
 from ....module_utils._protocol.rotated_keys import Options
 from ....module_utils._protocol.step import AnyStep, RowT
-from ..._ansible import agent_doubts
 from ..._ansible.host_reply import HostFailed, HostReply
 from ..._ansible.managed_host import ManagedHost, Placement
 from ..._ansible.outcomes import Outcome
 from ..._certificates.key_facts import Criteria
 from ..._custody.archive import lost_keys
-from ..._custody.membership import allowed_groups
 from ..._state.ledger.holders import Sharers
-from ..operations import isolation
+from ..operations import archiving, isolation
 from ..operations.batch_connection import Inspection
 from ..operations.isolation import ItemT
 from ..provisioning.issuer_upkeep import Upkeep
@@ -170,15 +166,8 @@ class RotationState:
 
     def _find_group_refusal(self, key: str) -> Message | None:
         """Return why a key's successor could not be sealed to the recovery groups, or None."""
-        if self.host.vault is None or not self.items.is_archived(key):
-            return None
-        options = self.items.archive_settings["recovery_groups"] or []
-        try:
-            groups = parse_groups(options, 1, None)
-        except RecoveryGroupError:  # the preparation reports that for the keys that need the groups
-            return None
-        return agent_doubts.find(options) or allowed_groups.predict_refusal(
-            self.host.vault, groups, self.host.inventory
+        return (
+            archiving.predict_refusal(self.host, self.items.archive_settings) if self.items.is_archived(key) else None
         )
 
     def accept_plans(self, keys: Iterable[str]) -> None:

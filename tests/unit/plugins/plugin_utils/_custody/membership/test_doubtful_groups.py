@@ -13,6 +13,7 @@ import pytest
 import yaml
 
 from ansible_collections.keyops.lifecycle.plugins.lookup.agents import LookupModule
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import RecoveryGroupRefused
 from ansible_collections.keyops.lifecycle.plugins.module_utils._custody.sealing.groups import parse_groups
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_logins
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._custody.membership import allowed_groups
@@ -113,6 +114,27 @@ def test_a_smaller_group_is_refused_until_it_is_recorded(host, agents, reported)
 
     assert archive(host, "new", smaller)["changed"]
     assert f"joining: {agents[2]['name']}" in archive(host, "newer", build_group(agents))["refusal"]["message"]
+
+
+@pytest.mark.parametrize("check_mode", [False, True])
+def test_no_first_key_is_generated_for_a_refused_group(host, agents, check_mode):
+    smaller = build_group(agents[:2])
+    usages = {"old": "key_agreement", "new": "key_agreement", "signer": "signature"}
+    keys = [
+        {"key": str(host.folder / f"{name}.key"), "usage": usage, "algorithm": "ec-p256"}
+        for name, usage in usages.items()
+    ]
+    options = {"keys": keys, "key_owner": "alice", "recovery_groups": [smaller]}
+
+    with pytest.raises(RecoveryGroupRefused, match=r"new\.key was not generated.*unrecorded-group"):
+        host.run("provisioned_keys", check_mode=check_mode, **options)
+    assert not (host.folder / "new.key").exists()
+    assert (host.folder / "signer.key").exists() != check_mode
+
+    run_agents(host, smaller)
+
+    host.run("provisioned_keys", **options)
+    assert (host.folder / "new.key").exists()
 
 
 @pytest.mark.parametrize("has_quorum", [True, False])
