@@ -333,9 +333,9 @@ def _compare_with_archives(desired: ArchiveDecision, vault_facts: KeysInVault, s
 
 
 def withhold_sealing(
-    decision: ArchiveDecision, vault_facts: KeysInVault, host: str, reason: Message
+    decision: ArchiveDecision, vault_facts: KeysInVault, host: str, error: ArchiveRefusal
 ) -> ArchiveDecision:
-    """Return what happens instead to a key that must not be sealed to the task's groups.
+    """Return what happens instead to a key that must not be sealed to the task's groups, or in its vault.
 
     An archive that is otherwise up to date stays in use, so that the key's certificate can still be renewed.
     """
@@ -347,7 +347,7 @@ def withhold_sealing(
             return replace(decision, state="archived", revision=archive, outdated=())
         if archive.host == host:
             return replace(decision, revision=archive, outdated=outdated)
-    refusal = reason.build_error(errors.RecoveryGroupRefused).build_row()
+    refusal = error.build_row()
     return ArchiveDecision(decision.index, decision.row, "refused", refusal)
 
 

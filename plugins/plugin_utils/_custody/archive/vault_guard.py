@@ -6,9 +6,9 @@
 
 Invariant: if a task's key locations have receipts, the host is changed only if the vault has at least one of the events
 or archives that they name, or if the vault's log records that a rollback or a new vault was accepted. A missing vault
-is never created for such a task. The receipts of other locations are a problem that stops no work, because a host
-may archive different keys in different vaults on purpose. For a role with a line in the inventory, all listed keys
-count as the task's.
+is never created for such a task. If only the receipts of other locations do not match, no key is sealed, and all other
+work goes on. A sealed key's receipt would match this vault, and so silence the check for good. A host that uses two
+vaults on purpose needs an acceptance. For a role with a line in the inventory, all listed keys count as the task's.
 
 The check travels with the task's first call (module_utils/_vault_match.py), so it normally costs no call of its own.
 The reply also has the newest receipts, as evidence for the task's later checks for a rollback
@@ -18,7 +18,7 @@ The reply also has the newest receipts, as evidence for the task's later checks 
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from typing import Any
@@ -47,6 +47,33 @@ _MAX_SAMPLED_REVISIONS = 16
 _EVENT_LIMIT = 10**12
 #: The options whose items have a key location in ``key``.
 _KEY_OPTIONS = ("keys", *option_specs.KEYS_OPTION_BY_MODULE.values())
+
+
+class OtherVaultFound(Exception):
+    """Ends a call that the host has not run, so that its caller can leave out the keys that cannot be archived."""
+
+    def __init__(self, message: Message) -> None:
+        """Keep the reason why no key is sealed."""
+        super().__init__()
+        self.message = message
+
+
+@contextlib.contextmanager
+def interrupt_for_other_vault(vault: Vault | None) -> Iterator[None]:
+    """Raise OtherVaultFound if the task's first call is in this block, and shows that no key may be sealed."""
+    if vault is None:
+        yield
+        return
+
+    def interrupt(message: Message) -> None:
+        raise OtherVaultFound(message)
+
+    former = vault.evidence.announce_other_vault
+    vault.evidence.announce_other_vault = interrupt
+    try:
+        yield
+    finally:
+        vault.evidence.announce_other_vault = former
 
 
 class VaultGuard:
@@ -81,7 +108,7 @@ class VaultGuard:
             return
         if _are_of_task(reply):
             raise _explain_mismatch(self._host, self._inventory, f"there is no vault at {path}")
-        self._report_other_vault(path)
+        messages.report(self._explain_other_vault(path))
 
     def watch(self, vault: Vault) -> Mapping[str, str]:
         """Make the next module run on the host check that the host archived its keys in this vault, not another.
@@ -131,6 +158,8 @@ class VaultGuard:
         vault.evidence.read_receipted = read_receipted
         if not heads:  # the host has run the wrapped step
             return replace(reply, raw=returned)
+        if vault.evidence.other_vault:
+            vault.evidence.announce_other_vault(vault.evidence.other_vault)
         return self._send(step, relay, predicting, **option_overrides)
 
     def _send(self, step: str | None, relay: object, predicting: bool, **option_overrides: object) -> AnyHostReply:
@@ -138,11 +167,16 @@ class VaultGuard:
             return self._call(step, relay, predicting, **option_overrides)
 
     def _compare_heads(self, vault: Vault, heads: Sequence[Head], are_of_task: bool) -> None:
-        """Raise WrongVault if the vault has none of these events, or report a problem if they are of other keys."""
+        """Raise WrongVault if the vault has none of these events, or only stop sealing if they are of other keys."""
         if are_of_task:
             _require_match(vault, heads, self._host, self._inventory)
         elif not _has_any(vault, heads) and not acceptances.is_recorded(vault):
-            self._report_other_vault(_get_location(vault), known_heads.list_doubts(vault))
+            doubts = known_heads.list_doubts(vault)
+            message = self._explain_other_vault(_get_location(vault), doubts)
+            messages.report(message)
+            is_restored = any(doubt.id == "vault-rolled-back" for doubt in doubts)  # then it is the right vault
+            if not is_restored and not messages.is_accepted(message):
+                vault.evidence.other_vault = message
 
     def _read_receipted(self, vault: Vault, receipts: object) -> list[Head]:
         """Return the heads of the reported receipts whose archives the vault should have, and lacks.
@@ -173,8 +207,8 @@ class VaultGuard:
         """Return the sealed keys, by key ID, that the host compares with its receipts in a call with these options."""
         return self._archives
 
-    def _report_other_vault(self, location: str, doubts: Sequence[Message] = ()) -> None:
-        """Report that the vault lacks the host's other keys. A known rollback has its own remedy."""
+    def _explain_other_vault(self, location: str, doubts: Sequence[Message] = ()) -> Message:
+        """Return the message that the vault lacks the host's other keys. A known rollback has its own remedy."""
         cause = (
             f"{escape_controls(self._host)} has archived other keys in a different vault, or this one has lost them. "
             f"This task uses the vault at {location}"
@@ -183,7 +217,7 @@ class VaultGuard:
         if doubts:
             cause += f", and {doubts[0].cause}"
             remedy = doubts[0].remedy
-        messages.report(Message("host-has-another-vault", cause, remedy, place=location))
+        return Message("host-has-another-vault", cause, remedy, place=location)
 
 
 class StationVaultGuard(VaultGuard):

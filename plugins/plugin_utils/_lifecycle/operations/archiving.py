@@ -38,7 +38,7 @@ from functools import cache, partial
 from typing import TYPE_CHECKING
 
 from ....module_utils._base import messages
-from ....module_utils._base.errors import OptionError, RecoveryGroupError
+from ....module_utils._base.errors import ArchiveRefusal, OptionError, RecoveryGroupError, RecoveryGroupRefused
 from ....module_utils._base.formats import canonical, key_file_formats, times
 from ....module_utils._base.formats.record import Record
 from ....module_utils._base.locations.location import KeyLocation
@@ -197,7 +197,15 @@ def predict_refusal(host: ManagedHost, settings: RecoveryGroupOptions) -> Messag
         groups = parse_groups(options, 1, None)
     except RecoveryGroupError:  # require_usable reports that for the keys that need the groups
         return None
-    return agent_doubts.find(options) or allowed_groups.predict_refusal(host.vault, groups, host.inventory)
+    doubt = host.vault.evidence.other_vault or agent_doubts.find(options)
+    return doubt or allowed_groups.predict_refusal(host.vault, groups, host.inventory)
+
+
+def build_sealing_error(refusal: Message) -> ArchiveRefusal:
+    """Return the error for a key that is not sealed. Only a doubt about the vault can be accepted."""
+    if refusal.id == "host-has-another-vault":
+        return refusal.build_acceptable_error(ArchiveRefusal)
+    return refusal.build_error(RecoveryGroupRefused)
 
 
 def archive(job: Archiving, facts: _Reply | None = None) -> Archived:
@@ -349,20 +357,20 @@ def _decide(job: Archiving, facts: _Facts) -> _Decided:
     if being_destroyed:
         in_vault = replace(in_vault, destroyed=in_vault.destroyed | being_destroyed)
         decisions = decide(rows, certificates, in_vault, spec, key_owners)
-    decisions = _refuse_doubtful_groups(job, spec.groups, decisions, in_vault)
+    decisions = _refuse_doubtful_sealing(job, spec.groups, decisions, in_vault)
     messages.report(*(problem.describe() for problem in list_invalid_records(decisions, in_vault)))
     return _Decided(decisions, items, replace(facts, in_vault=in_vault))
 
 
-def _refuse_doubtful_groups(
+def _refuse_doubtful_sealing(
     job: Archiving, groups: Sequence[RecoveryGroup], decisions: list[ArchiveDecision], in_vault: KeysInVault
 ) -> list[ArchiveDecision]:
-    """Return the decisions without any sealing to agents who may be the wrong ones (allowed_groups.py).
+    """Return the decisions without any sealing to agents (allowed_groups.py) or in a vault that may be wrong.
 
     Unless the groups are refused, the agents who are in the keys' records and not in the groups are recorded as absent.
     """
     host = job.host
-    doubt = agent_doubts.find(job.settings["recovery_groups"] or [])
+    doubt = host.required_vault.evidence.other_vault or agent_doubts.find(job.settings["recovery_groups"] or [])
     problems = [doubt] if doubt else []
     find_refusal = cache(partial(allowed_groups.find_refusal, host.required_vault, groups, inventory=host.inventory))
 
@@ -378,7 +386,7 @@ def _refuse_doubtful_groups(
         if refusal is None:
             allowed.append(decision)
             continue
-        allowed.append(withhold_sealing(decision, in_vault, host.name, refusal))
+        allowed.append(withhold_sealing(decision, in_vault, host.name, build_sealing_error(refusal)))
         if allowed[-1].state != "refused" or job.settings["on_refusal"] != "fail":  # otherwise the task fails
             problems.append(refusal)
 

@@ -24,8 +24,9 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+from ....module_utils._base import messages
 from ....module_utils._base.algorithms import is_kem
-from ....module_utils._base.errors import FileMissing, MissingLibrary, RecoveryGroupRefused, Refusal
+from ....module_utils._base.errors import FileMissing, MissingLibrary, Refusal
 from ....module_utils._base.formats import age_locations
 from ....module_utils._base.locations.location import KeyLocation, can_be_shared
 from ....module_utils._base.option_specs import KEYS_OPTION_BY_MODULE
@@ -37,7 +38,7 @@ from ..._ansible.host_reply import HostReply
 from ..._ansible.managed_host import ManagedHost, Placement
 from ..._ansible.outcomes import ErrorClasses, Outcome
 from ..._certificates.current_certificates import PredictedKey
-from ..._custody.archive import layered_archives, lost_keys
+from ..._custody.archive import layered_archives, lost_keys, vault_guard
 from ..._custody.archive.archive_results import Archived
 from ..._custody.archive.sealer import Sealer
 from ..._custody.owners import former_owners
@@ -157,7 +158,7 @@ class ProvisioningPass:
 
     def _run_until_fatal(self) -> None:
         outcome = self._outcome
-        generated = self._generate(self._find_refusals(), self._settings.fatal_at_first)  # 1
+        generated = self._generate_archivable()  # 1
         outcome.generated = outcome.accept(generated)
         if outcome.fatal:
             return
@@ -184,6 +185,16 @@ class ProvisioningPass:
         self._inspections.certificates.detach()
         self._record_certificates()  # 5
 
+    def _generate_archivable(self) -> Isolated[Outcome[private_key.Row]]:
+        """Run step 1 without generating a key that step 2 would refuse. Only its first call can show a wrong vault."""
+        fatal = self._settings.fatal_at_first
+        try:
+            with vault_guard.interrupt_for_other_vault(self._host.vault):
+                return self._generate(self._find_refusals(), fatal)
+        except vault_guard.OtherVaultFound as found:
+            messages.report(found.message)  # the interrupted call may have been a prediction, which holds messages
+        return self._generate(self._find_refusals(), fatal)
+
     def _find_refusals(self) -> dict[str, Refusal]:
         """Return, by location, why no key may be generated there, such as that step 2 would refuse it."""
         settings = self._settings
@@ -195,7 +206,7 @@ class ProvisioningPass:
         if refusal:
             for location in locations:
                 message = replace(refusal, cause=f"{location} was not generated. {refusal.cause}")
-                refusals.setdefault(location, message.build_error(RecoveryGroupRefused))
+                refusals.setdefault(location, archiving.build_sealing_error(message))
         return refusals
 
     def _list_possible_new_keys(self) -> list[str]:

@@ -18,8 +18,8 @@ ENTRIES: tuple[Entry, ...] = (
     ),
     Entry(
         "host-has-another-vault",
-        Kind.PROBLEM,
-        "A host has archived other keys, and the task's vault has none of them",
+        Kind.REFUSAL,
+        "A host has archived other keys, and the task's vault has none of them, so no key is archived there",
         "Correct `keyops_vault`. If the other vault is lost, accept this one with the playbook `merge`",
     ),
     Entry(

@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
+    from ....module_utils._base.messages import Message
     from ....module_utils._pki.statements.codec import Head
 
 
@@ -26,6 +27,8 @@ class RollbackEvidence:
         last_seen: The last head that this task has written or checked, which is evidence for later jobs.
         vanished_event: The number of an event that the log has lost during this run, or 0.
         is_authentic: Returns whether a stored event has a known signature, or needs none.
+        other_vault: Why no key is sealed: the task's host has archived its other keys elsewhere (vault_guard.py).
+        announce_other_vault: Called once that is known, before the host has run any step.
     """
 
     read_expected: Callable[[], Sequence[Head]] = tuple
@@ -35,3 +38,5 @@ class RollbackEvidence:
     last_seen: Head | None = None
     vanished_event: int = 0
     is_authentic: Callable[[bytes], bool] = lambda _event: True
+    other_vault: Message | None = None
+    announce_other_vault: Callable[[Message], None] = lambda _message: None

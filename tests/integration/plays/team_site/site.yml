@@ -15,6 +15,7 @@
     keyops_audit_accepted:
       - id: host-has-another-vault
         host: stage1
+        place: "{{ site_dir }}/vaults/billing.db"
         reason: The billing team has its own vault
         expires: "{{ '%Y-%m-%d' | strftime(now().timestamp() | int + 30 * 86400) }}"
     keyops_keys:

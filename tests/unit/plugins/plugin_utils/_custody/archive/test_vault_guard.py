@@ -15,7 +15,9 @@ import pytest
 from rotation.removal_site import Site
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _vault_match
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import messages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
+    ArchiveRefusal,
     OptionError,
     VaultMoved,
     VaultRolledBack,
@@ -74,12 +76,25 @@ def test_another_vault_is_refused(site, module, check_mode):
 
 @every_mode
 @pytest.mark.parametrize("exists", [False, True])
-def test_another_vault_for_other_keys_of_the_host_is_a_problem(site, exists, check_mode, reported):
+def test_no_key_is_generated_for_a_vault_that_lacks_the_hosts_other_keys(site, exists, check_mode, reported):
     other = _create_other_vault(site) if exists else {"path": str(site.directory / "other" / "vault.db")}
     del site.keys[0]
-    result = site.provision(vault=other, check_mode=check_mode)
-    assert result["changed"]
+    site.declare("signer", "signature")
+    with pytest.raises(ArchiveRefusal, match=r"new\.key was not generated.*id: host-has-another-vault"):
+        site.provision(vault=other, check_mode=check_mode)
     assert {(message.id, message.place) for message in reported} == {("host-has-another-vault", other["path"])}
+    assert not (site.key_dir / "new.key").exists()
+    assert (site.key_dir / "signer.key").exists() != check_mode
+    assert site.provision()["changed"]
+
+
+def test_an_existing_key_is_not_archived_in_a_vault_that_lacks_the_hosts_other_keys(site):
+    other = _create_other_vault(site)
+    site.generate()
+    del site.keys[0]
+    refused = site.archive(vault=other)
+    assert refused["error_class"] == "ArchiveRefusal" and "id: host-has-another-vault" in refused["msg"]
+    assert site.archive()["changed"]
 
 
 def test_the_problem_ends_when_the_other_vault_is_accepted(site, reported):
@@ -94,7 +109,8 @@ def test_each_of_two_vaults_serves_only_its_own_keys(site):
     other = _create_other_vault(site)
     first, second = site.keys
     site.keys = [second]
-    site.provision(vault=other)
+    with messages.collect([{"id": "host-has-another-vault", "place": other["path"], "key_id": ""}]):
+        site.provision(vault=other)
 
     for item, right, wrong in [(first, {}, {"vault": other}), (second, {"vault": other}, {})]:
         site.keys = [item]
