@@ -6,22 +6,25 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field, replace
 
-from ..._base import receipt_files
+from ..._base import messages, receipt_files
 from ..._base.errors import (
     ArchiveRefusal,
     DeclaredUsageOnlyRefused,
+    EvidenceNotReadable,
     KeyopsError,
     NotWrappable,
     OptionError,
     UnknownUsageRefused,
     UsageConflictRefused,
 )
+from ..._base.formats.names import join_first
 from ..._base.host_task import HostTask
 from ..._base.messages import Message
 from ..._base.model import KeyFacts, Receipt
+from ..._base.remedies import offer
 from ..._pki.keys import reference
 from ..._pki.usage import evidence_gathering as evidences
 from ..._pki.usage import vouched_certificates
@@ -38,6 +41,7 @@ from .store import OpenStores
 
 #: Refusals for a lack of evidence, as opposed to evidence against the key.
 _LACK_OF_EVIDENCE = (UnknownUsageRefused, DeclaredUsageOnlyRefused)
+_MAX_NAMED_GAPS = 5
 
 
 @dataclass(frozen=True)
@@ -117,7 +121,8 @@ def examine_existing_keys(
 
     examined = []
     for (item, _facts), evidence, receipt in zip(existing, gathered.evidence, gathered.receipts):
-        examined.append(_check_sealable(evaluate_key(item, evidence, receipt), stores))
+        key = _check_vouching(evaluate_key(item, evidence, receipt), gathered.gaps)
+        examined.append(_check_sealable(key, stores))
 
     return apply_refusals_to_copies(examined), describe_unexamined([*gathered.not_looked_at, *in_stores.not_looked_at])
 
@@ -227,6 +232,28 @@ def evaluate_key(item: KeyItem, evidence: Evidence, receipt: Receipt | None) -> 
     except ArchiveRefusal as refusal:
         return ExaminedKey(item, evidence, receipt, refusal=refusal)
     return ExaminedKey(item, evidence, receipt, usage=usage)
+
+
+def _check_vouching(key: ExaminedKey, gaps: Sequence[str]) -> ExaminedKey:
+    """Return the key, with a refusal if only ``accept_declared_usage`` confirms its usage, and the search had gaps."""
+    if not gaps or key.refusal or key.evidence is None or not key.evidence.accept_declared_usage:
+        return key
+    if not evaluate_key(key.item, replace(key.evidence, accept_declared_usage=False), key.receipt).refusal:
+        return key
+
+    message = Message(
+        "vouched-key-with-unread-evidence",
+        "only accept_declared_usage indicates that this key has never signed, and evidence that it signs may be in "
+        f"what cannot be read: {join_first(list(gaps), _MAX_NAMED_GAPS, '; ')}",
+        offer(
+            "Make that readable or move it away, or give the key a certificate or CSR for encryption only", "correct"
+        ),
+        place=key.item["key"].partition("?")[0],
+        key_id=key.evidence.facts.key_id,
+    )
+    if messages.is_accepted(message):
+        return key
+    return replace(key, usage=None, refusal=message.build_acceptable_error(EvidenceNotReadable))
 
 
 def _check_sealable(key: ExaminedKey, stores: OpenStores) -> ExaminedKey:

@@ -59,11 +59,13 @@ class GatheredEvidence:
 
     Attributes:
         not_looked_at: A message for everything that could not be examined.
+        gaps: Those of them that may hide evidence of signing, and that this user should be able to read.
     """
 
     evidence: tuple[Evidence, ...]
     receipts: tuple[Receipt | None, ...] = ()
     not_looked_at: tuple[str, ...] = ()
+    gaps: tuple[str, ...] = ()
 
 
 def read_named_certificates(paths: Sequence[str]) -> tuple[CertificateFacts, ...]:
@@ -151,7 +153,11 @@ def gather(
         from . import converted_keys
 
         results = converted_keys.add_originals(results, ssh_keys, ssh_paths, problems)
-    return GatheredEvidence(tuple(results), receipts, tuple(dict.fromkeys(problems)))
+
+    gaps = [obstacle.text for obstacle in obstacles + distant.unreadable]
+    if os.geteuid() == 0:  # no other user can ever read the SSH files of all accounts
+        gaps += ssh_keys.not_looked_at
+    return GatheredEvidence(tuple(results), receipts, tuple(dict.fromkeys(problems)), tuple(dict.fromkeys(gaps)))
 
 
 def _add_vouching_obstacles(all_evidence: list[Evidence], found: Sequence[CertificateFacts]) -> list[Evidence]:

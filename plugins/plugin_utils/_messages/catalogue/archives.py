@@ -10,6 +10,12 @@ from .entry import Entry, Kind
 
 ENTRIES = (
     Entry(
+        "vouched-key-with-unread-evidence",
+        Kind.REFUSAL,
+        "Only `accept_declared_usage` confirms a key's usage, and a file that may show that it signs cannot be read",
+        "Make that file readable or move it away, or give the key a certificate or CSR for encryption only",
+    ),
+    Entry(
         "evidence-not-examined",
         Kind.ADVICE,
         "A file or directory that may show a key's usage was not read",
