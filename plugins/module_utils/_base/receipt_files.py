@@ -30,6 +30,11 @@ _DIGEST = re.compile(r"[0-9a-f]{64}")
 _FILE_NAME = re.compile(r"[0-9a-f]{64}\.json")
 
 
+def get_requests_directory(state_dir: str) -> str:
+    """Return the directory in which this host stores its pending key recovery requests."""
+    return os.path.join(state_dir, "requests")
+
+
 def choose_state_dir(option: str | None) -> str:
     """Return the host's directory for this collection's state: the option's value, or else the user's default."""
     if option:

@@ -4,7 +4,8 @@
 """The host side of key_archive, in the steps that the controller requests.
 
 - ``facts``: Report the keys, their usage evidence and any refusals, also for the matches of patterns. No key is changed
-  or fully loaded. The receipt of a key that has moved gets its new location.
+  or fully loaded. The receipt of a key that has moved gets its new location, and expired recovery requests are
+  removed.
 - ``seal``: Evaluate the new keys again, validate them fully, seal them to the groups, and answer the possession
   challenges. Only ciphertext and public facts leave the host.
 - ``prove``: Prove possession of refused signing keys, for the signing register (refused_signing_keys.py).
@@ -21,10 +22,11 @@ from typing import TYPE_CHECKING
 
 from .._base import messages, receipt_files
 from .._base.errors import KeyopsError, OptionError, SigningAttributeRefused
-from .._base.formats import age_locations, canonical
+from .._base.formats import age_locations, canonical, times
 from .._base.fs import presence
 from .._base.host_task import AnyFlowResult, FlowResult, HostTask
 from .._base.locations.location import KeyLocation
+from .._base.messages import Message
 from .._base.remedies import offer
 from .._lifecycle.archiving import new_receipts
 from .._lifecycle.archiving.examined_keys import (
@@ -104,7 +106,7 @@ def _gather_facts(task: HostTask[protocol.Options]) -> FlowResult[protocol.Facts
 
     1. Examine the declared keys, and refuse a copy of a key that belongs at another declared location.
     2. Examine the old keys that they replaced, and then the matches of the patterns.
-    3. Move the receipts of the keys that have moved.
+    3. Move the receipts of the keys that have moved, and remove the expired recovery requests.
     4. Describe the keys, and the signing keys in the host's other files.
     """
     request = task.read_relay(protocol.FACTS)
@@ -121,6 +123,7 @@ def _gather_facts(task: HostTask[protocol.Options]) -> FlowResult[protocol.Facts
     declared, matches = _examine_matches(task, patterns, declared, old_keys)
     if not task.check_mode:
         _relocate_receipts(state_dir, declared.keys + matches.keys)  # 3
+        _remove_expired_requests(state_dir)
 
     relay = describe_evidence(declared.keys + old_keys + matches.keys)  # 4
     if patterns:
@@ -283,6 +286,22 @@ def _relocate_receipts(state_dir: str, examined: list[ExaminedKey]) -> None:
             location = KeyLocation.of_item(key.item).locate_key(key.evidence.facts.key_id)
             locations.append((key.receipt, location))
     receipt_files.update_locations(state_dir, locations)
+
+
+def _remove_expired_requests(state_dir: str) -> None:
+    """Remove the ephemeral keys of expired recovery requests, which would still decrypt the vault's approvals."""
+    directory = receipt_files.get_requests_directory(state_dir)
+    try:
+        if not os.path.isdir(directory) or not os.listdir(directory):
+            return
+        # Imported here: few hosts have a request.
+        from .._custody.release import pending_requests
+
+        pending_requests.remove_expired(state_dir, times.now())
+    except (KeyopsError, OSError) as error:
+        cause = f"the ephemeral keys of expired recovery requests were not removed: {error}"
+        remedy = offer(f"Let the run's user read and write {directory}, and run this again", "correct")
+        messages.report(Message("expired-request-not-removed", cause, remedy, place=directory))
 
 
 def describe_evidence(examined: list[ExaminedKey]) -> protocol.FactsReply:

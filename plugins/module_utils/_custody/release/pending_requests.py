@@ -18,6 +18,7 @@ from ..._base.errors import FormatError, KeyopsError, StateError, UnknownVersion
 from ..._base.formats import canonical, times
 from ..._base.fs import safe_directories, safe_files
 from ..._base.messages import Message
+from ..._base.receipt_files import get_requests_directory
 from ..._pki.statements import request_statement as requests
 from ..._pki.statements.request_statement import RecoveryRequest
 
@@ -72,7 +73,7 @@ def save(state_dir: str, pending: PendingRecovery) -> None:
         value["format"] = _SECOND_VERSION
         value["post_quantum_key"] = canonical.encode_base64(pending.post_quantum_key)
 
-    safe_directories.create_with_parents(_get_requests_directory(state_dir), 0o700)
+    safe_directories.create_with_parents(get_requests_directory(state_dir), 0o700)
     safe_files.replace(safe_files.NewFile(_get_request_path(state_dir, pending.request_id), canonical.dumps(value)))
 
 
@@ -134,7 +135,7 @@ def is_pending(state_dir: str, request_id: str) -> bool:
 
 def load_all(state_dir: str) -> tuple[list[PendingRecovery], list[Message]]:
     """Return this host's pending recovery requests, and a message for each file that cannot be read."""
-    directory = _get_requests_directory(state_dir)
+    directory = get_requests_directory(state_dir)
     if not os.path.isdir(directory):
         return [], []
 
@@ -165,11 +166,6 @@ def remove_expired(state_dir: str, now: datetime.datetime) -> list[str]:
     return expired
 
 
-def _get_requests_directory(state_dir: str) -> str:
-    """Return the directory in which this host stores its pending key recovery requests."""
-    return os.path.join(state_dir, "requests")
-
-
 def _get_request_path(state_dir: str, request_id: str) -> str:
     """Return the path of the JSON file in which this host stores a pending key recovery request."""
-    return os.path.join(_get_requests_directory(state_dir), request_id + ".json")
+    return os.path.join(get_requests_directory(state_dir), request_id + ".json")

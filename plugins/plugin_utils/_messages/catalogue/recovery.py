@@ -10,6 +10,12 @@ from .entry import Entry, Kind
 
 ENTRIES = (
     Entry(
+        "expired-request-not-removed",
+        Kind.PROBLEM,
+        "A host may keep the ephemeral key of an expired recovery request, because the run cannot remove it",
+        "Let the run's user read and write `requests` in the state directory",
+    ),
+    Entry(
         "request-is-incomplete",
         Kind.ADVICE,
         "Keys with a certificate for the owner's address are archived for other owners, and were not requested",
