@@ -54,7 +54,7 @@ def test_ids_are_distinct_from_each_other_and_from_the_audits():
 def list_direct_warnings(path):
     """Yield the lines that display a warning, or put one into a result."""
     for node in ast.walk(ast.parse(path.read_text())):
-        is_call = isinstance(node, ast.Attribute) and node.attr in ("warn", "_warn", "warning")
+        is_call = isinstance(node, ast.Call) and getattr(node.func, "attr", "") in ("warn", "_warn", "warning")
         is_member = isinstance(node, ast.Constant) and node.value == "warnings"
         if is_call or is_member:
             yield node.lineno
