@@ -157,6 +157,7 @@ class Machine:
         if module == "provisioned_keys":
             declared = declarations.read_leniently(options.get("keys"))
             options = declared_keys.expand(options, declared, skips_refused=True)
+            process = functools.partial(process, declared=declared)
         vault_options = options.pop("vault", {"backend": "sqlite", "path": str(self.vault_path)})
         if isinstance(vault_options, dict):
             vault_options = {"create": True, **vault_options}  # a test's vault is temporary

@@ -41,7 +41,7 @@ def test_several_failures_keep_their_messages_and_remedies_and_the_first_class()
     assert failures.repeat(results) == {
         "failed": True,
         "changed": False,
-        "msg": "See the error above. lost. run again.",
+        "msg": "See the error above. Also: lost. Also: run again.",
         "error_class": "KeyLost",
         "remedies": remedies,
     }

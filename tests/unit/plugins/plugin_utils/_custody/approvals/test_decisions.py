@@ -95,7 +95,7 @@ def test_a_quorum_destroys_and_nothing_less(archive):
     refused = archive.office.run("key_destruction", decision_id=decision_id)
     assert [row["state"] for row in refused["results"]] == ["not approved", "not approved"]
     assert refused["results"][0]["missing"] == "1 more of office (agent-2, agent-3)"
-    assert "the decision needs the approval of 1 more of office (agent-2, agent-3)" in refused["warnings"]
+    assert "the decision needs the approval of 1 more of office (agent-2, agent-3)." in " ".join(refused["warnings"])
     archive.approve(decision_id, first, second)
     assert archive.destroy(decision_id, check_mode=True) == ["destroyed", "destroyed"]
     assert archive.destroy(decision_id) == ["destroyed", "destroyed"]

@@ -229,6 +229,7 @@ def test_a_mistyped_path_is_no_empty_vault(tmp_path, check_mode):
         pass
 
     action = VaultInfoAction.__new__(VaultInfoAction)
+    action._variables = {}
     action._task = Task()
     action._task.check_mode = check_mode
     options = {"backend": "sqlite", "path": str(tmp_path / "no" / "vault.db")}

@@ -146,7 +146,7 @@ def test_an_import_finds_the_original_in_another_file(pair):
 
 @pytest.mark.parametrize("register", [Pair.provision_original, Pair.archive_original])
 def test_a_later_registration_freezes_the_archive_once(archived, register):
-    with pytest.raises(SigningRegisterRefused, match=f"ALARM.*{archived.key_id}.*Revoke.*replace both"):
+    with pytest.raises(SigningRegisterRefused, match=f"ALARM.*{archived.key_id}.*replace both.*Revoke"):
         register(archived)
     with pytest.raises(FrozenRefused):
         archived.scene.ask(archived.host, [archived.key_id])

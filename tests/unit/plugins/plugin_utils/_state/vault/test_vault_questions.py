@@ -13,6 +13,8 @@ import pytest
 from plays import story
 from rotation import rotating
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.discovery import mounts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.host_retirement import SYSTEM_VOLUME
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.sqlite import SqliteVault
 
 
@@ -36,7 +38,9 @@ def _each_object_once(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(story.Machine, "run", checked)
 
 
-def test_from_generation_to_recovery(scene: story.Scene) -> None:
+def test_from_generation_to_recovery(scene: story.Scene, monkeypatch: pytest.MonkeyPatch) -> None:
+    # The test's directory may be on another volume, from which a removal also looks for other holders.
+    monkeypatch.setattr(mounts, "classify", lambda paths: dict.fromkeys(paths, SYSTEM_VOLUME))
     host = scene.machine("mail1")
     key_id = scene.generate(host)
     scene.generate(host, "sign.key", "signature", "ed25519")
