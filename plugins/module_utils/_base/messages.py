@@ -15,6 +15,7 @@ from __future__ import annotations
 import contextlib
 import fnmatch
 import json
+import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from typing import TypedDict, TypeVar
@@ -137,7 +138,8 @@ def refuse(message: Message, error_class: type[KeyopsError]) -> None:
 
 def explain_acceptance(message: Message, host: str = "") -> str:
     """Return the sentence with the entry of ``keyops_audit_accepted`` that covers a message."""
-    names = {"host": host, "place": message.place} if message.place else {"host": host, "key_id": message.key_id}
+    place = re.sub(r"[*?\[]", r"[\g<0>]", message.place)  # an entry's place is a pattern
+    names = {"host": host, "place": place} if place else {"host": host, "key_id": message.key_id}
     scope = ", ".join(f"{name}: {_quote(value)}" for name, value in names.items() if value)
     entry = f"{{id: {message.id}, {scope}, reason: WHY, expires: YYYY-MM-DD}}"
     return f"{remedies.ACCEPTANCE_LABEL} {entry}"

@@ -62,7 +62,9 @@ def publish(result: TaskResult, reported: Iterable[Message], host: str, is_hidde
             warnings.append(prefix + remedies.break_lines(complete.format()))
             offered.append(complete.remedy)
         else:
-            run_problems.add(host, complete, listed.is_acceptable)
+            # An entry for a refusal must name the key or file, which no_log hides.
+            has_valid_entry = listed.is_acceptable and not (is_hidden and listed.kind is entry.Kind.REFUSAL)
+            run_problems.add(host, complete, has_valid_entry)
     added = {"warnings": list(dict.fromkeys(warnings)), "remedies": remedies.list_steps(offered)}
     return {**result, **{name: values for name, values in added.items() if values}}
 

@@ -18,7 +18,9 @@ from ...module_utils._protocol.fleet_audit import AcceptedItem
 
 _MAX_DURATION = datetime.timedelta(days=366)
 #: The wildcard characters in a location pattern.
-WILDCARD = re.compile(r"[*?\[]")
+_WILDCARD = re.compile(r"[*?\[]")
+#: One of them in brackets, where it stands for itself.
+_ESCAPED_WILDCARD = re.compile(r"\[[*?\[]\]")
 #: The prefix that must precede the first wildcard: a complete directory name, or the token.
 _LITERAL_PREFIX = re.compile(r"(?:/?[^/*?\[]+/|pkcs11:[^;*?\[]+;)")
 _DATE = re.compile(r"[0-9]{4}-[0-9]{2}-[0-9]{2}")
@@ -60,12 +62,17 @@ def read_scope(item: AcceptedItem, option_name: str) -> Scope:
 
     pattern = scope["place"] or ""
     has_only_pattern = not (scope["host"] or scope["key_id"] or scope["fingerprint"])
-    if has_only_pattern and WILDCARD.search(pattern) and not _LITERAL_PREFIX.match(pattern):
+    if has_only_pattern and has_wildcard(pattern) and not _LITERAL_PREFIX.match(pattern):
         raise OptionError(
             f"{option_name}.place: {pattern!r} is too broad for all hosts; begin it with a complete directory name, "
             "such as /srv/*, or add host, key_id or fingerprint"
         )
     return scope
+
+
+def has_wildcard(pattern: str) -> bool:
+    """Return whether a pattern can match more than one location."""
+    return bool(_WILDCARD.search(_ESCAPED_WILDCARD.sub("", pattern)))
 
 
 def _read_optional_text(value: object) -> str | None:

@@ -61,6 +61,6 @@ def _require_acceptable(entry: Entry, scope: Scope, name: str) -> None:
     if not entry.is_acceptable or entry.kind is Kind.ADVICE:
         raise OptionError(f"{name}.id: {entry.id} cannot be accepted; remove the entry. {entry.remedy}")
 
-    has_exact_place = bool(scope["place"]) and not acceptance_terms.WILDCARD.search(scope["place"] or "")
+    has_exact_place = bool(scope["place"]) and not acceptance_terms.has_wildcard(scope["place"] or "")
     if entry.kind is Kind.REFUSAL and not (has_exact_place or scope["key_id"]):
         raise OptionError(f"{name}: {entry.id} is a refusal, so name its key or file in place, without a wildcard")

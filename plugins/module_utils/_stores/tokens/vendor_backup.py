@@ -50,5 +50,5 @@ def report_unextractable(spec: KeySpec, key: ExistingKey | None) -> None:
         f"{spec.key}: extractable has no effect, because the token has generated the key as unextractable, so the "
         "vendor's backup may omit it"
     )
-    remedy = Remedy("If the key is older than the option, rotate it; otherwise remove the option")
+    remedy = offer("If the key is older than the option, rotate it; otherwise remove the option", "correct")
     messages.report(Message("unextractable-ca-key", cause, remedy, spec.key.partition("?")[0], key.facts.key_id))

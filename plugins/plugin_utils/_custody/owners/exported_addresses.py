@@ -51,5 +51,5 @@ def _build_refusal(key: str, addresses: frozenset[str]) -> messages.Message:
         f"{key}: its certificate has none of the requested addresses ({', '.join(sorted(addresses))}), so mail "
         "programs would not use it, and it is not exported",
         offer(remedy, "correct"),
-        place=key,
+        place=key.partition("?")[0],
     )

@@ -39,7 +39,7 @@ def restrict(policy_option: object, items: Iterable[KeyItem]) -> tuple[list[KeyI
             cause = f"{item['key']}: extractable has no effect, because {obstacle.cause}"
             place = item["key"].partition("?")[0]
             if item["usage"] == _CA_USAGE:
-                found.append(Message("unextractable-ca-key", cause, Remedy(obstacle.remedy), place))
+                found.append(Message("unextractable-ca-key", cause, offer(obstacle.remedy, "correct"), place))
             else:
                 found.append(Message("ignored-extractable", cause, Remedy(obstacle.remedy), place))
         restricted.append(_remove_option(item) if obstacle else item)

@@ -100,8 +100,9 @@ def find_signing_clones(context: Context, key_ids: Mapping[str, str]) -> dict[st
     if len(context.hosts) < 2:
         return {}
     uses = [_Use(context.host, location, key_id, signs=True) for location, key_id in key_ids.items()]
-    found = [_explain(context, clone) for clone in _find_clones(context, uses) if clone.use.host == context.host]
-    return {message.place: message for message in found if not messages.is_accepted(message)}
+    clones = [clone for clone in _find_clones(context, uses) if clone.use.host == context.host]
+    found = {clone.place: _explain(context, clone) for clone in clones}
+    return {location: message for location, message in found.items() if not messages.is_accepted(message)}
 
 
 def refuse(message: Message) -> SharingRefused:
@@ -235,6 +236,7 @@ def _explain(context: Context, found: _Clone) -> Message:
         command = format_key_run(context.inventory, "rotate", selection, limit=[clone.host])
         instruction = offer(escape_controls(f"{remedy}: {command}"), "replace_key", key_id=clone.key_id)
     cause = escape_controls(f"{clone.location} on {clone.host} {problem} ({_PAGE})")
+    place = found.place.partition("?")[0]
     if clone.signs:
-        return Message("cloned-signing-key", cause, instruction, found.place, clone.key_id)
-    return Message("cloned-decryption-key", cause, instruction, found.place, clone.key_id)
+        return Message("cloned-signing-key", cause, instruction, place, clone.key_id)
+    return Message("cloned-decryption-key", cause, instruction, place, clone.key_id)

@@ -9,7 +9,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from ....module_utils._base.messages import Message
-from ....module_utils._base.remedies import Remedy
+from ....module_utils._base.remedies import Remedy, offer
 from . import (
     agents,
     archives,
@@ -29,6 +29,7 @@ from . import (
     stores,
     vault,
 )
+from .entry import Kind
 
 ENTRIES = (
     *runs.ENTRIES,
@@ -53,5 +54,9 @@ BY_ID = {entry.id: entry for entry in ENTRIES}
 
 
 def complete(message: Message) -> Message:
-    """Return a message with its entry's remedy, unless it has its own."""
-    return replace(message, remedy=message.remedy or Remedy(BY_ID[message.id].remedy))
+    """Return a message with its entry's remedy, unless it has its own. One that fails the run always has a step."""
+    if message.remedy:
+        return message
+    entry = BY_ID[message.id]
+    remedy = Remedy(entry.remedy) if entry.kind is Kind.ADVICE else offer(entry.remedy, "correct")
+    return replace(message, remedy=remedy)

@@ -71,14 +71,19 @@ def test_a_problem_fails_no_task_and_is_listed_once():
     assert problem.text.splitlines()[:2] == ["web1: /a.key is in danger. (a-problem)", "  Remedy: Save it"]
 
 
-@pytest.mark.parametrize("place", ["/a.key", '/a "b": [c].key', "/{{ 7 * 191 }}.key"])
-def test_the_printed_entry_accepts_the_problem(place):
-    message = Message("a-problem", "Cause", place=place)
-    printed = messages.explain_acceptance(message, "web1").partition("keyops_audit_accepted: ")[2]
+@pytest.mark.parametrize("place", ["/a.key", '/a "b": [c].key', "/{{ 7 * 191 }}.key", "[old] a?.pfx"])
+@pytest.mark.parametrize(("message_id", "host"), [("a-problem", "web1"), ("a-refusal", "")])
+def test_the_printed_entry_accepts_only_its_message(message_id, host, place):
+    message = Message(message_id, "Cause", place=place)
+    printed = messages.explain_acceptance(message, host).partition("keyops_audit_accepted: ")[2]
     assert ("!unsafe" in printed) == ("{{" in place)
     entry = dict(DataLoader().load(printed.replace("YYYY-MM-DD", str(times.now().date()))))
     run(lambda: messages.report(message), entry)
     assert list_problems() == []
+
+    other = Message(message_id, "Cause", place=place.replace("*", "+").replace("a", "b"))
+    run(lambda: messages.report(other), entry)
+    assert list_problems() == [message_id]
 
 
 @pytest.mark.parametrize(
@@ -99,6 +104,7 @@ def test_an_expired_entry_or_one_for_something_else_accepts_nothing(entry):
         {"id": "a-rule"},
         {"id": "a-advice"},
         {"id": "a-refusal", "place": "/etc/*"},
+        {"id": "a-refusal", "place": "/etc/[[]*"},
         {"id": "a-refusal", "place": None, "host": "web1"},
     ],
     ids=str,
@@ -106,6 +112,24 @@ def test_an_expired_entry_or_one_for_something_else_accepts_nothing(entry):
 def test_an_invalid_list_is_a_problem_and_accepts_nothing(entry):
     run(report_problem, accept(), accept(**entry))
     assert list_problems() == ["a-problem", "invalid-acceptance"]
+
+
+def test_no_entry_is_printed_for_a_refusal_whose_place_is_hidden():
+    task_messages.publish({}, [PROBLEM, REFUSAL], "web1", is_hidden=True)
+    has_entry = {problem.id: bool(problem.acceptance) for problem in run_problems.read()}
+    assert has_entry == {"a-problem": True, "a-refusal": False}
+
+
+def test_a_corrected_list_accepts_again(monkeypatch):
+    run(report_problem, accept(days=400))
+    (invalid,) = [problem for problem in run_problems.read() if problem.id == "invalid-acceptance"]
+    assert "choose an earlier date" in invalid.text
+    assert [step["action"] for step in invalid.remedies] == ["correct"]
+
+    with contextlib.closing(run_logins.RunMemory()) as next_run:
+        monkeypatch.setattr(run_logins, "_run", next_run)
+        run(report_problem, accept(days=300))
+        assert list_problems() == []
 
 
 @pytest.mark.parametrize("value", ["{{ ansible_local.accepted }}", "{{ ansible_facts.accepted }}", "{{ mine }}", None])

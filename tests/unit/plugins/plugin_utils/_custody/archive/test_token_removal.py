@@ -82,7 +82,8 @@ def share_certified(site):
     for each in (site, other):
         request = {"path": str(each.key_dir / "www.csr"), "subject": "CN=www", "extended_key_usage": ["clientAuth"]}
         each.keys[0]["request"] = request
-        with messages.collect([{"id": "cloned-signing-key", "place": each.keys[0]["key"], "key_id": ""}]):
+        place = each.keys[0]["key"].partition("?")[0]
+        with messages.collect([{"id": "cloned-signing-key", "place": place, "key_id": ""}]):
             result = each.host.run("provisioned_keys", keys=each.keys, issuer=issuer, key_owner="owner")
     return other, result["generated"]["results"][0]["key_id"], issuer
 
