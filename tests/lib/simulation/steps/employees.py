@@ -6,13 +6,14 @@
 
 from __future__ import annotations
 
-from simulation.choices import Choices
+from simulation.choices import Choices, NotApplicable
 from simulation.hosts import Host
 from simulation.player.runs import Run
 from simulation.runner import Manner, Simulation
 from simulation.steps.registry import step
 
 _NAMES = ("dora", "emil")
+_RENAMED = "greta"
 _NEXT_USER = "fritz@example.com"
 
 
@@ -32,6 +33,29 @@ def _add_items(host: Host, name: str) -> None:
     files = host.add_item(f"{name}-files")
     for item in (login, files):
         item["key_owner"] = f"{name}@example.com"
+
+
+@step("outside", weight=1.5)
+def rename_owner(simulation: Simulation, choices: Choices) -> None:
+    """Hire a person, and give their items a new ``key_owner``. ``former_owner`` may be set only after the refusal."""
+    hosts = simulation.world.hosts
+    if any(f"{_RENAMED}-files" in host.items for host in hosts):
+        raise NotApplicable("the person has been renamed")
+    host = choices.one("host", hosts)
+    is_late = choices.flag("late", 0.5)
+    playbook = choices.one("playbook", ("provision", "archive", "rotate"))
+    manner = Manner.choose(choices)
+
+    _add_items(host, _RENAMED)
+    simulation.run(Run("provision", limit=host.name))
+    items = [host.items[f"{_RENAMED}-{kind}"] for kind in ("login", "files")]
+    for item in items:
+        item["key_owner"] = f"{_RENAMED}.married@example.com"
+    if is_late:
+        simulation.run(Run(playbook, limit=host.name))
+    for item in items:
+        item["former_owner"] = f"{_RENAMED}@example.com"
+    simulation.run(Run(playbook, limit=host.name), manner)
 
 
 @step("outside", weight=3)

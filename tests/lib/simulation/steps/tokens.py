@@ -150,6 +150,8 @@ def replace_token(simulation: Simulation, choices: Choices) -> None:
     sharers = [other for other in simulation.world.hosts if other.token is host.token]
     accepted = [{**acceptance, "host": other.name, "place": other.locate().partition("?")[0]} for other in sharers]
     accepted += simulation.world.variables.get("keyops_audit_accepted", ())
+    for other in simulation.world.hosts:  # an extra variable hides the hosts' own lists
+        accepted += other.list_acceptances(simulation.world.clock.now())
     run = replace(run, variables={"keyops_audit_accepted": accepted})
     simulation.run(run, manner)
     if manner.fault:
