@@ -169,6 +169,38 @@ def test_only_one_host_generates_the_key_of_an_address_and_the_other_recovers_it
     assert read_certificate(first) == read_certificate(second)
 
 
+@pytest.mark.system
+@pytest.mark.parametrize("action", ["retire_if_gone", "set_option"])
+def test_a_key_is_replaced_once_its_unknown_sharer_is_settled(simulation, action):
+    first, second = copy_key(simulation)
+    run(simulation, "provision")
+    simulation.world.hosts.remove(second)
+    second.install()
+    key_id = pki.compute_key_id(read_certificate(first).public_key())
+    rotation = Run("rotate", {"keyops_rotate_key_ids": [key_id]})
+
+    outcome = simulation.run(rotation)
+    assert "(unknown-sharer)" in outcome.message
+    outcome.remedies = [remedy for remedy in outcome.remedies if remedy["action"] == action]
+    follow(simulation, rotation, outcome)
+
+    run(simulation, "rotate", **rotation.variables)
+    assert pki.compute_key_id(read_certificate(first).public_key()) != key_id
+
+
+@pytest.mark.system
+def test_two_keys_for_an_address_pass_with_the_consent_of_both_hosts(simulation):
+    first = add_server(simulation)
+    second = add_server(simulation)
+    run(simulation, "provision", first)
+    split_address(simulation, second)
+
+    outcome = simulation.run(Run("provision"))
+    outcome.remedies = [remedy for remedy in outcome.remedies if remedy["action"] == "set_option"]
+    follow(simulation, simulation.last.run, outcome)
+    run(simulation, "provision")
+
+
 def note_revocation(simulation, host):
     with open_vault(simulation) as vault:
         key_notes.add_revocations(vault, {read_certificate(host).fingerprint(hashes.SHA256()).hex(): "operator"})

@@ -107,6 +107,11 @@ def test_a_withdrawn_permission_destroys_nothing_and_applies_to_the_successor(si
     assert NO_EFFECT in problems[0]
     assert site.list_extractable() == [False]
 
+    problems.clear()
+    del site.item["extractable"]
+    site.provision(policy=FORBIDDEN)
+    assert not problems
+
 
 @pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("sealed", [True, False])

@@ -70,10 +70,20 @@ def test_the_owner_is_optional(tmp_path: Path, text: str) -> None:
     assert import_list.read(str(path)) == ([import_list.Row(2, "a.pfx", "", "s3cret")], [])
 
 
-def test_an_unknown_column_needs_an_owner_column(tmp_path: Path) -> None:
-    (tmp_path / "list.csv").write_text("file,user,password\na.pfx,anna,s3cret\n")
+@pytest.mark.parametrize(
+    ("corrected", "owner"),
+    [("file,owner,password\na.pfx,anna,s3cret\n", "anna"), ("file,user,owner,password\na.pfx,anna,,s3cret\n", "")],
+    ids=["renamed", "added"],
+)
+def test_an_unknown_column_needs_an_owner_column(tmp_path: Path, corrected: str, owner: str) -> None:
+    path = tmp_path / "list.csv"
+    path.write_text("file,user,password\na.pfx,anna,s3cret\n")
     with pytest.raises(OptionError, match="add an empty column owner"):
-        import_list.read(str(tmp_path / "list.csv"))
+        import_list.read(str(path))
+
+    path.write_text(corrected)
+    rows, _advice = import_list.read(str(path))
+    assert rows == [import_list.Row(2, "a.pfx", owner, "s3cret")]
 
 
 @pytest.mark.parametrize(

@@ -58,6 +58,21 @@ def agents(enrolled):
     return [agent.option() for agent in enrolled.agents]
 
 
+def test_each_agent_needs_a_file_of_their_own(scene, agents, tmp_path, start_new_run):
+    write_agents(tmp_path / "joined", agents)
+    first, second, *_others = sorted((tmp_path / "joined").iterdir())
+    first.write_text(first.read_text() + second.read_text())
+    second.unlink()
+    host = scene.machine("mail1")
+
+    row = archive(host, "mail", build_group(*LookupModule().run([str(tmp_path / "joined")])))
+    assert "contains several agents" in row["refusal"]["message"]
+
+    start_new_run()
+    write_agents(tmp_path / "separate", agents)
+    assert archive(host, "mail", build_group(*LookupModule().run([str(tmp_path / "separate")])))["changed"]
+
+
 @pytest.mark.parametrize("is_same", [True, False])
 def test_two_directories_must_have_the_same_agents(
     scene, agents, reported, tmp_path, monkeypatch, start_new_run, is_same

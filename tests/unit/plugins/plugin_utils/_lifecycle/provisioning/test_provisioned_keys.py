@@ -167,3 +167,7 @@ def test_an_existing_decryption_key_that_is_not_listed_for_archiving_is_a_proble
 
     provision(scene, host, archived=())
     assert [message.place for message in reported if message.id == "unarchivable-key"] == [f"{host.folder}/mail.key"]
+
+    reported.clear()
+    provision(scene, host)
+    assert "unarchivable-key" not in [message.id for message in reported]

@@ -382,6 +382,21 @@ def test_a_key_does_not_pass_to_another_person_by_way_of_its_host(station, has_l
     assert list_history(station, BOB) == {read_key_id(items[0])}
 
 
+def test_a_begun_rotation_finishes_for_the_former_owner(station):
+    items = provision_mail_keys(station)
+    start_rotation(station, *items)
+    for item in items:
+        pass_to_bob(item)
+    assert play(station, "rotate").message.count("Restore the item's former key_owner") == len(items)
+
+    for item in items:
+        item["key_owner"] = ALICE
+        item["request"].update(for_mail(ALICE))
+    station.run("rotate")
+    assert list_history(station, BOB) == set()
+    assert read_key_id(items[0]) in list_history(station, ALICE)
+
+
 def test_a_renewal_keeps_the_key_only_for_a_renamed_owner(station):
     items = provision_mail_keys(station)
     hers = [read_key_id(item) for item in items]
