@@ -15,6 +15,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from unittest import mock
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import messages
 from simulation import checks, faults, knowledge, locations, order_book, speedups
 from simulation.checks import repetition
 from simulation.checks.messages import StatusCheck
@@ -205,5 +206,6 @@ class Simulation:
 @contextlib.contextmanager
 def start(directory: Path, clock: Clock, play: faults.Play, trace: Callable[[str], None]) -> Iterator[Simulation]:
     """Provide a simulation whose clock the product uses."""
-    with clock.install(), speedups.install():
+    # The checks and steps also call the product outside any task, which would otherwise collect the messages.
+    with clock.install(), speedups.install(), messages.collect():
         yield Simulation(directory, clock, play, trace)
