@@ -12,6 +12,7 @@ import json
 from recording import start_scenario, write_facts
 from rotation.job_place import GOOD_STATISTICS, ScheduledJob
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import messages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme.renewal_answers import StoredAnswer
 
@@ -31,9 +32,9 @@ def write_renewal_window() -> None:
     url = "https://acme.invalid/directory"
     identifier = "aYhba4dGQEHhs3uEe6CuLN4ByNQ.AIdlQyE"
     window_start = times.now().replace(microsecond=0) + datetime.timedelta(days=30)
-    warnings: list[str] = []
-    StoredAnswer(url, identifier, warnings).store_window(window_start, seconds=6 * 3600)
-    assert not warnings
+    with messages.collect() as collector:
+        StoredAnswer(url, identifier).store_window(window_start, seconds=6 * 3600)
+    assert not collector.reported
     write_facts(directory, url=url, identifier=identifier, window_start=window_start.isoformat())
 
 

@@ -57,18 +57,19 @@ def explain(
     on_date = f" on {revisions[0].created[:10]}" if revisions else ""
     detail = f"the key was archived{on_date} and is now missing from the host"
     host, location = difference.host, difference.location
+    removal = offer("remove its item from keyops_keys", "remove_item", key=location)
     if is_written_off:
-        advice = Remedy("Its archive is written off. Unless a backup has the file, remove its item from keyops_keys")
-        return Explanation(detail, advice, None)
+        return Explanation(detail, "Its archive is written off. Unless a backup has the file, " + removal, None)
     if not difference.is_noted:
         request, command = _offer_request(difference, revisions, inventory, location)
         return Explanation(detail, "Do not generate a replacement, but " + request, command)
     owner = lost_keys.get_last_owner(revisions, host) if revisions else None
     command = lost_keys.build_request_command(inventory, host, [location], owner)
     if revisions and has_owner_left:
-        advice = Remedy(
-            "Its owner has left, so remove its item from keyops_keys; for the host's next user, set lost: replace "
-            f"instead, and run {PROVISION.name}. Only if the host may still have this key, request it with"
+        advice = "Its owner has left, so " + removal
+        advice += (
+            f"; for the host's next user, set lost: replace instead, and run {PROVISION.name}. Only if the host may "
+            "still have this key, request it with"
         )
         return Explanation(detail, advice, command)
     request = lost_keys.offer_request("Request its recovery before it is needed", host, [location], owner)

@@ -21,7 +21,7 @@ from ....module_utils._pki.keys.identity import key_id_of_certificate
 from ..._custody.membership.roster import Agent, read_not_after
 from ..._custody.recoverability.assessment import UNPROVEN, Route
 from ..._state.ledger import agent_standing
-from . import finding_kinds
+from . import finding_kinds, finding_steps
 from .fleet_facts import AuditTime, Finding, ObservedVault
 
 #: The purpose of each certificate of an agent, by the member that contains it.
@@ -33,8 +33,11 @@ _PURPOSE_BY_MEMBER = {
 }
 #: By purpose, the remedies that replace the usual one. No module reissues this certificate while the old one exists.
 _REMEDIES = {
-    "post-quantum": "Have the agent move post-quantum.pem away and run keyops-agent enrol again, which issues a new "
-    "certificate for the same key. Then put the new agent.yml into the recovery group.",
+    "post-quantum": finding_steps.build_single_step(
+        "Have the agent move post-quantum.pem away and run keyops-agent enrol again, which issues a new "
+        "certificate for the same key. Then put the new agent.yml into the recovery group.",
+        "renew_agent",
+    ),
 }
 
 

@@ -12,9 +12,11 @@ and past audits refer to it.
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
+from ....module_utils._protocol.common import RemedyRow
 from ..._items.list_advice import DECLARE_ROLE
+from . import finding_steps as steps
 
 #: In ascending order.
 SEVERITIES = ("info", "low", "medium", "high", "critical")
@@ -30,6 +32,8 @@ class Kind:
         severity: One of ``SEVERITIES``. An individual finding may override it.
         title: A one-line summary.
         remedy: Instructions for fixing the problem.
+        step: The part of the remedy that a program can follow. Without one, the remedy needs a person's judgement.
+        offers_acceptance: Whether the remedy names a case in which the finding should be accepted.
     """
 
     id: str
@@ -37,6 +41,13 @@ class Kind:
     severity: str
     title: str
     remedy: str
+    step: RemedyRow | None = field(default=None, hash=False)
+    offers_acceptance: bool = False
+
+    def list_steps(self) -> tuple[RemedyRow, ...]:
+        """Return the steps of the remedy, with their placeholders."""
+        step = self.step or steps.define(self.remedy, "investigate")
+        return (step, steps.ACCEPT) if self.offers_acceptance else (step,)
 
 
 WEAK_KEY = Kind(
@@ -102,6 +113,8 @@ DUAL_USAGE = Kind(
         "Generate a separate key and certificate for each usage (NIST SP 800-57 Part 1, section 5.2). While data is "
         "encrypted to the old key, keep it and accept this finding."
     ),
+    step=steps.define("Generate a separate key", "replace_key", key_id=steps.KEY_ID),
+    offers_acceptance=True,
 )
 USAGE_AGAINST_CERTIFICATE = Kind(
     id="KL008",
@@ -112,6 +125,7 @@ USAGE_AGAINST_CERTIFICATE = Kind(
         "Have a certificate issued that allows the key's own usage only, and revoke the other one. If its file must "
         "stay, accept this finding."
     ),
+    offers_acceptance=True,
 )
 KEY_IN_TWO_PLACES = Kind(
     id="KL009",
@@ -122,6 +136,7 @@ KEY_IN_TWO_PLACES = Kind(
         "Keep one copy and remove the others. If several hosts need a key, generate one on each. If they must share "
         "a decryption key, declare it in keyops_keys of each. For any other copy that must stay, accept this finding."
     ),
+    offers_acceptance=True,
 )
 NOT_ARCHIVED = Kind(
     id="KL010",
@@ -129,6 +144,7 @@ NOT_ARCHIVED = Kind(
     severity="high",
     title="Encryption key that is not archived",
     remedy="Archive it with key_archive before it is lost: data encrypted to it cannot be decrypted without it.",
+    step=steps.ARCHIVE_WITH_MODULE,
 )
 ARCHIVED_KEY_SIGNS = Kind(
     id="KL011",
@@ -139,6 +155,8 @@ ARCHIVED_KEY_SIGNS = Kind(
         "Revoke its certificates and generate a new key: a signature by an archived key proves nothing. If the key is "
         "not frozen, first check whether the evidence is genuine. Once the key is out of use, accept this finding."
     ),
+    step=steps.REPLACE_KEY,
+    offers_acceptance=True,
 )
 CRYPTOPERIOD_OVER = Kind(
     id="KL012",
@@ -169,6 +187,7 @@ QUORUM_UNREACHABLE = Kind(
     severity="high",
     title="Fewer agents with valid certificates than recovery requires",
     remedy="Renew the agents' certificates or enrol new agents while a quorum can still decrypt, then archive again.",
+    step=steps.define("Renew the agents' certificates", "renew_agent"),
 )
 AGENT_CERTIFICATE_EXPIRING = Kind(
     id="KL016",
@@ -179,6 +198,7 @@ AGENT_CERTIFICATE_EXPIRING = Kind(
         "Have the agent obtain a new certificate for the same key, with keyops-agent renew or from the CA that issued "
         "it, and add it to the recovery group."
     ),
+    step=steps.define("Have the agent obtain a new certificate", "renew_agent"),
 )
 VAULT_ORPHAN = Kind(
     id="KL017",
@@ -212,6 +232,8 @@ RECEIPT_WITHOUT_RECORD = Kind(
         "Find out whether this is the vault that the key was archived in, and whether it was rolled back. While the "
         "key still exists, archive it again. Once the loss is explained, accept this finding."
     ),
+    step=steps.define("While the key still exists, archive it again", "run", playbook="archive"),
+    offers_acceptance=True,
 )
 LOG_WENT_BACK = Kind(
     id="KL021",
@@ -257,6 +279,7 @@ HOST_NOT_AUDITED = Kind(
     severity="high",
     title="Host that was not audited",
     remedy="Find out why the host was unreachable or its task failed, and run the audit again.",
+    step=steps.define("Find out why the host was unreachable", "reach_host", host=steps.HOST),
 )
 PLACE_NOT_AUDITED = Kind(
     id="KL027",
@@ -266,15 +289,22 @@ PLACE_NOT_AUDITED = Kind(
     remedy="Run the audit as root, raise the search limits, or exclude the location explicitly.",
 )
 #: The remedies for particular causes of the two kinds above.
-CORRECT_VARIABLE = "Correct the variable that the details name, and run the audit again."
-CORRECT_PATH = "Correct the path in keyops_audit_paths, or remove it from that list for this host."
-REPAIR_STATE = "Correct the problem on the controller that the details name, and run the audit again."
+CORRECT_VARIABLE = steps.build_single_step(
+    "Correct the variable that the details name, and run the audit again.", "correct"
+)
+CORRECT_PATH = steps.build_single_step(
+    "Correct the path in keyops_audit_paths, or remove it from that list for this host.", "correct"
+)
+REPAIR_STATE = steps.build_single_step(
+    "Correct the problem on the controller that the details name, and run the audit again.", "investigate"
+)
 ARCHIVE_INCOMPLETE = Kind(
     id="KL028",
     slug="archive-incomplete",
     severity="critical",
     title="Record whose sealed key or shares are not in the vault",
     remedy="Restore the vault from a backup, or archive the key again while it exists.",
+    step=steps.define("archive the key again while it exists", "run", playbook="archive"),
 )
 KEY_FROZEN = Kind(
     id="KL029",
@@ -286,6 +316,8 @@ KEY_FROZEN = Kind(
         "is wrong, a quorum of its agents can unfreeze the key (the playbook agents with keyops_unfreeze). "
         "Otherwise, once the key is out of use, accept this finding."
     ),
+    step=steps.REPLACE_KEY,
+    offers_acceptance=True,
 )
 FACTS_CONTRADICT = Kind(
     id="KL030",
@@ -323,6 +355,7 @@ AGENTS_UNPROVEN = Kind(
         "Run the playbook agents, and have the agents answer its letters. Their proofs detect unusable agent keys "
         "before a recovery depends on them."
     ),
+    step=steps.define("Run the playbook agents, and have the agents answer its letters", "collect_replies"),
 )
 RETENTION_OVER = Kind(
     id="KL034",
@@ -388,6 +421,7 @@ AGENT_UNAVAILABLE = Kind(
         "Have the agent restore their keys and prove them, or replace the agent (both with the playbook agents) while "
         "the others still form a quorum."
     ),
+    step=steps.define("replace the agent", "replace_agent", agent=steps.PLACE),
 )
 CERTIFICATE_EXPIRED = Kind(
     id="KL041",
@@ -398,6 +432,7 @@ CERTIFICATE_EXPIRED = Kind(
         "Renew it: the playbook rotate does if the key has an issuer. If the key is kept only to decrypt old data, "
         "accept this finding."
     ),
+    offers_acceptance=True,
 )
 CERTIFICATE_EXPIRING = Kind(
     id="KL042",
@@ -412,6 +447,13 @@ KEY_BANNED = Kind(
     severity="critical",
     title="Key that was reported as compromised",
     remedy="Run the playbook compromise with its key ID, which replaces it or says what to do with this copy.",
+    step=steps.define(
+        "Run the playbook compromise with its key ID",
+        "run",
+        playbook="compromise",
+        keyops_compromised_keys=steps.KEY_ID,
+        keyops_reason="REASON",
+    ),
 )
 KEY_RETURNED = Kind(
     id="KL044",
@@ -419,6 +461,7 @@ KEY_RETURNED = Kind(
     severity="high",
     title="Rotated key that is back in use",
     remedy="Find out what brought it back, such as a restore of files, and rotate it again by its key ID.",
+    step=steps.define("rotate it again by its key ID", "run", playbook="rotate", keyops_rotate_key_ids=steps.KEY_ID),
 )
 DISK_KEY_STALE = Kind(
     id="KL045",
@@ -429,6 +472,7 @@ DISK_KEY_STALE = Kind(
         "Find out what changed the header. List the volume in keyops_disks with passphrase or key_file, or with "
         "retired: true if it no longer exists, and run the playbook provision."
     ),
+    step=steps.PROVISION,
 )
 VOLUME_UNPROTECTED = Kind(
     id="KL046",
@@ -439,6 +483,8 @@ VOLUME_UNPROTECTED = Kind(
         "List the volume in keyops_disks with passphrase or key_file, and run the playbook provision. If its data "
         "needs no recovery, accept this finding."
     ),
+    step=steps.PROVISION,
+    offers_acceptance=True,
 )
 VOLUME_NOT_CHECKED = Kind(
     id="KL047",
@@ -459,6 +505,7 @@ KEY_OF_DEPARTED_OWNER = Kind(
         "Give it an item with state: absent and run the playbook provision; its archive remains. If its item has a new "
         "owner, run the playbook rotate with its key ID first. If this copy is needed, accept this finding."
     ),
+    offers_acceptance=True,
 )
 CERTIFICATE_REVOKED = Kind(
     id="KL049",
@@ -466,6 +513,7 @@ CERTIFICATE_REVOKED = Kind(
     severity="high",
     title="Revoked certificate of a declared key",
     remedy="Run the playbook rotate, which replaces the key and its certificate or names the obstacle.",
+    step=steps.ROTATE,
 )
 CHANGE_ROLLED_BACK = Kind(
     id="KL050",
@@ -473,6 +521,7 @@ CHANGE_ROLLED_BACK = Kind(
     severity="medium",
     title="New key or certificate that was rolled back",
     remedy="Run the playbook rotate, which tries it again, and names the service if that still fails.",
+    step=steps.ROTATE,
 )
 CA_KEY_EXTRACTABLE = Kind(
     id="KL051",
@@ -483,6 +532,7 @@ CA_KEY_EXTRACTABLE = Kind(
         "If the vendor's backup needs that, restrict the logins that may wrap keys, and accept this finding. Otherwise "
         "remove extractable from its item, and rotate the key."
     ),
+    offers_acceptance=True,
 )
 KEY_THROUGH_MEMORY = Kind(
     id="KL052",
@@ -493,6 +543,7 @@ KEY_THROUGH_MEMORY = Kind(
         "If the key must never have existed outside a token, replace it with one on a token that can wrap keys. "
         "Otherwise accept this finding."
     ),
+    offers_acceptance=True,
 )
 CRL_EXPIRED = Kind(
     id="KL053",
@@ -503,6 +554,8 @@ CRL_EXPIRED = Kind(
         "Run the playbook rotate while the CA's key is available, and publish the new CRL. If no client checks it, "
         "accept this finding."
     ),
+    step=steps.ROTATE,
+    offers_acceptance=True,
 )
 CRL_EXPIRING = Kind(
     id="KL054",
@@ -510,6 +563,7 @@ CRL_EXPIRING = Kind(
     severity="medium",
     title="CRL that expires soon",
     remedy="Run the playbook rotate while the CA's key is available, and publish the new CRL.",
+    step=steps.ROTATE,
 )
 KEY_MISSING = Kind(
     id="KL055",
@@ -534,6 +588,7 @@ FIPS_MODE_BYPASSED = Kind(
         "Set ansible_python_interpreter to a Python that uses the distribution's cryptography. If the host needs "
         "PyPI's build for post-quantum keys, accept this finding."
     ),
+    offers_acceptance=True,
 )
 INCIDENT_UNFINISHED = Kind(
     id="KL058",
@@ -575,6 +630,7 @@ UNDECLARED_CERTIFICATE_EXPIRED = Kind(
     severity="medium",
     title="Expired certificate of a key that is not in keyops_keys",
     remedy=f"Add the key to keyops_keys and run the playbook rotate, or accept this finding. {DECLARE_ROLE}",
+    offers_acceptance=True,
 )
 UNDECLARED_CRL_DUE = Kind(
     id="KL063",
@@ -582,6 +638,7 @@ UNDECLARED_CRL_DUE = Kind(
     severity="medium",
     title="Outdated CRL for a key that is not in keyops_keys",
     remedy=f"Add the key to keyops_keys and run the playbook rotate, or accept this finding. {DECLARE_ROLE}",
+    offers_acceptance=True,
 )
 KEY_OVERWRITTEN = Kind(
     id="KL064",
@@ -599,6 +656,7 @@ VOUCHED_CERTIFICATE = Kind(
         "If its key only decrypts, accept this finding, and keep the entry in keyops_vouched_certificates as long as "
         "the key is archived. If its key also signs, remove the entry and replace the key."
     ),
+    offers_acceptance=True,
 )
 
 #: All kinds above, in the order of their definition.

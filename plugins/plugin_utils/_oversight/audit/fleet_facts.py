@@ -52,7 +52,7 @@ class Finding:
         subject: Distinguishes findings of one kind at one location, for example by rule or by certificate. It is part
             of the fingerprint.
         severity: Overrides the kind's severity, unless empty.
-        remedy: Overrides the kind's remedy, unless empty. finding_actions.py knows the steps of a plain text.
+        remedy: Overrides the kind's remedy, unless empty. A plain text has no step for a program.
     """
 
     kind: Kind

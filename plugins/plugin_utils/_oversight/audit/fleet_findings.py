@@ -13,14 +13,15 @@ from typing import Any
 from ..host_survey.host_rows import parse_timestamp
 from ..host_survey.survey import HostSurvey, ObservedCertificate, ObservedKey, UnreadableKey
 from ..status import deliveries
-from . import declared_copies, finding_kinds, kept_files
+from . import declared_copies, finding_kinds, finding_steps, kept_files
 from .fleet_facts import AuditTime, Finding, ObservedVault
 
 #: The most locations that a finding about copies lists.
 _MAX_LISTED_LOCATIONS = 20
-_SEPARATE_CLONE = (
+_SEPARATE_CLONE = finding_steps.build_remedy(
     "If a host is a clone, run the playbook provision, which prints the command that gives it its own key. If the "
-    "hosts must share the key, give their certificates a common name, or accept this finding."
+    "hosts must share the key, give their certificates a common name, or accept this finding.",
+    finding_steps.ACCEPT,
 )
 _KEEP_CERTIFICATE = "Keep the certificate. If its key is needed, recover it with the playbook request."
 _RENEW_DATA_RECOVERY_AGENT = (

@@ -18,6 +18,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
+from ....module_utils._base.remedies import Remedy
 from ....module_utils._pki.usage.usages import NONSIGNING
 from ....module_utils._protocol.private_key_info import AGE, AGE_EMBEDDED, EXPORT, IN_CONFIGURATION, TSS2, WIREGUARD
 from ..._policy import policy_evaluation
@@ -25,7 +26,7 @@ from ..._policy.policy_rules import Policy, Violation, describe_source
 from ..._state.ledger import signing_register
 from ..host_survey.host_rows import parse_timestamp
 from ..host_survey.survey import ObservedCertificate, ObservedKey
-from . import declared_usage, finding_kinds, fleet_keys, kept_files, token_exposure
+from . import declared_usage, finding_kinds, finding_steps, fleet_keys, kept_files, token_exposure
 from .declared_usage import Usage
 from .finding_kinds import Kind
 from .fleet_facts import AuditTime, Finding, ObservedVault
@@ -33,35 +34,49 @@ from .renewal_plans import Planner
 
 _OPEN_TO_OTHERS = 0o077
 _MODE = re.compile("0?[0-7]{3}")
-_ARCHIVE_DESTROYED = (
+_ARCHIVE_DESTROYED = finding_steps.build_remedy(
     "Its agents have decided to destroy its archive, so it cannot be archived again. Replace and remove the key. While "
-    "it is still needed, accept this finding."
+    "it is still needed, accept this finding.",
+    finding_steps.ACCEPT,
 )
-_ARCHIVE_REFUSED = (
+_ARCHIVE_REFUSED = finding_steps.build_remedy(
     "The playbook archive refuses it, and says why. If it may have signed, replace it, and keep it until its data is "
-    "decrypted. Until then, accept this finding."
+    "decrypted. Until then, accept this finding.",
+    finding_steps.ACCEPT,
 )
-_ARCHIVE_ROTATED = (
+_ARCHIVE_ROTATED = finding_steps.build_remedy(
     "Archive it with key_archive, or the playbook archive, before it is lost. Add it to keyops_keys first if the "
-    "current key of its item was delivered or removed, or is selected by id=."
+    "current key of its item was delivered or removed, or is selected by id=.",
+    finding_steps.ADD_ITEM,
+    finding_steps.ARCHIVE_WITH_MODULE,
 )
-_DECLARE_AND_ARCHIVE = (
+_DECLARE_AND_ARCHIVE = finding_steps.build_remedy(
     "Add it to keyops_keys and run the playbook archive before it is lost: data encrypted to it cannot be decrypted "
-    "without it."
+    "without it.",
+    finding_steps.ADD_ITEM,
+    finding_steps.ARCHIVE,
 )
 #: By container, the remedy for a key that cannot be archived where it is.
-_ARCHIVE_UNSUPPORTED = {
+_ARCHIVE_UNSUPPORTED: dict[str, Remedy | str] = {
     AGE_EMBEDDED: "Move it to an identity file, declare that with format: age, and run the playbook provision.",
-    TSS2: "It is lost with its TPM. Encrypt its data to an archived key too, and accept this finding.",
+    TSS2: finding_steps.build_remedy(
+        "It is lost with its TPM. Encrypt its data to an archived key too, and accept this finding.",
+        finding_steps.ACCEPT,
+    ),
 }
-_DECLARE_AGE_FILE = "Add it to keyops_keys with format: age, and run the playbook archive before it is lost."
+_DECLARE_AGE_FILE = finding_steps.build_remedy(
+    "Add it to keyops_keys with format: age, and run the playbook archive before it is lost.",
+    finding_steps.ADD_ITEM,
+    finding_steps.ARCHIVE,
+)
 _AWAIT_RETENTION = (
     "This key is already replaced, and is kept for old data. Add this finding to keyops_audit_accepted while you need "
     "the key. rotate removes it only if keyops_rotate_keep or the policy sets a period."
 )
-_DECLARE_REQUESTER_KEY = (
+_DECLARE_REQUESTER_KEY = finding_steps.build_remedy(
     "This key signs the host's recovery requests, so it cannot be an ML-DSA key. Declare it in keyops_keys with usage: "
-    "signature and another algorithm, and run rotate while no request is open. If none is better, accept this finding."
+    "signature and another algorithm, and run rotate while no request is open. If none is better, accept this finding.",
+    finding_steps.ACCEPT,
 )
 _RESTRICT_CONFIGURATION = (
     "Restrict the file to root and its service; keyops_audit_fix does not change it. Replace the key unless every user "
@@ -388,7 +403,7 @@ def _evaluate_archive(key: ObservedKey, usage: Usage, context: KeyContext) -> It
     yield replace(finding, remedy=_advise_on_archiving(key, context))
 
 
-def _advise_on_archiving(key: ObservedKey, context: KeyContext) -> str:
+def _advise_on_archiving(key: ObservedKey, context: KeyContext) -> Remedy | str:
     """Return the remedy for a key that is not archived, or "" if the playbook archive would archive it."""
     assessed = context.vault.survey.keys.get(str(key.key_id)) if context.vault else None
     if assessed and assessed.key.is_destroyed:

@@ -11,6 +11,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import replace
 
 from ....module_utils._base.formats import age_locations
+from ....module_utils._base.remedies import Remedy
 from ....module_utils._pki.keys.identity import KEY_ID_BY_HAND
 from ....module_utils._pki.usage.directory_certificates import NOT_A_DIRECTORY
 from ....module_utils._protocol.private_key_info import AGE, AGE_EMBEDDED, EXPORT, TSS2
@@ -21,7 +22,7 @@ from ..._state.ledger.replaced_keys import ReplacedKeys
 from ..._state.vault.contract import Vault
 from ..host_survey.survey import AbsentKey, Extent, HostSurvey, IdentifiedKey, UnreadableKey, reject_unknown
 from ..status import key_differences, key_sightings
-from . import finding_kinds, kept_files
+from . import finding_kinds, finding_steps, kept_files
 from .fleet_facts import Finding, ObservedVault
 
 _MISSING_DIRECTORY_SEVERITY = "medium"
@@ -34,24 +35,29 @@ _UNREACHED = (
     "Attach its token and correct its item, or run the audit as a user who may enter its directory. If the token is "
     "broken, replace it and run provision, which reports the key as lost."
 )
-_AGE_UNREADABLE = (
+_AGE_UNREADABLE = finding_steps.build_remedy(
     "Repair it if it is damaged. Only X25519 identities can be archived: encrypt its data to one of those too, and "
-    "accept this finding."
+    "accept this finding.",
+    finding_steps.ACCEPT,
 )
 #: By container, the remedy for a key without a key ID.
 _UNREADABLE = {
     AGE: _AGE_UNREADABLE,
     AGE_EMBEDDED: _AGE_UNREADABLE,
-    TSS2: "If the program that uses it still works, accept this finding.",
+    TSS2: finding_steps.build_remedy(
+        "If the program that uses it still works, accept this finding.", finding_steps.ACCEPT
+    ),
 }
-_REFUSED = (
+_REFUSED = finding_steps.build_remedy(
     "Follow the advice in the details. Until then, the key cannot be archived, or matched with certificates and other "
-    "keys. If it must stay on this host, accept this finding."
+    "keys. If it must stay on this host, accept this finding.",
+    finding_steps.ACCEPT,
 )
-_UNSUPPORTED = (
+_UNSUPPORTED = finding_steps.build_remedy(
     "Follow the advice in the details. Until then, the key cannot be archived, or matched with certificates and other "
     f"keys. Check that it is not a copy of a managed or stolen key: {KEY_ID_BY_HAND}. If it is no such copy, keep the "
-    "file, and accept this finding."
+    "file, and accept this finding.",
+    finding_steps.ACCEPT,
 )
 
 
@@ -76,11 +82,11 @@ def evaluate(hosts: Sequence[HostSurvey], vault: ObservedVault | None, inventory
 
 def _report_not_audited(host: HostSurvey, reason: str) -> Finding:
     if reason != host.unreadable_lists:
-        remedy = finding_kinds.CORRECT_VARIABLE if _WRONG_VARIABLE.search(reason) else ""
+        remedy = finding_kinds.CORRECT_VARIABLE if _WRONG_VARIABLE.search(reason) else Remedy()
         return Finding(finding_kinds.HOST_NOT_AUDITED, host.name, detail=reason, remedy=remedy)
     detail = f"the keys of a role were not audited: {reason}"
-    remedy = "Correct the role's list or its line, and run the audit again."
-    return Finding(finding_kinds.HOST_NOT_AUDITED, host.name, detail=detail, subject="lists", remedy=remedy)
+    advice = "Correct the role's list or its line, and run the audit again."
+    return Finding(finding_kinds.HOST_NOT_AUDITED, host.name, detail=detail, subject="lists", remedy=advice)
 
 
 def _evaluate_host(

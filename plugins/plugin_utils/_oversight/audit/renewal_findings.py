@@ -15,14 +15,15 @@ from ..._certificates import due_reasons
 from ..._certificates.key_facts import InstalledCertificate, KeyFacts
 from ..host_survey.host_rows import parse_timestamp
 from ..host_survey.survey import ObservedCertificate, ObservedKey, ObservedValidity
-from . import finding_kinds, kept_files
+from . import finding_kinds, finding_steps, kept_files
 from .declared_usage import Usage
 from .fleet_facts import Finding, ObservedVault
 from .renewal_plans import Planner
 
-_KEEP_VOUCHED_CERTIFICATE = (
+_KEEP_VOUCHED_CERTIFICATE = finding_steps.build_remedy(
     "Keep this certificate: its application may need it to decrypt. If the application requires a valid one, have it "
-    "generate a new key. Otherwise, accept this finding."
+    "generate a new key. Otherwise, accept this finding.",
+    finding_steps.ACCEPT,
 )
 
 

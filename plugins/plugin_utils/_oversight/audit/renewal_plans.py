@@ -34,7 +34,7 @@ from ..._policy.policy_rules import Policy
 from ..._state.ledger.commands import format_rotation_option
 from ..host_survey.host_rows import parse_timestamp
 from ..host_survey.survey import ObservedKey
-from . import kept_files
+from . import finding_steps, kept_files
 from .fleet_facts import ObservedVault
 
 _HOST_OPTIONS = {"ahead": str, "has_issuer": bool, "ca_certificate": str, "ca_key": str, "ca_host": str}
@@ -44,7 +44,9 @@ _ROTATE_WITHOUT_ISSUER = (
     "one run suffices."
 )
 _RENEW_MANUALLY = "Replace the certificate yourself, or set certificate, request and issuer in keyops_keys."
-_ACCEPT_OLD_KEY = "If the key is kept only to decrypt old data, accept this finding."
+_ACCEPT_OLD_KEY = finding_steps.build_remedy(
+    "If the key is kept only to decrypt old data, accept this finding.", finding_steps.ACCEPT
+)
 
 
 @dataclass(frozen=True)
@@ -268,7 +270,7 @@ def _explain_departure(key: ObservedKey) -> Remedy:
 def _explain_manual_renewal(usage: str | None) -> Remedy:
     """Return the remedy for a certificate that no rotation renews."""
     remedy = offer(_RENEW_MANUALLY, "investigate")
-    return remedy + f" {_ACCEPT_OLD_KEY}" if usage in NONSIGNING else remedy
+    return remedy + " " + _ACCEPT_OLD_KEY if usage in NONSIGNING else remedy
 
 
 def _explain_plan(plan: KeyPlan, options: KeyOptions) -> Remedy:

@@ -16,6 +16,7 @@ from typing import Any
 from ....module_utils._base.errors import VaultForbidden
 from ....module_utils._base.formats import paths
 from ....module_utils._base.formats.record import Record
+from ....module_utils._base.remedies import Remedy
 from ....module_utils._pki.statements.codec import Head
 from ....module_utils._pki.statements.event_statement import Event
 from ..._custody.recoverability.assessment import ArchivedKey, Recoverability
@@ -37,7 +38,7 @@ from ..._state.vault import paging
 from ..._state.vault.contract import Vault
 from ..host_survey.survey import ObservedReceipt
 from ..status import activity
-from . import finding_kinds, past_recoveries, unproven_groups
+from . import finding_kinds, finding_steps, past_recoveries, unproven_groups
 from .fleet_facts import Finding, ObservedVault
 
 #: The number of objects in one vault request.
@@ -206,16 +207,18 @@ def _find_damaged_records(vault: Vault, survey: Survey, incomplete: Sequence[Rec
 def _build_incomplete_finding(record: Record, status: Recoverability) -> Finding:
     """Build the audit finding for an archive record whose encrypted key or secret shares are missing."""
     origin = f"{record.host}:{record.place}"
-    remedy = ""
+    remedy = Remedy()
     if _is_archived_again(record, status):
-        remedy = (
+        remedy = finding_steps.build_remedy(
             "The key was archived again, and is recoverable. This record cannot be removed: once you know why its "
-            "objects are missing, accept this finding."
+            "objects are missing, accept this finding.",
+            finding_steps.ACCEPT,
         )
     elif status.is_recoverable and obsolete_archives.is_emptied(record, status.key.revisions, status.key.missing):
-        remedy = (
+        remedy = finding_steps.build_remedy(
             "A later record has other shares, but the vault lacks the agents' statements for it, as after a merge that "
-            "reported them as diverged. Once you have recovered the key as a test, accept this finding."
+            "reported them as diverged. Once you have recovered the key as a test, accept this finding.",
+            finding_steps.ACCEPT,
         )
     return Finding(
         finding_kinds.ARCHIVE_INCOMPLETE,
