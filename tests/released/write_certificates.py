@@ -97,7 +97,7 @@ def write_acme_delay() -> None:
     url = "https://acme.invalid/directory"
     names = ["www.example.com", "example.com"]
     refusal = order_delays.RetryLater(url, "too many certificates", seconds=24 * 3600)
-    order_delays.OrderDelays(url, names, []).store(refusal, renewals=False)
+    order_delays.OrderDelays(url, names).store(refusal, renewals=False)
     write_facts(directory, url=url, names=names)
 
 

@@ -19,6 +19,7 @@ from pathlib import Path
 from hsm import token_scene
 from plays import story
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import messages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import freeze_standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import freezes
@@ -123,7 +124,9 @@ class Writer:
             to["post_quantum_certificate"] = owner.get("post_quantum_certificate")
             stem = self.host.folder / name
             export = {"dest": f"{stem}.p12", "keys": [{"key": f"{stem}.key"}], "password_to": to}
-            (row,) = self.host.run("key_export", exports=[export], key_owner="mail1")["results"]
+            accepted = messages.Accepted(id="export-without-certificate", place=export["dest"], key_id="")
+            with messages.collect([accepted]):
+                (row,) = self.host.run("key_export", exports=[export], key_owner="mail1")["results"]
             self.ids[f"delivery {name}"] = row["password_object"]
 
 

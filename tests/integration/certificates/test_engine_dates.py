@@ -35,7 +35,7 @@ def test_an_expired_crl_is_reported_and_other_mounts_are_ignored(tmp_path, monke
         server.cluster.mount("keyops")
         issued = server.write("pki/issue/web", common_name="www.example.com", key_type="ec", key_bits=256)
         observed = observed_keys.ObservedKey(observed_certificates.read_certificate(issued["certificate"]))
-        options, _warnings = validation.read(VAULT, {"vault": server.settings["vault"]})
+        options, _advice = validation.read(VAULT, {"vault": server.settings["vault"]})
         vault = open_vault(options["vault"], False, False)
         observed_keys.update(vault, "web1", lambda keys: keys.update({"/tls.key": observed}))
         engine_dates.record_mounts(vault, ["pki", "elsewhere", "../sys"])
@@ -61,7 +61,7 @@ def test_a_revocation_is_published_at_once_or_causes_a_warning(tmp_path, reporte
         )
 
         def revoke(token):
-            options, _warnings = validation.read(VAULT, {"vault": {**server.settings["vault"], "token": token}})
+            options, _advice = validation.read(VAULT, {"vault": {**server.settings["vault"], "token": token}})
             with contextlib.closing(Server(read_server_options(options["vault"], {}))) as client:
                 return pki_revocation.revoke(client, "pki", [pem], check_mode=False)
 

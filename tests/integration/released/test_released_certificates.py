@@ -79,7 +79,7 @@ def test_a_stored_stamp_shows_whether_a_restart_has_happened(load: Load, invocat
 
 def test_an_acme_delay_applies_until_it_expires(load: Load) -> None:
     old = load("acme-delay")
-    delays = OrderDelays(old.facts["url"], old.facts["names"], [])
+    delays = OrderDelays(old.facts["url"], old.facts["names"])
     with pytest.raises(IssuerUnavailable, match="too many certificates"):
         delays.require_passed(is_renewal=False)
     delays.require_passed(is_renewal=True)

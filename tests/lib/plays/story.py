@@ -55,6 +55,10 @@ from plays import agent_steps, group_recording
 _COLLECTION = Path(__file__).parents[3]
 _PLUGINS = "ansible_collections.keyops.lifecycle.plugins"
 
+# Benchmarks, Molecule's scripts and the writers of fixtures run without conftest.py, which collects a test's messages.
+_UNTIL_EXIT = contextlib.ExitStack()
+_UNTIL_EXIT.enter_context(messages.collect())
+
 
 def _add_advice(result: dict, reported: list[messages.Message]) -> dict:
     advice = [message for message in reported if entries.BY_ID[message.id].kind is Kind.ADVICE]
