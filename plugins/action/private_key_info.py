@@ -87,6 +87,6 @@ class ActionModule(LifecycleAction):
 
         # Credentials are not evaluated, because an auditor may not have them.
         items = DiskVariable(self._templar, self._variables, name).read_without_credentials()
-        validated, _warnings = validation.read({name: option_specs.DISKS["disks"]}, {name: items})
+        validated, _advice = validation.read({name: option_specs.DISKS["disks"]}, {name: items})
         declared_disks.validate(validated[name])
         return run(task, validated[name])

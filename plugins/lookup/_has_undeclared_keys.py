@@ -69,7 +69,7 @@ class LookupModule(LookupBase):
     def _has_undeclared_keys(self, vault_option: Mapping[str, object], variables: Mapping[str, Any]) -> bool:
         items = VariableScope(get_templar(self), variables).read_items("__keyops_keys", declarations.SELECTING_OPTIONS)
         declared = [item.coverage for item in declarations.read(items)]
-        params, _warnings = validation.read(option_specs.VAULT, {"vault": dict(vault_option)})
+        params, _advice = validation.read(option_specs.VAULT, {"vault": dict(vault_option)})
         mistaken_secrets.check_header_secret("vault.token", params["vault"]["token"])
         vault = open_vault(params["vault"], check_mode=True, may_create=False, allow_missing=True)
         with contextlib.closing(vault):

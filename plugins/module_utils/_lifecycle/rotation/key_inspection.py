@@ -51,7 +51,7 @@ def build_row(store: RotatingStore, rotation: Rotation, state_dir: str) -> Inspe
     current = rotation.current
     successor = rotation.successor
     switch = rotation.active_switch
-    _warn_of_stray_successor(rotation)
+    _report_stray_successor(rotation)
     replacements = replaced_keys.read(state_dir, rotation.location)
     replacement_times = [replacement.on_host for replacement in replacements.values()]
 
@@ -108,7 +108,7 @@ def needs_archive(rotation: Rotation) -> bool:
     return bool(rotation.successor and item["archive"] and rotation.successor.may_encrypt(item["usage"]))
 
 
-def _warn_of_stray_successor(rotation: Rotation) -> None:
+def _report_stray_successor(rotation: Rotation) -> None:
     """Warn of a successor's file that was generated before the item had a ``rotation_dir``."""
     if not rotation.item["rotation_dir"]:
         return

@@ -202,7 +202,7 @@ def finish(store: RotatingStore, rotation: Rotation, state_dir: str, request: An
     if old is not None and rotation.item["old_keys"] != "keep" and not is_left_to_sharers:
         reason = _find_reason_to_keep(pending, old.facts.key_id, state_dir, request)
         if reason is not None:
-            _warn_of_kept_key(rotation, old, reason)
+            _report_kept_key(rotation, old, reason)
         else:
             successor = ProvenSuccessor(pending.old_key_id, pending.key_id)  # check_may_finish has validated it
             if _remove_signing_key(store, rotation, old, successor, state_dir):
@@ -226,7 +226,7 @@ def _find_reason_to_keep(pending: PendingSwitch, key_id: str, state_dir: str, re
     return None
 
 
-def _warn_of_kept_key(rotation: Rotation, old: StoredKey, reason: str) -> None:
+def _report_kept_key(rotation: Rotation, old: StoredKey, reason: str) -> None:
     """Warn that an old key stays, unless that is expected because it decrypts."""
     if not old.may_encrypt(rotation.item["usage"]):
         cause = f"{old.location}: the old key is kept, although it is declared as a signing key: {reason}"
@@ -243,7 +243,7 @@ def _remove_signing_key(
     """Remove a replaced key and its CSR if that is permitted, and return whether they are removed."""
     removal = predecessors.inspect_removal(old, rotation.item, state_dir)
     if removal.reason is not None:
-        _warn_of_kept_key(rotation, old, removal.reason)
+        _report_kept_key(rotation, old, removal.reason)
         return False
     permit = rotation.authorize_removal(removal, [successor])
     if permit is None:

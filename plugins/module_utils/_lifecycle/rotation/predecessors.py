@@ -55,7 +55,7 @@ def build_rows(
             cause = f"{old.location}: this host has no record that a rotation replaced it, so it is kept"
             messages.report(Message("unrecorded-predecessor", cause, HOW_TO_REMOVE, old.location, old.facts.key_id))
         if is_ca:
-            _warn_of_hidden_ca_key(rotation.item, old.facts.key_id)
+            _report_hidden_ca_key(rotation.item, old.facts.key_id)
         row = PredecessorRow(
             key=old.location,
             key_id=old.facts.key_id,
@@ -78,7 +78,7 @@ def _was_overwritten(old: StoredKey, location: str, state_dir: str) -> bool:
     return receipt is not None and receipt.place == receipt_files.normalize_location(location)
 
 
-def _warn_of_hidden_ca_key(item: KeyItem, key_id: str) -> None:
+def _report_hidden_ca_key(item: KeyItem, key_id: str) -> None:
     """Warn of a CA's former key in ``rotation_dir`` that lacks the note through which the CA finds it."""
     path = item["certificate"]
     if not (path and item["rotation_dir"]) or ca_history.has_kept_key(path, key_id):

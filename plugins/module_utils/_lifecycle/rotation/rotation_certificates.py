@@ -126,7 +126,7 @@ def convert_successor(item: KeyItem, key_id: str) -> None:
         protection = safe_files.choose_replacement_protection(chain.file, None, None, None)
         safe_files.replace(safe_files.NewFile(path, content, **protection))
 
-    warn_of_dropped_names(item)
+    report_dropped_names(item)
     if len(ders) == 1 and current and len(current.certificates) > 1:
         cause = (
             f"{item['certificate']}: the new certificate came without a chain, and the old chain has expired or does "
@@ -318,7 +318,7 @@ def _read_current(item: KeyItem) -> CertificateFile | None:
     return certificate_files.read(item["certificate"], item["passphrase"])
 
 
-def warn_of_dropped_names(item: KeyItem) -> None:
+def report_dropped_names(item: KeyItem) -> None:
     """Warn if the successor key's certificate lacks a subject alternative name of the current one."""
     old = _read_current(item)
     if old is None:

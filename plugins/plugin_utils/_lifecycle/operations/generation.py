@@ -30,7 +30,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, cast
 
-from ....module_utils._base import messages
+from ....module_utils._base import messages, remedies
 from ....module_utils._base.errors import (
     BannedRefused,
     FormatError,
@@ -250,8 +250,9 @@ def _list_declared(job: Generation) -> list[str]:
 def _fail_for_conflicts(host: ManagedHost, findings: Findings, outcome: Outcome[protocol.Row]) -> Outcome[protocol.Row]:
     """Return the outcome with the failure for the shared keys that the host does not have."""
     conflicts = findings.conflicts
-    messages = [str(conflict.explain(findings.held.get(location))) for location, conflict in conflicts.items()]
-    error = KeyLost(" ".join(messages))
+    losses = [conflict.explain(findings.held.get(location)) for location, conflict in conflicts.items()]
+    steps = remedies.list_steps(loss.remedy for loss in losses)
+    error = KeyLost(remedies.join_failures([str(loss) for loss in losses]), Remedy(steps=tuple(steps)))
     host.log.record_refusal("provision", sorted({conflict.key_id for conflict in conflicts.values()}), error)
     return replace(outcome, failure=Failure.of_error(error))
 

@@ -81,11 +81,11 @@ def confirm(
 def join_refusals(refusals: Sequence[KeyopsError]) -> KeyopsError:
     """Combine the errors for several keys into one of limited length, which has the class of the first."""
     shown = refusals[:_MAX_REFUSALS_SHOWN]
-    texts = [str(refusal).removesuffix(".") for refusal in shown]
+    texts = [str(refusal) for refusal in shown]
     if len(refusals) > len(shown):
         texts.append(f"{len(refusals) - len(shown)} more keys are kept")
     steps = remedies.list_steps(refusal.remedy for refusal in shown)
-    return type(refusals[0])(". ".join(texts), Remedy(steps=tuple(steps)))
+    return type(refusals[0])(remedies.join_failures(texts), Remedy(steps=tuple(steps)))
 
 
 def find_refusals(

@@ -215,10 +215,9 @@ def _wait_for_removal(state: RotationState, key: PlannedKey) -> None:
         progress.is_stopped = True
         return
     kept = removal_reasons.explain_kept(key.row["next"], str(key.row["next_key_id"]), is_ca=False)
-    remedy = offer(kept.format(), "remove_file", path=key.row["next"])
-    state.progress.fail(
-        key.key, RotationRefused(f"It is not replaced, although {key.plan.describe_reasons()}. {remedy}")
-    )
+    remedy = offer(kept.remedy.text, "remove_file", path=key.row["next"])
+    cause = f"It is not replaced, although {key.plan.describe_reasons()}. {kept.cause}"
+    state.progress.fail(key.key, RotationRefused(cause, remedy))
 
 
 def _is_new_archive(row: key_archive.Row) -> bool:

@@ -156,7 +156,7 @@ def test_one_error_has_all_refusals_and_the_class_of_the_first(vault, archive):
         confirm(vault, archive.key, UNARCHIVED)
 
 
-@pytest.mark.parametrize(("count", "end"), [(1, "key 1"), (10, "key 10"), (12, "key 10. 2 more keys are kept")])
+@pytest.mark.parametrize(("count", "end"), [(1, "key 1"), (10, "key 10"), (12, "key 10. Also: 2 more keys are kept")])
 def test_refusals_beyond_the_tenth_are_counted(count, end):
     refusals = [NotArchivedRefused(f"key {number}") for number in range(1, count + 1)]
     assert str(removal_check.join_refusals(refusals)).endswith(end)
