@@ -36,7 +36,7 @@ class Message:
         id: The entry's ID, always written as a literal.
         cause: One or two sentences that name the key or file.
         remedy: The one step that ends it, with its command if there is one. Without it, the entry's is shown.
-        place: The key, file or person's ID that an acceptance names. A URI must be without its query.
+        place: The key, file or person's ID that an acceptance names. It need not repeat the query of a URI.
     """
 
     id: str
@@ -138,7 +138,7 @@ def refuse(message: Message, error_class: type[KeyopsError]) -> None:
 
 def explain_acceptance(message: Message, host: str = "") -> str:
     """Return the sentence with the entry of ``keyops_audit_accepted`` that covers a message."""
-    place = re.sub(r"[*?\[]", r"[\g<0>]", message.place)  # an entry's place is a pattern
+    place = re.sub(r"[*?\[]", r"[\g<0>]", _remove_query(message.place))  # an entry's place is a pattern
     names = {"host": host, "place": place} if place else {"host": host, "key_id": message.key_id}
     scope = ", ".join(f"{name}: {_quote(value)}" for name, value in names.items() if value)
     entry = f"{{id: {message.id}, {scope}, reason: WHY, expires: YYYY-MM-DD}}"
@@ -154,4 +154,10 @@ def _quote(text: str) -> str:
 def _covers(entry: Accepted, message: Message) -> bool:
     if entry["id"] != message.id or entry["key_id"] not in ("", message.key_id):
         return False
-    return entry["place"] in ("", message.place) or fnmatch.fnmatchcase(message.place, entry["place"])
+    places = (message.place, _remove_query(message.place))
+    return entry["place"] in ("", *places) or any(fnmatch.fnmatchcase(place, entry["place"]) for place in places)
+
+
+def _remove_query(place: str) -> str:
+    """Return a token's URI without the paths of its library and its PIN, and any other place as it is."""
+    return place.partition("?")[0] if place.lower().startswith("pkcs11:") else place

@@ -6,7 +6,8 @@
 
 - An invalid ``keyops_audit_accepted`` is a problem and accepts nothing. It stops no work.
 - A host cannot accept anything: the list is invalid if it uses the host's facts.
-- A host chooses the texts of its own messages, so they are escaped and bounded.
+- A host chooses the texts of its own messages, so they are escaped and bounded. The controller's may quote a host, so
+  they are escaped too.
 - Ansible displays warnings despite ``no_log``, so such a task's messages have only the catalogue's words.
 """
 
@@ -59,7 +60,7 @@ def publish(result: TaskResult, reported: Iterable[Message], host: str, is_hidde
             complete = replace(message, cause=cause, remedy=Remedy(listed.remedy), place="", key_id="")
         if listed.kind is entry.Kind.ADVICE:
             prefix = f"{host}: " if host and listed.is_about_host else ""
-            warnings.append(prefix + remedies.break_lines(complete.format()))
+            warnings.append(prefix + remedies.break_lines(names.escape_controls(complete.format())))
             offered.append(complete.remedy)
         else:
             # An entry for a refusal must name the key or file, which no_log hides.

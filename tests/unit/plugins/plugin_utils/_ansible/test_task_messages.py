@@ -161,3 +161,18 @@ def test_a_hosts_message_is_escaped_and_must_be_in_the_catalogue():
     assert problem.lines[0] == "one\\u000aPLAY RECAP\\u001b[2J."
     with pytest.raises(FormatError, match="not in the catalogue"):
         run(lambda: task_messages.read_from_host([{**row, "id": "unknown"}]))
+
+
+def test_advice_that_quotes_a_host_is_escaped():
+    advice = Message("busy-service", "one\nPLAY RECAP", Remedy("Restart \x1b[2J"))
+    (warning,) = task_messages.publish({}, [advice], "web1")["warnings"]
+    assert warning == "web1: one\\u000aPLAY RECAP.\nRemedy: Restart \\u001b[2J"
+
+
+@pytest.mark.parametrize("query", ["", "?pin-source=file:/pin"])
+def test_an_acceptance_needs_no_query_of_a_uri(query):
+    uri = "pkcs11:token=a;object=b"
+    problem = Message("a-problem", "it is in danger", place=f"{uri}?pin-source=file:/pin")
+    assert f'place: "{uri}",' in messages.explain_acceptance(problem)
+    with messages.collect([{"id": "a-problem", "place": uri + query, "key_id": ""}]):
+        assert messages.is_accepted(problem)
