@@ -10,6 +10,7 @@ import re
 from collections.abc import Iterator
 
 from simulation import known_faults
+from simulation.checks import sharing
 from simulation.checks.tokens import SWITCHED_ONCE
 from simulation.checks.transition import Transition, require
 
@@ -64,6 +65,8 @@ def _is_predictable(predicted: Transition, real: Transition) -> bool:
         return False
     if "a task of the issuer failed" in real.outcome.message:
         return False  # check mode does not run the user's tasks
+    if _has_only_split_a_new_address(real):
+        return False  # addresses are compared in certificates, and check mode obtains none
     ca_answer = real.world.variables.get("ca_answer", "")
     if ca_answer.startswith("pending") and "has waited for the CA's approval" in real.outcome.message:
         return False
@@ -75,6 +78,14 @@ def _is_predictable(predicted: Transition, real: Transition) -> bool:
     # Only the certificate that a CA has issued shows whether the host's clock accepts it.
     has_clock_conflict = any(remedy["action"] == "correct_clock" for remedy in real.outcome.remedies)
     return not (has_service_failed or has_remote_ca_failed or has_ca_refused or has_clock_conflict)
+
+
+def _has_only_split_a_new_address(real: Transition) -> bool:
+    """Return whether a run has failed only for two keys of one address, which it has just had certified."""
+    if not all("(split-address)" in str(failure.get("msg")) for failure in real.outcome.failures):
+        return False
+    addresses = [address for _key, new in real.list_new_certificates() for address in sharing.read_addresses(new)]
+    return any(f"keys for {address}" in real.outcome.message for address in addresses)
 
 
 def is_repeatable(step: Transition) -> bool:

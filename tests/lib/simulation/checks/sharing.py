@@ -80,7 +80,7 @@ def check_split_addresses(step: Transition) -> Iterator[str]:
     ]
     for first, second in combinations(unrevoked, 2):
         if first.public_key() != second.public_key():
-            for address in _read_addresses(first) & _read_addresses(second):
+            for address in read_addresses(first) & read_addresses(second):
                 has_warned = f"different decryption keys for {address}" in step.outcome.screen
                 require(has_warned, "sharing: address", f"no warning names {address}")
                 has_consent = any(host.items.get("mail", {}).get("split_shared") for host in step.world.hosts)
@@ -88,7 +88,8 @@ def check_split_addresses(step: Transition) -> Iterator[str]:
                 yield "sharing: two keys for one address cause a warning"
 
 
-def _read_addresses(certificate: x509.Certificate) -> set[str]:
+def read_addresses(certificate: x509.Certificate) -> set[str]:
+    """Return the email addresses among a certificate's alternative names."""
     for extension in certificate.extensions:
         if isinstance(extension.value, x509.SubjectAlternativeName):
             return set(extension.value.get_values_for_type(x509.RFC822Name))
@@ -131,7 +132,7 @@ def _has_different_names(step: Transition, copies: list[Copy]) -> bool:
         for item in copy.host.list_present_items().values():
             if item["key"] == copy.path and item.get("certificate") in step.after.files:
                 certificate = x509.load_pem_x509_certificate(step.after.files[item["certificate"]])
-                names.append(_read_addresses(certificate) or {certificate.subject.rfc4514_string()})
+                names.append(read_addresses(certificate) or {certificate.subject.rfc4514_string()})
     return any(first.isdisjoint(second) for first, second in combinations(names, 2))
 
 
