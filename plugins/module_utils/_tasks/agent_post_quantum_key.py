@@ -98,7 +98,7 @@ def _load_private_key(content: bytes, params: protocol.Options) -> Any:
     try:
         return post_quantum_keys.read_file(content, params["passphrase"])
     except KeyopsError as error:
-        raise type(error)(f"key: {params['key']}: {error}") from error
+        raise type(error)(f"key: {params['key']}: {error.cause}", error.remedy) from error
 
 
 def _serialize_private_key(key: Any, passphrase: str | None) -> bytes:

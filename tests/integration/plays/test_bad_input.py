@@ -84,10 +84,10 @@ def test_one_clear_message_and_nothing_changed(bench: Bench, row: Row) -> None:
 
 
 def check_message(text: str, row: Row) -> None:
-    """One sentence that names what is wrong and what to do, and no secret."""
+    """One line that names what is wrong, at most one with what to do, and no secret."""
     for name in row.names:
         assert name in text, text
-    assert "\n" not in text, text
+    assert "\n" not in text.replace("\nRemedy: ", " ", 1), text
     assert len(text) < 1000, text
     for never in ("Traceback", "Internal error", SECRET, SECRET[1:], "0x7"):
         assert never not in text, text

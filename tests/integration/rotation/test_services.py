@@ -409,7 +409,7 @@ def test_a_shared_decryption_key_is_not_split_unasked(estate, tmp_path):
     shutil.copy(item["key"], copy["key"])
     other.provision(copy)
     order = {"key_ids": [key_id(Path(item["key"]))]}
-    assert estate.plan(item, **order)[0]["state"] == "due", "web2 is not in the inventory"
+    assert estate.plan(item, **order)[0]["state"] == "shared", "although web2 is not in the inventory"
     estate.host.hosts = other.host.hosts = ["web1", "web2"]
     (row,) = estate.plan(item, **order)
     assert row["state"] == "shared" and "web2" in row["problem"]

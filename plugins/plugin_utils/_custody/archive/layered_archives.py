@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable
 
+from ....module_utils._base import remedies
 from ....module_utils._base.errors import PostQuantumLayerRefused
 from ....module_utils._custody.sealing.sealed_keys import RecoveryGroup
 from ....module_utils._protocol.common import ErrorRow
@@ -31,6 +32,7 @@ def find_refusal(groups: Iterable[RecoveryGroup], layered_ids: Collection[str]) 
     return None
 
 
-def explain_not_generated(location: str, reason: str) -> PostQuantumLayerRefused:
+def explain_not_generated(location: str, refusal: ErrorRow) -> PostQuantumLayerRefused:
     """Return the refusal to generate an ML-KEM key that could not be archived."""
-    return PostQuantumLayerRefused(f"{location} was not generated, because it could not be archived: {reason}")
+    cause = f"{location} was not generated, because it could not be archived: {refusal['message']}"
+    return PostQuantumLayerRefused(cause, remedies.read(refusal))

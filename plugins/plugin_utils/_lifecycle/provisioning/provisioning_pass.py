@@ -516,4 +516,4 @@ def find_unarchivable(items: ItemsByModule, settings: RecoveryGroupOptions) -> d
     refusal = layered_archives.find_refusal(groups, recipients.keys())
     if not refusal:
         return {}
-    return {location: layered_archives.explain_not_generated(location, refusal["message"]) for location in locations}
+    return {location: layered_archives.explain_not_generated(location, refusal) for location in locations}

@@ -361,7 +361,7 @@ def test_after_a_resharing_a_request_needs_the_new_threshold(firm, post):
     firm.members["office"], firm.thresholds["office"] = ["anna", "ben", "carl", "dora"], 3
     post.converge()
     recovery = request_and_approve(post, "anna", "ben")
-    with pytest.raises(QuorumNotReached, match=r"2 of 3 approvals \([^)]*\)\. Collect"):
+    with pytest.raises(QuorumNotReached, match=r"2 of 3 approvals \([^)]*\)\. Remedy: Collect"):
         firm.scene.recover(*recovery)
     post.converge()
     assert firm.scene.recover(*recovery)["changed"]
