@@ -275,4 +275,4 @@ def test_a_deposit_does_not_ask_to_archive_a_replaced_key(disk_site):
     with contextlib.closing(open_vault(options, True, False)) as vault:
         keys, [warning] = escrow_deposit._choose_keys(read_survey(vault, []), "notary")
     assert len(keys) == 1
-    assert warning.startswith("1 replaced") and "Run archive" not in warning
+    assert warning.cause.startswith("1 replaced") and "Run archive" not in warning.format()

@@ -131,7 +131,7 @@ def test_a_denied_request_is_submitted_again_only_on_request(site):
 
     for playbook, check_mode in (("provision", False), ("provision", True), ("rotate", False), ("provision", False)):
         outcome = site.run(playbook, check_mode)
-        assert "the CA has denied request 1: No ticket was given. To submit" in outcome.message
+        assert "the CA has denied request 1: No ticket was given.\nRemedy: To submit" in outcome.message
     assert "DENIED by CA" in site.succeed("status").screen
     assert site.ca.list_submitted() == ["1"]
 
