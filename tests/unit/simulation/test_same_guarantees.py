@@ -70,7 +70,9 @@ def write_off_archive(office):
     office.write_off()
     outcome = office.run_nightly()
     if office.holder == HOST:  # it still has the key
-        assert "its archive was written off. Run the playbook archive" in outcome.screen
+        assert any(
+            "its archive was written off.\nRemedy: Run the playbook archive" in text for text in outcome.warnings
+        )
         office.succeed("archive", "mail1")
 
 
