@@ -67,6 +67,7 @@ ALLOWED = {
     "plugin_utils/_workflows/incidents/ending_keys.py": "in a record, the name of a PKCS#12 file marks a copy",
     "plugin_utils/_state/ledger/unfinished_incidents.py": "in a record, the name of a PKCS#12 file marks a copy",
     # Documented options and variables.
+    "module_utils/_base/messages.py": "keyops_audit_accepted names a key on a token without the query of its URI",
     "filter/card_certificates.py": EXPORT_FORMAT,
     "filter/delivered_keys.py": EXPORT_FORMAT,
     "lookup/_has_token_keys.py": "only a key on a token needs the library that the role prepare installs",

@@ -137,6 +137,7 @@ SAFE = {
     },
     "module_utils/_lifecycle/certification/uninstalled_certificates.py": {"remove": STATE, "store": STATE},
     "module_utils/_lifecycle/certification/certificate_copies.py": {"write": NO_KEY},
+    "module_utils/_lifecycle/rotation/supplied_roots.py": {"add": STATE},
     "module_utils/_lifecycle/rotation/trust_files.py": {"_Update._write": NO_KEY, "_Update._keep_copy": STATE},
     "module_utils/_lifecycle/rotation/served_notes.py": {"_write_file": STATE},
     "module_utils/_lifecycle/rotation/new_keys.py": {"publish": "refuses a destination that exists"},
