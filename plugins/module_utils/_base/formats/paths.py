@@ -95,6 +95,11 @@ def indexed_hosts(number: int) -> str:
     return f"places/indexed/{number}"
 
 
+def item_descriptions(host_digest: str, number: int) -> str:
+    """Return the vault path of a note in the journal that describes a host's items."""
+    return f"places/items/{host_digest}/{number}"
+
+
 def sealed_key(digest: str) -> str:
     """Return the vault path of an archived, encrypted private key, by the digest of the ciphertext."""
     return f"sealed/{digest}"

@@ -132,10 +132,15 @@ def format_command(inventory: Iterable[str], playbook: str, *variables: str, lim
             ``keyops_reason=REASON``. Upper-case values are placeholders for the user.
         limit: The names of the only hosts on which the playbook is to run.
     """
+    return format_own_command(inventory, f"keyops.lifecycle.{playbook}", *variables, limit=limit)
+
+
+def format_own_command(inventory: Iterable[str], playbook: str, *variables: str, limit: Sequence[str] = ()) -> str:
+    """Return the same for any playbook, by its path or its full name."""
     words = ["ansible-playbook"]
     for source in inventory:
         words += ["-i", shlex.quote(source)]
-    words.append(f"keyops.lifecycle.{playbook}")
+    words.append(shlex.quote(playbook))
     if variables:
         words.append(format_options(*variables))
     if limit:

@@ -535,6 +535,16 @@ KINDS = (
         risks.LOCATION,
     ),
     Kind(
+        "item_descriptions",
+        "list of a host's items",
+        "places/items/<id>/<n>",
+        "keyops-journal",
+        _ARCHIVERS,
+        Damage.EMPTIES,
+        Merge.JOURNAL,
+        risks.DESCRIPTION,
+    ),
+    Kind(
         "token_user",
         "user of a key on a token",
         "signing/user/<id32><n12>",

@@ -108,6 +108,12 @@ LOCATION = Risk(
     "A key is written only where the host's inventory or the recovery request specifies. The audit also checks "
     "the records",
 )
+DESCRIPTION = Risk(
+    "A recovery or a revocation waits for the operator; advice names the wrong playbook of the project; a key whose "
+    "item has lost its passphrase is recovered unencrypted",
+    "Names, issuer, path, owner and passphrase come only from an item, and a command's limit and variables from the "
+    "run",
+)
 SHARED_KEY = Risk(
     "A key stays on a shared token; a host seems to have given up a key that it still uses; a successor from "
     "before a theft is activated",
