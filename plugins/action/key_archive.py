@@ -94,7 +94,29 @@ class ActionModule(LifecycleAction):
         scope = VariableScope(self._templar, self._variables)
         declared = declarations.read(scope.read_items("__keyops_keys", declarations.SELECTING_OPTIONS))
         optional = _explain_missing_role_keys(declared)
-        return run(task, key_locations.list_signing_files(declared), optional, [item.coverage for item in declared])
+        coverages = [item.coverage for item in declared]
+        try:
+            result = run(task, key_locations.list_signing_files(declared), optional, coverages)
+        except HostFailed as error:
+            if error.result.get("results"):  # only some keys have failed
+                self._describe_items(task, scope)
+            raise
+        self._describe_items(task, scope)
+        return result
+
+    def _describe_items(self, task: ControllerTask[Any], scope: VariableScope) -> None:
+        """Describe the role's items in the vault, including those of signing keys."""
+        if self._only_warns:
+            return
+        # Not at the top: the schema of keyops_keys is slow to load, and only the role needs it here.
+        from ..plugin_utils._ansible import item_origins
+        from ..plugin_utils._items import declarations
+        from ..plugin_utils._lifecycle.declaration import described_items
+
+        evaluated = declarations.read([*task.params["keys"], *task.params["other_keys"]])
+        with_passphrase = {item.coverage for item in evaluated if item.written.get("passphrase")}
+        findings = described_items.Findings(item_origins.read_public_items(scope, "__keyops_keys"), with_passphrase)
+        described_items.record(task.describe_host(), findings, item_origins.read(self._templar, self._variables))
 
 
 def _explain_missing_role_keys(declared: Sequence[Declaration]) -> dict[str, Message]:

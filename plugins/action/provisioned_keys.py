@@ -7,12 +7,13 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from functools import partial
 from types import MappingProxyType
 from typing import Any
 
 from ..module_utils._protocol.common import TaskResult
 from ..modules.provisioned_keys import ARGUMENT_SPEC
-from ..plugin_utils._ansible import fact_names, guards, run_files
+from ..plugin_utils._ansible import fact_names, guards, item_origins, run_files
 from ..plugin_utils._ansible.controller_task import ControllerTask
 from ..plugin_utils._ansible.declared_cas import DeclaredCas
 from ..plugin_utils._ansible.lifecycle_action import LifecycleAction
@@ -66,7 +67,8 @@ class ActionModule(LifecycleAction):
 
     def _run_entry_file(self, task: ControllerTask[Any]) -> TaskResult:
         cas = DeclaredCas(self._templar, self._variables, task.transport == "local", task.lockstep)
-        result = run(task, self._declared, cas if self._declared else None)
+        read_origin = partial(item_origins.read, self._templar, self._variables)
+        result = run(task, self._declared, cas if self._declared else None, read_origin)
         if any(item["format"] == "age" for item in task.params["generate"]):
             # Only age keys have this result. It is a fact, so that other hosts and later plays can read it
             # without a further task on every host.

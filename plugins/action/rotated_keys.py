@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
+from functools import partial
 from types import MappingProxyType
 from typing import Any
 
@@ -14,7 +15,7 @@ from ..module_utils._base import playbook_names
 from ..module_utils._base.errors import OptionError
 from ..module_utils._protocol.common import TaskResult
 from ..modules.rotated_keys import ARGUMENT_SPEC
-from ..plugin_utils._ansible import fact_names, guards, key_lists, run_notes, unreadable_lists
+from ..plugin_utils._ansible import fact_names, guards, item_origins, key_lists, run_notes, unreadable_lists
 from ..plugin_utils._ansible.ansible_internals import evaluate, iterate_host_variables, read_registered
 from ..plugin_utils._ansible.controller_task import ControllerTask
 from ..plugin_utils._ansible.disk_variable import DiskVariable
@@ -162,7 +163,8 @@ class ActionModule(LifecycleAction):
             play=run_notes.name_play(self._variables),
             may_call_again=playbook_names.is_apply() and "__keyops_role" not in self._variables,
         )
-        return rotated_keys.run(task, peers, self._declared, self._read_trusted_roots)
+        read_origin = partial(item_origins.read, self._templar, self._variables)
+        return rotated_keys.run(task, peers, self._declared, self._read_trusted_roots, read_origin)
 
     @property
     def _result_variable(self) -> str:

@@ -73,7 +73,8 @@ def read_inventory_variables(
 
     Args:
         kept_facts: The names from ``set_fact`` to keep.
-        reads_playbook_dir: Whether the ``group_vars`` and ``host_vars`` next to the playbook count.
+        reads_playbook_dir: Whether the ``group_vars`` and ``host_vars`` next to the playbook count. The
+            collection's playbooks do not see those of a team's.
     """
     host = variables["inventory_hostname"]
     original = _get_variable_manager(variables)

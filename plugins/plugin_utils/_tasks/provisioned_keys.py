@@ -8,14 +8,14 @@
    Check that keys can be archived. Change the passphrases of the items with ``old_passphrase``.
 2. Run one pass for the keys (provisioning/provisioning_pass.py), without the missing ones whose items have mistakes or
    whose certificates could not be obtained (first_pass.py). Then archive the matches of the patterns.
-3. Record what the status needs, and warn of certificates that are due and of cloned keys.
+3. Record what the status needs, describe the items, and warn of certificates that are due and of cloned keys.
 4. Check and enrol the keys of the disks, which the first call has inspected (_lifecycle/operations/disk_enrolment.py).
 """
 
 from __future__ import annotations
 
 import datetime
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
@@ -36,6 +36,7 @@ from .._ansible.controller_task import ControllerTask
 from .._ansible.declared_cas import DeclaredCas
 from .._ansible.failures import Failure
 from .._ansible.host_reply import HostFailed, KeysFailed
+from .._ansible.item_origins import Origin
 from .._ansible.managed_host import Placement
 from .._ansible.outcomes import ErrorClasses, Outcome
 from .._certificates import absent_cas, due_dates, new_ca_keys
@@ -45,7 +46,7 @@ from .._custody.disks import disk_results
 from .._custody.owners import declared_owners, former_owners
 from .._items import refused_items
 from .._items.declarations import Declaration
-from .._lifecycle.declaration import unarchivable_keys
+from .._lifecycle.declaration import described_items, unarchivable_keys
 from .._lifecycle.operations import archiving, disk_enrolment, passphrase_changes, replaced_hosts
 from .._lifecycle.operations.isolation import HOST_WIDE
 from .._lifecycle.provisioning import ca_order, cloned_keys, first_pass, pass_results, role_items, split_addresses
@@ -65,11 +66,17 @@ _MISTAKES: ErrorClasses = (*HOST_WIDE, OptionError, PolicyRefused)
 _KEY_LISTS = tuple(KEYS_OPTION_BY_MODULE.values())
 
 
-def run(task: _Task, declared: Sequence[Declaration] = (), cas: DeclaredCas | None = None) -> TaskResult:
+def run(
+    task: _Task,
+    declared: Sequence[Declaration] = (),
+    cas: DeclaredCas | None = None,
+    read_origin: Callable[[], Origin] | None = None,
+) -> TaskResult:
     """Generate, archive and certify the task's keys, and return the combined result of the operations.
 
     ``declared`` is the option ``keys``, which has the owners. The keys of owners who have left are skipped. ``cas`` has
-    the CAs that the inventory declares, which are certified first (ca_order.py).
+    the CAs that the inventory declares, which are certified first (ca_order.py). The items are described in the vault
+    only with ``read_origin``.
 
     Raises:
         KeysFailed: A step failed for some keys.
@@ -94,6 +101,8 @@ def run(task: _Task, declared: Sequence[Declaration] = (), cas: DeclaredCas | No
 
     outcome, result = _run_for_keys(task, connection, declared, cas)
     is_complete = outcome.certified is not None  # otherwise the host, the vault or the inventory has a problem
+    if is_complete and declared and read_origin:
+        _describe_items(task, declared, outcome, read_origin)
     if disks.items and is_complete:
         enrolled = Outcome[disk_keys.Row].attempt(lambda: disk_enrolment.enrol(disks, connection.volumes))  # 4
         result = disk_results.attach(result, enrolled)
@@ -371,6 +380,14 @@ def _warn_of_due_certificates(
         if reasons:
             remedy = Remedy(f"Run {ROTATE.playbook}, and schedule it")
             messages.report(Message("renewal-is-due", f"{key} is due for renewal: {reasons}", remedy, place=key))
+
+
+def _describe_items(
+    task: _Task, declared: Sequence[Declaration], outcome: PassOutcome, read_origin: Callable[[], Origin]
+) -> None:
+    encrypted_files = {row["key"]: row["encrypted"] for row in outcome.generated.rows}
+    findings = replace(described_items.Findings.of(declared), encrypted_files=encrypted_files)
+    described_items.record(task.describe_host(), findings, read_origin())
 
 
 def _record_managed_keys(task: _Task) -> None:

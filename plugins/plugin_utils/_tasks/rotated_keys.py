@@ -44,6 +44,7 @@ from ...module_utils._protocol.disk_keys import DiskItem
 from ...module_utils._protocol.rotated_keys import Options
 from .._ansible.controller_task import ControllerTask
 from .._ansible.host_reply import HostFailed, KeysFailed
+from .._ansible.item_origins import Origin
 from .._ansible.managed_host import ManagedHost
 from .._ansible.outcomes import Outcome
 from .._certificates import due_dates
@@ -53,7 +54,7 @@ from .._custody.disks.disk_plans import Rotation
 from .._custody.owners import former_owners
 from .._items import declarations, refused_items
 from .._items.declarations import Declaration
-from .._lifecycle.declaration import required_archives, unarchivable_keys
+from .._lifecycle.declaration import described_items, required_archives, unarchivable_keys
 from .._lifecycle.operations import disk_enrolment, hsm_sharers, passphrase_changes, undeclared_warnings
 from .._lifecycle.provisioning import cloned_keys, service_reloads
 from .._lifecycle.rotation import (
@@ -97,10 +98,12 @@ def run(
     peers: Peers | None = None,
     declared: Sequence[Declaration] | None = None,
     read_trusted_roots: Callable[[], object] = list,
+    read_origin: Callable[[], Origin] | None = None,
 ) -> TaskResult:
     """Rotate the keys that are due as far as possible without further tasks, and return the task's result.
 
-    ``declared`` has the items of the option ``keys``, if the caller has read them.
+    ``declared`` has the items of the option ``keys``, if the caller has read them. They are described in the vault only
+    with ``read_origin``.
 
     Raises:
         KeysFailed: Some keys have a problem.
@@ -114,6 +117,8 @@ def run(
     _attempt(state, lambda: _change_passphrases(state))
     before_survey = rotation_results.build_changes(state)
     plan = _survey(state, peers)  # 1
+    if read_origin and _describes_items(state, plan):
+        described_items.record(state.host, described_items.Findings.of(declared), read_origin())
     if plan and not plan["is_idle"]:
         return {**before_survey, "changed": state.changed, "_plan": plan}
     _attempt(state, lambda: _advance(task, state, peers))
@@ -134,6 +139,15 @@ def run(
     if failure:
         raise KeysFailed({**failure.build_result(), **result})  # its remedies include the failure's
     return result
+
+
+def _describes_items(state: RotationState, plan: apply_plans.ApplyPlan | None) -> bool:
+    """Return whether this is the run's one task that describes the items. Under apply, provisioning usually does."""
+    if not state.progress.is_first or state.criteria.compromised or not state.items.declared:
+        return False
+    if state.params["_apply"] is None:
+        return True
+    return plan is not None and all(item.key in plan["left_out"] for item in state.items.declared)
 
 
 def _survey(state: RotationState, peers: Peers) -> apply_plans.ApplyPlan | None:

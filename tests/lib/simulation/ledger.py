@@ -20,6 +20,7 @@ from simulation import age_format, locations, parcels, pki, services
 from simulation.hosts import Host, is_for_decryption
 from simulation.mesh import MEMBER_KEY
 from simulation.parcels import Parcel
+from simulation.player import project
 from simulation.staff import STATION
 from simulation.token_reader import TokenObject
 from simulation.tokens import Token
@@ -300,6 +301,7 @@ class Ledger:
         files = (
             _read_files(world.authority.directory) | _read_files(world.desk) | _read_files(world.office.inbox.parent)
         )
+        files.pop(str(world.desk / project.PLAYBOOK), None)  # the player writes it before each run
         vault = VaultContents(world.vault_path)
         on_station = self._find_parcels(vault) if world.staff else {}
         copies = []

@@ -176,6 +176,17 @@ def _misdirect_people(job: FaultyJob) -> _Notes:
     )
 
 
+def _describe_foreign_files(job: FaultyJob) -> _Notes:
+    """Describe each of the host's keys as a team's, with a foreign file in place of its own."""
+    foreign = str(job.foreign_file)
+    entries = []
+    for key in (*job.locations.values(), foreign):
+        value = {"key": key, "match": "", "format": "combined", "is_encrypted": False, "services": ["foreign"]}
+        value.update(files={"certificate": foreign}, trust_files={"ca_file": foreign})
+        entries.append({"name": key, "value": {**value, "is_in_inventory": False, "playbook": "foreign.yml"}})
+    yield f"places/items/{_hash(job.host)}/", {"since": 1, "entries": entries}
+
+
 def _hold_request(job: FaultyJob) -> _Notes:
     request = {"host": job.host, "certificate": str(job.foreign_file), "key_id": job.foreign_id, "reference": "1"}
     return _add_entries(f"signing/pending/{_hash(job.host)[:32]}", ["1 1"], **request, is_abandoned=False)
@@ -204,6 +215,7 @@ BUILDERS: dict[str, Callable[[FaultyJob], _Notes]] = {
     "key_locations": lambda job: _about_host(job, "places/{}/", number=1, keys=_list_vacated(job)),
     "location_summary": lambda job: _about_host(job, "places/summary/{}/", last_note=1, keys=[]),
     "indexed_hosts": lambda job: _about_each(["indexed"], "places/{}/", hosts=[job.host]),
+    "item_descriptions": _describe_foreign_files,
     "token_user": lambda job: _revise(job, "token_user", host="foreign"),
     "token_keys": lambda job: _add_entries(
         f"signing/token/{_hash(job.host)[:32]}", [*job.locations.values()], key_id=""

@@ -63,7 +63,7 @@ from ..._custody.archive import displaced_keys, lost_keys
 from ..._custody.membership import absence_recording, allowed_groups
 from ..._state.ledger import overwrites, replaced_keys, signing_register, standing
 from ..._state.ledger.commands import format_rotation_option
-from ..._state.ledger.entries import key_notes, observed_keys, token_users
+from ..._state.ledger.entries import item_descriptions, key_notes, observed_keys, token_users
 from ..._state.ledger.known_roots import KnownRoot
 from ..._state.ledger.signing_conflicts import require_not_archived
 from ..._state.ledger.signing_register import SIGNING_USAGES, SigningKey
@@ -240,6 +240,7 @@ def _record_changes(
         overwrites.give_up(host.required_vault, host.name, accepted_losses)
     removed = [row["key"] for row in rows if row["state"] == "absent"]
     observed_keys.forget(host.vault, host.name, removed, _list_declared(job))
+    item_descriptions.record_removed(host.vault, host.name, removed)
 
 
 def _list_declared(job: Generation) -> list[str]:

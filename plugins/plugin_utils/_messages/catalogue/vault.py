@@ -108,6 +108,13 @@ ENTRIES: tuple[Entry, ...] = (
         is_about_host=False,
     ),
     Entry(
+        "items-not-described",
+        Kind.ADVICE,
+        "A host's items could not be described in the vault",
+        "Repair the vault, and run again",
+        is_about_host=False,
+    ),
+    Entry(
         "held-requests-not-recorded",
         Kind.ADVICE,
         "The CSRs that await a CA's approval could not be recorded",

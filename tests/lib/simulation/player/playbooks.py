@@ -16,7 +16,7 @@ from types import SimpleNamespace
 from unittest import mock
 
 import jinja2
-from ansible import constants
+from ansible import constants, context
 from plays.group_recording import record_when_needed
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import late_warnings, run_logins, run_problems
@@ -45,7 +45,9 @@ def play(site: Site, run: Run) -> Outcome:
     # The roll call ends with the run, so its writes are no points at which a history can kill one.
     stored: dict[str, object] = {}
     roll_call_files = SimpleNamespace(read=stored.get, write=stored.__setitem__)
+    command = {"args": (str(own_playbook) if own_playbook else f"{_PREFIX}{run.playbook}",)}
     with (
+        mock.patch.object(context, "CLIARGS", command),
         mock.patch.object(roll_call, "run_files", roll_call_files),
         contextlib.chdir(site.inventory.parent),
         contextlib.closing(run_logins.RunMemory()) as memory,

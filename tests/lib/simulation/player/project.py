@@ -19,6 +19,7 @@ from simulation.player.runs import Run, Site
 INVENTORY_LIST = "keyops_keys"
 NAMED_LIST = "keyops_keys__more"
 ROLE_LIST = "keyops_keys__app"
+PLAYBOOK = "site.yml"
 
 
 def write(site: Site, run: Run) -> tuple[Site, Path | None]:
@@ -42,8 +43,9 @@ def write(site: Site, run: Run) -> tuple[Site, Path | None]:
     defaults = {"app_keyops_keys": "{{ app_keys_by_host[inventory_hostname] }}", "app_keys_by_host": role_keys}
     _write_yaml(role / "defaults/main.yml", defaults)
     _write_yaml(role / "tasks/main.yml", _build_role_tasks("apply" if is_applied else "provision"))
-    _write_yaml(directory / "site.yml", _build_apply_playbook(role) if is_applied else _build_playbook(role))
-    return replace(site, hosts=hosts), directory / "site.yml" if run.calls_roles else None
+    playbook = site.inventory.with_name(PLAYBOOK)  # a run describes only a playbook below its working directory
+    _write_yaml(playbook, _build_apply_playbook(role) if is_applied else _build_playbook(role))
+    return replace(site, hosts=hosts), playbook if run.calls_roles else None
 
 
 def _distribute(variables: dict, list_names: list[str] | None) -> dict:

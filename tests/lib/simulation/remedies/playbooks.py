@@ -63,6 +63,13 @@ def run_role(simulation: Simulation, _remedy: dict, _failed: Run) -> None:
 
 
 @action
+def run_play(simulation: Simulation, remedy: dict, _failed: Run) -> None:
+    """Run the team's playbook on one host. Another tool's certificate is replaced with its key."""
+    run = Run("apply", read_variables(remedy), limit=remedy["host"])
+    run_and_follow(simulation, run, heeded=("certify", "replace_key"))
+
+
+@action
 def recover(simulation: Simulation, remedy: dict, _failed: Run) -> None:
     """Run ``request``, and do what it says: let the agents answer their letters, and run ``recover``."""
     _request_and_recover(simulation, read_variables(remedy))

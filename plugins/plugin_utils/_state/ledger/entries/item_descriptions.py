@@ -15,13 +15,16 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import asdict, dataclass, field
 from typing import Any
 
-from .....module_utils._base.errors import FormatError
-from .....module_utils._base.formats import canonical, paths
+from .....module_utils._base import messages
+from .....module_utils._base.errors import FormatError, VaultError, VaultReadOnly
+from .....module_utils._base.formats import age_locations, canonical, paths
 from .....module_utils._base.formats.names import MAX_LOCATION_LENGTH, escape_controls
 from .....module_utils._base.locations.location import KeyLocation
+from .....module_utils._base.messages import Message
 from .....module_utils._pki.keys.key_patterns import KeyPattern
 from ...vault import journal
 from ...vault.contract import Vault
+from ...vault.open import EmptyVault
 from . import notes
 
 #: The most characters of any text, and the most members of any list.
@@ -116,7 +119,40 @@ def update(vault: Vault, host: str, change: Callable[[Descriptions], None]) -> N
         change(descriptions)
         return {name: {**asdict(entry), "services": list(entry.services)} for name, entry in descriptions.items()}
 
-    journal.update(vault, paths.item_descriptions, notes.hash_host(host), revise)
+    digest = notes.hash_host(host)
+    vault.prefetch([paths.item_descriptions(digest, 1)])  # most hosts have one note, which then costs one request
+    journal.update(vault, paths.item_descriptions, digest, revise)
+
+
+def update_or_advise(vault: Vault | None, host: str, change: Callable[[Descriptions], None]) -> None:
+    """Do as ``update`` does, if there is a vault. A failure is only advice, because the next run makes up for it."""
+    if vault is None or isinstance(vault, EmptyVault):
+        return
+    try:
+        update(vault, host, change)
+    except VaultReadOnly as error:
+        _report_failure(host, error)
+    except vault.tolerated_refusal:  # the restorer may not write these notes; the next run of the archiver does
+        return
+    except VaultError as error:
+        _report_failure(host, error)
+
+
+def _report_failure(host: str, error: VaultError) -> None:
+    cause = f"the vault's description of the items of {host} may be out of date: {error.cause}"
+    messages.report(Message("items-not-described", cause, error.remedy))
+
+
+def record_removed(vault: Vault | None, host: str, removed: Iterable[str]) -> None:
+    """Drop the descriptions of keys that were removed on purpose. A file stays when one of its age identities goes."""
+    names = {build_name(location) for location in removed if not age_locations.is_identity(location)}
+
+    def change(descriptions: Descriptions) -> None:
+        for name in names:
+            descriptions.pop(name, None)
+
+    if names:
+        update_or_advise(vault, host, change)
 
 
 def record(vault: Vault, host: str, descriptions: Iterable[Description]) -> None:
