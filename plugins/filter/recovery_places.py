@@ -101,17 +101,9 @@ def recovery_places(
     for row in rows:
         location = row.get("requested_place") or _find_archived_location(row, declared, host)
         if location:
-            options = _find_options(row, normalize_location(location), options_by_location)
+            options = derived_items.find_recovery_options(normalize_location(location), options_by_location)
             items.append({**options, "key_id": row["key_id"], "key": location})
     return items
-
-
-def _find_options(row: Mapping[str, Any], location: str, items: Mapping[str, Mapping[str, Any]]) -> Mapping[str, Any]:
-    """Return the options with which the key of this row is written to a location."""
-    if derived_items.find_item(location, items):
-        return derived_items.find_recovery_options(location, items)
-    certificate = derived_items.locate_unlisted_certificate(location, row["key_id"])
-    return {"certificate": certificate} if certificate and row.get("certificates") else {}
 
 
 def _declare_matches(

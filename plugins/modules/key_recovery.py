@@ -107,8 +107,11 @@ options:
       certificate:
         description:
           - Absolute path of the certificate file that services read. If it does not exist, the newest archived
-            certificate of this key, if any, is written to it in PEM format with mode 0644. Its chain follows if the
-            host has replaced a certificate of the same CA; the role C(recovery) also finds it in the inventory.
+            certificate of this key, if any, is written to it in PEM format with mode 0644. Its chain follows,
+            without the root, if the host or the vault has it; the role C(recovery) also finds it in the inventory.
+          - Without this option and O(keys[].certificates_path), a key file's archived certificates and their chains
+            are written to C(<key>.crt), unless the key's directory has them. If that name is taken, a dot and 16
+            digits of the key ID are appended.
         type: path
   into:
     description:

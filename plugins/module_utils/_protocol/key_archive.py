@@ -182,8 +182,9 @@ class SigningKeyFacts(TypedDict):
 
 
 class _OptionalFacts(TypedDict, total=False):
-    """The members that key_import omits."""
+    """The members that may be missing. key_import has only the first."""
 
+    ca_certificates: list[str]  # base64: the CA certificates that share a file with a key's certificate
     opened: list[str]  # the digests of the PKCS#12 files whose certificates were evaluated
     receipted: dict[str, str]  # the key IDs that receipts expect at references without a file
     predecessors: list[Predecessor]

@@ -83,6 +83,8 @@ class ChainSources(TypedDict):
 
 class _OptionalRequest(TypedDict, total=False):
     chain_sources: ChainSources
+    #: The unverified certificates that the vault has for the CAs of the keys' certificates, in base64.
+    ca_certificates: list[str]
     #: The locations at which the inventory declares keys for the host. Only the role knows them.
     declared: list[str]
     #: Report the attributes of the key files, so that the controller can compare them with a policy.

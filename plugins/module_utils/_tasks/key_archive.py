@@ -305,15 +305,20 @@ def _remove_expired_requests(state_dir: str) -> None:
 
 
 def describe_evidence(examined: list[ExaminedKey]) -> protocol.FactsReply:
-    """Return the keys' certificates, and the number and digest of each log event that recorded their archiving."""
+    """Return the keys' certificates and chains, and the number and digest of each event that logged their archiving."""
     certificates = {}
+    ca_certificates: set[bytes] = set()
     heads = set()
     for key in examined:
         if key.evidence:
             certificates[key.evidence.facts.key_id] = _list_certificates(key.evidence)
+            ca_certificates.update(key.evidence.ca_certificates)
         if key.receipt:
             heads.add((key.receipt.log_number, key.receipt.log_digest))
-    return {"certificates": certificates, "heads": sorted(heads)}
+    reply: protocol.FactsReply = {"certificates": certificates, "heads": sorted(heads)}
+    if ca_certificates:
+        reply["ca_certificates"] = [canonical.encode_base64(der) for der in sorted(ca_certificates)]
+    return reply
 
 
 def _list_certificates(evidence: Evidence) -> list[str]:

@@ -90,17 +90,23 @@ def _gather_facts(task: HostTask[protocol.Options], source: ImportSource) -> Flo
 
     rows: list[protocol.FactsRow] = []
     certificates: dict[str, list[str]] = {}
+    ca_certificates: set[str] = set()
     heads: set[tuple[int, str]] = set()
     unexamined: dict[Message, None] = {}  # an ordered set
     examine_chunk = partial(_examine_groups, source, state_dir, _read_vouched(task))
     for chunk_rows, evidence, chunk_unexamined in _process_in_parallel(examine_chunk, request["groups"]):
         rows.extend(chunk_rows)
         certificates.update(evidence["certificates"])
+        ca_certificates.update(evidence.get("ca_certificates", ()))
         heads.update(evidence["heads"])
         unexamined.update(dict.fromkeys(chunk_unexamined))
 
     rows.sort(key=lambda row: row["line"])
-    relay: FactsReply = {"certificates": certificates, "heads": sorted(heads)}
+    relay: FactsReply = {
+        "certificates": certificates,
+        "ca_certificates": sorted(ca_certificates),
+        "heads": sorted(heads),
+    }
     messages.report(*unexamined)
     return FlowResult(False, rows, relay=relay)
 
@@ -111,8 +117,8 @@ def _examine_groups(
     """Evaluate whether the keys in PKCS#12 files may be archived. Each of ``groups`` has files that share a key.
 
     Returns:
-        A description of each key and of each file without a key; the keys' certificates, with the number and digest of
-        each log event that recorded an earlier archiving; and the evidence that was not examined.
+        A description of each key and of each file without a key; the keys' certificates and chains, with the number and
+        digest of each log event that recorded an earlier archiving; and the evidence that was not examined.
     """
     keys, files_without_keys, unexamined = imported_keys.examine_groups(source, groups, state_dir, vouched)
     rows: list[protocol.FactsRow] = []

@@ -237,7 +237,8 @@ def _recover(
     """
     items = _list_items(task)
     recovered_certificates.require_distinct_files(items)
-    chains = ChainFinder(task.read_relay(protocol.RECOVER).get("chain_sources"), state_dir)
+    relay = task.read_relay(protocol.RECOVER)
+    chains = ChainFinder(relay.get("chain_sources"), state_dir, relay.get("ca_certificates", ()))
     certificates = _plan_certificates(task, targets, new_directory, chains, refused)
     targets = [target for target in targets if target.key_id not in refused]
 
@@ -249,6 +250,10 @@ def _recover(
 
     if not task.check_mode:
         written = _write(task, state_dir, plan, new_directory, refused)  # 5
+        for target in targets:  # last, so that these files take no path that an item names
+            if target.key_id not in refused:
+                planned = certificates[target.key_id]
+                certificates[target.key_id] = recovered_certificates.write_default_file(target.options, planned)
         plan = plan_recovery(targets, written, refused, certificates)
         written_keys = {target.key_id: target.options["key"] for target in plan.to_write}
         recovered_certificates.report_omissions(plan.certificates, written_keys, chains)
@@ -528,7 +533,7 @@ def _build_row(
         "key": item["key"],
         "key_id": item["key_id"],
         "certificates": certificates.digests,
-        "changed": recovered is not None or bool(certificates.files),
+        "changed": recovered is not None or certificates.is_changed,
         "refusal": None,
         "group": None,
         "agents": [],

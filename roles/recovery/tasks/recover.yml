@@ -79,18 +79,6 @@
         __keyops_changed_keys: "{{ __keyops_recovery.results | default([]) | selectattr('changed') | map(attribute='key') | list }}"
       when: __keyops_keys | keyops.lifecycle.key_options('key_services', none, keyops_rotation_notify is defined) | length > 0
 
-- name: Show which certificates were not restored
-  ansible.builtin.debug:
-    msg: >-
-      The archive also has certificates of {{ __keyops_without_file | join(', ') }}. To restore them, set certificate for these keys in
-      keyops_keys (for a key that was rotated: in keyops_recover_keys), and run this again.
-  vars:
-    __keyops_without_file: >-
-      {{ keyops_recover_keys | default(__keyops_destinations, true) | rejectattr('certificate', 'defined')
-         | rejectattr('certificates_path', 'defined') | map(attribute='key')
-         | intersect(__keyops_recovery.results | selectattr('certificates') | map(attribute='key')) }}
-  when: __keyops_has_request | bool and keyops_recover_into | default('') == '' and __keyops_without_file | length > 0
-
 - name: Show how to use the recovered disk keys
   ansible.builtin.debug:
     msg: "{{ __keyops_recovery.next_steps }}"

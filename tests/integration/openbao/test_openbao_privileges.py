@@ -43,6 +43,7 @@ signing/                CRML     -        RM    CRML    -         CRML
 freezes/k/              CRML     RM       RM    CRML    RM        CRML
 freezes/ban/            CRML     RM       RM    RML     RM        CRML
 freezes/host/h/         RML      RM       RM    RML     RM        CRML
+signing/chain/          CRML     RML      RM    CRML    -         CRML
 signing/person/         CRML     -        RM    RML     -         CRML
 lifts/k/f/OWN/          RM       RM       CRM   RML     -         CRML
 lifts/k/f/OTHER/        RM       RM       RM    RML     -         CRML

@@ -90,31 +90,21 @@ def test_a_directory_that_cannot_be_recreated_fails_only_its_key(simulation, dir
     assert paths[0].exists()
 
 
-@pytest.mark.parametrize("has_file", [True, False])
-def test_request_names_the_certificates_that_will_not_be_written(simulation, directory, has_file):
+def test_a_match_returns_with_its_certificate(simulation, directory):
     key, certificate = create_certified_key(directory, "invoices")
-    item = {"key": str(key), "usage": "key_transport"}
-    assert play(simulation, "archive", {}, [{**item, "certificate": str(certificate)}]).succeeded
-    fingerprint = story.openssl("x509", "-in", certificate, "-noout", "-fingerprint", "-sha256").decode()
+    item = {"key": str(directory), "match": "inv*.key", "usage": "key_transport"}
+    assert play(simulation, "archive", {}, [item]).succeeded
+    archived = certificate.read_bytes()
     key.unlink()
     certificate.unlink()
 
-    requested = play(simulation, "request", REQUEST, [{**item, "certificate": str(certificate)} if has_file else item])
+    assert play(simulation, "request", {**REQUEST, "keyops_request_places": str(key)}, [item]).succeeded
+    agents.exchange_letters(simulation, rounds=1)
+    recovered = play(simulation, "recover", HOST, [item])
 
-    assert requested.succeeded, requested.message
-    assert (fingerprint.split("=")[1].strip().replace(":", "").lower() in requested.screen) != has_file
-
-
-def test_request_names_both_ways_to_the_certificate_of_a_key_without_an_item(simulation, directory):
-    key, certificate = create_certified_key(directory, "invoices")
-    item = {"key": str(key), "certificate": str(certificate), "usage": "key_transport"}
+    assert recovered.succeeded, recovered.message
+    assert Path(f"{key}.crt").read_bytes() == archived
     assert play(simulation, "archive", {}, [item]).succeeded
-    key.unlink()
-
-    requested = play(simulation, "request", {**REQUEST, "keyops_request_places": str(key)}, [])
-
-    assert requested.succeeded, requested.message
-    assert "but no known item" in requested.screen and "will not be written" not in requested.screen
 
 
 @pytest.mark.parametrize("is_listed", [True, False])
@@ -132,7 +122,7 @@ def test_an_overwritten_key_returns_with_its_certificate_and_without_warnings(si
     selection = [{"key_id": former_id, "key": f"{key}.{former_id[:16]}"}]
 
     requested = play(simulation, "request", {**REQUEST, "keyops_request_keys": selection}, items)
-    assert requested.succeeded and "archived certificates" not in requested.screen
+    assert requested.succeeded
     agents.exchange_letters(simulation, rounds=1)
     recovered = play(simulation, "recover", HOST, items)
 
@@ -220,4 +210,4 @@ def test_a_keystore_is_requested_only_with_a_format(simulation, directory):
 
     assert not refused.succeeded and "format: pkcs12" in refused.message
     assert requested.succeeded, requested.message
-    assert "cannot be recovered" not in requested.screen and "will not be written" not in requested.screen
+    assert "cannot be recovered" not in requested.screen

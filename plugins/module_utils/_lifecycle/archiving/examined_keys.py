@@ -213,7 +213,10 @@ def _build_evidence_subject(item: KeyItem, facts: KeyFacts, vouched: frozenset[s
     """Bundle a key's path, ``usage`` option and configured certificates for the search for signs that it signs."""
     path = reference.find_file(item["key"])
     named = evidences.read_named_certificates(item["certificates"])
-    own = certificate_files.read_key_certificates(item.get("certificate"), facts.key_id, None)
+    certificate_path = item.get("certificate")
+    certificate_file = certificate_files.read(certificate_path) if certificate_path else None
+    installed = tuple(certificate_file.certificates) if certificate_file else ()
+    own = [certificate for certificate in installed if certificate.key_id == facts.key_id]
     return evidences.KeyToExamine(
         facts,
         path,
@@ -222,6 +225,7 @@ def _build_evidence_subject(item: KeyItem, facts: KeyFacts, vouched: frozenset[s
         item["accept_declared_usage"],
         matched_by=item.get("_matched_by"),
         vouched=vouched,
+        installed=installed,
     )
 
 

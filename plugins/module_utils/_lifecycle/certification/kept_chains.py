@@ -29,9 +29,9 @@ def complete_chain(new_ders: Sequence[bytes], old_ders: Sequence[bytes]) -> list
 
     chain: list[bytes] = []
     for der in old_ders:
-        if chain and _has_expired(der):
+        if chain and has_expired(der):
             break
-        if chain or (_has_issued(der, leaf) and not _has_expired(der)):
+        if chain or (_has_issued(der, leaf) and not has_expired(der)):
             chain.append(der)
     return [leaf, *chain]
 
@@ -59,7 +59,7 @@ def _has_issued(issuer_der: bytes, leaf_der: bytes) -> bool:
     return bool(named_identifier) and named_identifier == issuer_identifier
 
 
-def _has_expired(der: bytes) -> bool:
+def has_expired(der: bytes) -> bool:
     """Return whether a certificate has expired, or has no readable expiry time."""
     not_after = describe.describe_certificate(certificate_reading.read_der(der, ""))["not_after"]
     return not_after is None or not_after <= times.format_time(times.now())

@@ -8,10 +8,13 @@
 - ``certificate`` is the file that services read. Unless it exists, it gets the newest certificate and its chain
   (recovered_chains.py). If it is the key's own file, its store writes key and certificates at once. No service
   reads a predecessor's certificate, so a predecessor is written, with a warning, even if that file cannot be.
+- A key file with neither option gets ``KEY.crt`` with all certificates and their chains, unless its directory still
+  has them. That file replaces no other, and the key is written, with a warning, even if that file cannot be.
 """
 
 from __future__ import annotations
 
+import itertools
 import os
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -20,7 +23,7 @@ from ..._base import messages
 from ..._base.errors import FileError, FormatError, OptionError
 from ..._base.formats import canonical
 from ..._base.fs import file_owners, safe_files
-from ..._base.locations.location import KeyLocation
+from ..._base.locations.location import KeyLocation, build_predecessor_name
 from ..._base.messages import Message
 from ..._custody.release import archived_certificates
 from ..._pki.keys import pem
@@ -44,19 +47,26 @@ class CertificatePlan:
         files: Each file to write, with the existing file that it replaces, or None.
         bundled: The newest certificate and its chain, if they go into the key's own file.
         restored_path: The missing file that gets the newest certificate and its chain, unless it is the key's own.
-        omission: The message for a predecessor's certificate that cannot be written.
+        default_file: The new file in the key's directory, if the item names none.
+        omission: The message for certificates that cannot be written, and do not stop their key.
     """
 
     archived: tuple[bytes, ...] = field(default=(), repr=False)
     files: tuple[tuple[safe_files.NewFile, safe_files.ExistingFile | None], ...] = field(default=(), repr=False)
     bundled: tuple[bytes, ...] = field(default=(), repr=False)
     restored_path: str | None = None
+    default_file: safe_files.NewFile | None = field(default=None, repr=False)
     omission: Message | None = None
 
     @property
     def digests(self) -> list[str]:
         """The SHA-256 digest of each archived certificate, newest first."""
         return [canonical.hash_bytes(certificate) for certificate in self.archived]
+
+    @property
+    def is_changed(self) -> bool:
+        """Whether a certificate file is written."""
+        return bool(self.files or self.default_file)
 
 
 def find_missing_directory(into: IntoOption | None) -> str:
@@ -98,10 +108,56 @@ def plan_files(item: KeyItem, archived: tuple[bytes, ...], new_directory: str, c
         OptionError: A path is not absolute.
         FileError: A file cannot be written, or contains something other than its key's certificates.
     """
+    if archived and _needs_default_file(item):
+        return _plan_default_file(item, archived, chains)
     plan = _plan_separate_files(_drop_bundled_certificate(item), archived, new_directory, chains)
     if recovered_files.includes_certificate(item) and archived:
         return replace(plan, bundled=tuple(chains.complete(archived[0])))
     return plan
+
+
+def needs_chain(item: KeyItem) -> bool:
+    """Return whether a key's archived certificates would be written with a chain."""
+    return bool(item["certificate"]) or recovered_files.includes_certificate(item) or _needs_default_file(item)
+
+
+def _needs_default_file(item: KeyItem) -> bool:
+    """Return whether a key is written to a file, and its options give its certificates none."""
+    if item["certificate"] or item["certificates_path"] or recovered_files.includes_certificate(item):
+        return False
+    return KeyLocation.of_item(item).file is not None
+
+
+def _plan_default_file(item: KeyItem, archived: tuple[bytes, ...], chains: ChainFinder) -> CertificatePlan:
+    """Plan a new file with a key's certificates, each followed by its chain, unless the key's directory has them."""
+    paths = _list_default_paths(item)
+    if chains.list_existing(os.path.dirname(paths[0])).issuperset(archived):
+        return CertificatePlan(archived)
+    path = next((path for path in paths if not os.path.lexists(path)), None)
+    if path is None:
+        return CertificatePlan(archived, omission=_describe_omission(item, FileError(f"{paths[0]} has other content")))
+
+    certificates = dict.fromkeys(itertools.chain.from_iterable(map(chains.complete, archived)))
+    content = archived_certificates.encode_pem(certificates)
+    # The key's own checks cover the directory and the owner.
+    new_file = safe_files.NewFile(path, content, _CERTIFICATE_FILE_MODE, item["owner"], item["group"])
+    return CertificatePlan(archived, restored_path=path, default_file=new_file)
+
+
+def _list_default_paths(item: KeyItem) -> list[str]:
+    """Return ``KEY.crt`` with the key's rotation suffix, if any, and then with its short key ID."""
+    key_file = KeyLocation.parse(KeyLocation.of_item(item).declared_key)
+    base = key_file.without_rotation_suffix
+    named_after_key = build_predecessor_name(f"{base}.crt", item["key_id"])
+    if KeyLocation.of_item(item).capabilities.holds_key_history:  # the file has several keys
+        return [named_after_key]
+    return [f"{base}.crt{key_file.text.removeprefix(base)}", named_after_key]
+
+
+def _describe_omission(item: KeyItem, error: FileError) -> Message:
+    """Return the message for a key that is recovered although its certificate cannot be written."""
+    cause = f"{item['key']}: this key is recovered without its certificate: {error.cause}"
+    return Message("certificate-not-restored", cause, error.remedy, item["key"], item["key_id"])
 
 
 def _drop_bundled_certificate(item: KeyItem) -> KeyItem:
@@ -161,9 +217,7 @@ def _plan_separate_files(
     except FileError as error:
         if not KeyLocation.parse(item["key"]).is_predecessor(item["key_id"]):
             raise
-        cause = f"{item['key']}: this old key is recovered without its certificate: {error.cause}"
-        omission = Message("old-certificate-not-restored", cause, error.remedy, item["key"], item["key_id"])
-        return replace(plan, omission=omission)
+        return replace(plan, omission=_describe_omission(item, error))
     return CertificatePlan(archived, tuple(files), restored_path=certificate_path)
 
 
@@ -234,7 +288,10 @@ def build_diff(certificates: Mapping[str, CertificatePlan]) -> list[Diff]:
     """Return an Ansible diff for each certificate file to write, which names the key that the file belongs to."""
     diffs: list[Diff] = []
     for key_id, key_certificates in certificates.items():
-        for new_file, existing_file in key_certificates.files:
+        files = list(key_certificates.files)
+        if key_certificates.default_file:
+            files.append((key_certificates.default_file, None))
+        for new_file, existing_file in files:
             diffs.append(
                 {
                     "before_header": new_file.path,
@@ -253,3 +310,16 @@ def write(plan: CertificatePlan) -> None:
     new_files = [new_file for new_file, _existing_file in plan.files]
     existing_files = [existing_file for _new_file, existing_file in plan.files]
     safe_files.replace_all(new_files, existing_files)
+
+
+def write_default_file(item: KeyItem, plan: CertificatePlan) -> CertificatePlan:
+    """Create a key's planned ``default_file``, and return the plan, with an omission if that has failed."""
+    if plan.default_file is None:
+        return plan
+    try:
+        if safe_files.write_new([plan.default_file]) == [True]:
+            return plan
+        failure = FileError(f"{plan.default_file.path} has other content")
+    except FileError as error:
+        failure = error
+    return CertificatePlan(plan.archived, omission=_describe_omission(item, failure))

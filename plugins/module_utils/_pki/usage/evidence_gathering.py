@@ -24,7 +24,7 @@ from ..._base import receipt_files
 from ..._base.errors import StateError
 from ..._base.fs import safe_files
 from ..._base.model import KeyFacts, Receipt
-from ..keys import identity
+from ..keys import certificate_parts, identity
 from . import certificate_reading, directory_certificates, ssh, untrusted_files
 from .key_evidence import CertificateFacts, Evidence, UnreadableEvidence
 
@@ -42,6 +42,7 @@ class KeyToExamine:
         accept_declared_usage: Whether the user vouches for the declared usage of a key that was not generated here.
         matched_by: The pattern that has matched the key, from ``KeyPattern.encode``.
         vouched: The result of ``vouched_certificates.parse``; None if the task has no such option.
+        installed: All certificates in the key's file ``certificate``, from which its chain is taken.
     """
 
     facts: KeyFacts
@@ -51,6 +52,7 @@ class KeyToExamine:
     accept_declared_usage: bool = False
     matched_by: str | None = None
     vouched: frozenset[str] | None = None
+    installed: tuple[CertificateFacts, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -132,6 +134,7 @@ def gather(
 
     found = nearby.certificates + distant.certificates + findings.certificates
     by_secret = _group_by_key(found)
+    cas_by_key = _group_cas_by_key(found)
     obstacles = nearby.unreadable + ssh_keys.unreadable
     problems += nearby.not_looked_at + distant.not_looked_at
     problems += ssh_keys.not_looked_at
@@ -145,7 +148,10 @@ def gather(
             if directory in ssh_directories:
                 ssh_uses += (untrusted_files.format_path(directory),)
         not_readable = _select_unreadable(key_directories, obstacles)
-        results.append(replace(evidence, ssh_uses=ssh_uses, not_readable=not_readable))
+        key_id = subject.facts.key_id
+        named_cas = _group_cas_by_key(subject.named + subject.installed).get(key_id, ())
+        cas = frozenset((*cas_by_key.get(key_id, ()), *named_cas))
+        results.append(replace(evidence, ssh_uses=ssh_uses, not_readable=not_readable, ca_certificates=cas))
 
     results = _add_vouching_obstacles(results, found)
     if any(subject.facts.algorithm == "x25519" for subject in subjects):
@@ -230,6 +236,19 @@ def _group_by_key(certificates: Iterable[CertificateFacts]) -> dict[str, dict[by
         by_der = by_secret.setdefault(certificate.secret_id, {})
         by_der.setdefault(certificate.der, certificate)
     return by_secret
+
+
+def _group_cas_by_key(certificates: Sequence[CertificateFacts]) -> dict[str, set[bytes]]:
+    """Return, by key ID, the DER certificates of the CAs that share a file with an end entity's certificate."""
+    cas_by_source: dict[str, set[bytes]] = {}
+    for certificate in certificates:
+        if certificate.is_authority and certificate.kind == certificate_parts.CERTIFICATE:
+            cas_by_source.setdefault(certificate.source, set()).add(certificate.der)
+    cas_by_key: dict[str, set[bytes]] = {}
+    for certificate in certificates:
+        if not certificate.is_authority and certificate.source in cas_by_source:
+            cas_by_key.setdefault(certificate.key_id, set()).update(cas_by_source[certificate.source])
+    return cas_by_key
 
 
 def _build_evidence(

@@ -93,6 +93,7 @@ class Evidence:
         vouched: The entries of ``keyops_vouched_certificates``; None if the task has no such option.
         issued: The certificates of other keys that this key has signed. Set only if ``may_need_vouching``.
         in_key_files: The key's certificates that share a PEM file with a private key. Set under the same condition.
+        ca_certificates: The DER certificates of CAs that share a file with one of the key's. They prove no usage.
     """
 
     facts: KeyFacts
@@ -107,6 +108,7 @@ class Evidence:
     vouched: frozenset[str] | None = None
     issued: tuple[CertificateFacts, ...] = ()
     in_key_files: tuple[CertificateFacts, ...] = ()
+    ca_certificates: frozenset[bytes] = field(default=frozenset(), repr=False)
 
     @property
     def own_certificates(self) -> tuple[CertificateFacts, ...]:

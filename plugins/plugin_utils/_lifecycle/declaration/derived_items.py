@@ -12,7 +12,7 @@ from typing import Any
 
 from ....module_utils._base.algorithms import NONSIGNING, choose_outgoing_usage
 from ....module_utils._base.locations import spellings
-from ....module_utils._base.locations.location import KeyLocation, build_predecessor_name, build_successor_name
+from ....module_utils._base.locations.location import KeyLocation, build_successor_name
 from ....module_utils._lifecycle.rotation import rotation_files, switch_files
 from ....module_utils._lifecycle.rotation.rotation_files import RotationPaths, build_base_path
 from ..._items.declarations import Declaration
@@ -97,14 +97,6 @@ def _locate_old_certificate(location: str, item: Mapping[str, Any]) -> str | Non
     rotation_dir = None if base == os.path.normpath(item["key"]) else os.path.dirname(base)
     files = RotationPaths(key=item["key"], certificate=item["certificate"], request=None, rotation_dir=rotation_dir)
     return build_base_path(files, "certificate") + location.removeprefix(base)
-
-
-def locate_unlisted_certificate(location: str, key_id: str) -> str | None:
-    """Return the certificate file for a predecessor whose key has no item, or None for any other key."""
-    old = KeyLocation.parse(location)
-    if old.file is None or not old.is_predecessor(key_id):
-        return None
-    return build_predecessor_name(f"{old.without_rotation_suffix}.crt", key_id)
 
 
 def find_item(location: str, items: Mapping[str, Mapping[str, Any]]) -> Mapping[str, Any]:

@@ -19,7 +19,7 @@ from typing import Any, cast
 from ....module_utils._base import mistaken_secrets, option_specs, remedies, withheld_secrets
 from ....module_utils._base.errors import KeyopsError, OptionError, WrongPassphrase
 from ....module_utils._base.formats import canonical
-from ....module_utils._base.formats.names import escape_controls, join_first
+from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.formats.record import Record
 from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._base.messages import Message
@@ -31,11 +31,7 @@ from ....module_utils._protocol.key_recovery import KeyItem
 from ....module_utils._protocol.recovery_request import Destination
 from ..._custody.approvals import recovery_destinations
 from ..._custody.approvals.disk_requests import DiskKey
-from . import derived_items
 from .own_requests import Items
-
-#: How many keys or certificates one message names.
-_MAX_NAMED = 10
 
 
 @dataclass(frozen=True)
@@ -60,15 +56,11 @@ class Forecast:
     Attributes:
         locations: The destination of each key that has one, by key ID.
         problems: Why a key would not be written, by key ID.
-        omitted: By key ID, the DER certificates of each key that would get none.
-        unlisted: The same for the keys without a known item, which a role's play may have.
     """
 
     to_inspect: list[Destination] = field(default_factory=list)
     locations: dict[str, str] = field(default_factory=dict)
     problems: dict[str, KeyopsError] = field(default_factory=dict)
-    omitted: dict[str, tuple[bytes, ...]] = field(default_factory=dict, repr=False)
-    unlisted: dict[str, tuple[bytes, ...]] = field(default_factory=dict, repr=False)
 
 
 def predict(keys: Iterable[RequestedKey], host: str, declared: Items | None) -> Forecast:
@@ -98,17 +90,7 @@ def predict(keys: Iterable[RequestedKey], host: str, declared: Items | None) -> 
             continue
         certificates = archived_certificates.list_for_key(key.revisions, key.key_id)
         forecast.to_inspect.append(_describe_for_host(item, key, certificates))
-        if declared and certificates and not _gets_certificate(item):
-            _note_omission(forecast, item, certificates, declared)
     return forecast
-
-
-def _note_omission(forecast: Forecast, item: KeyItem, certificates: tuple[bytes, ...], declared: Items) -> None:
-    """Add the certificates for which a key's options have no file, unless recover chooses a file itself."""
-    if declared.find_owning(item["key"]):
-        forecast.omitted[item["key_id"]] = certificates
-    elif not derived_items.locate_unlisted_certificate(item["key"], item["key_id"]):
-        forecast.unlisted[item["key_id"]] = certificates
 
 
 def _find_former_location(key: RequestedKey, host: str, declared: Items | None) -> str | None:
@@ -169,15 +151,8 @@ def _describe_for_host(item: KeyItem, key: RequestedKey, certificates: Sequence[
     )
 
 
-def _gets_certificate(item: KeyItem) -> bool:
-    """Return whether key_recovery writes a certificate of this key anywhere."""
-    if item["certificate"] or item["certificates_path"]:
-        return True
-    return KeyLocation.of_item(item).capabilities.holds_certificates or recovered_files.includes_certificate(item)
-
-
 def describe(forecast: Forecast, host_problems: Mapping[str, ErrorRow]) -> Iterator[Message]:
-    """Yield a message for each key that would not be written, and one for the certificates that would not be."""
+    """Yield a message for each key that would not be written."""
     problems = dict(forecast.problems)
     problems.update({key_id: KeyopsError(row["message"], remedies.read(row)) for key_id, row in host_problems.items()})
     for key_id, location in forecast.locations.items():
@@ -189,22 +164,3 @@ def describe(forecast: Forecast, host_problems: Mapping[str, ErrorRow]) -> Itera
             yield Message(
                 "unusable-recovery-destination", escape_controls(cause), problems[key_id].remedy, location, key_id
             )
-    if forecast.omitted:
-        keys = escape_controls(_name_keys(forecast, forecast.omitted))
-        yield Message(
-            "item-omits-archived-certificates", f"the archived certificates of these keys will not be written: {keys}"
-        )
-    if forecast.unlisted:
-        keys = escape_controls(_name_keys(forecast, forecast.unlisted))
-        yield Message(
-            "archived-certificates-without-item", f"these keys have archived certificates, but no known item: {keys}"
-        )
-
-
-def _name_keys(forecast: Forecast, certificates: Mapping[str, Sequence[bytes]]) -> str:
-    """Return the destinations of these keys, each with the fingerprints of its DER certificates."""
-    names = [
-        f"{forecast.locations[key_id]} (SHA-256 {join_first(list(map(canonical.hash_bytes, ders)), _MAX_NAMED)})"
-        for key_id, ders in certificates.items()
-    ]
-    return join_first(names, _MAX_NAMED)

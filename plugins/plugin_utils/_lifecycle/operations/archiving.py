@@ -19,8 +19,8 @@ Write (steps 3 to 6 run in batches; a key that only has a new certificate gets j
 
 3. The host seals the keys that are not archived, and answers the possession challenges. Digests and answers are
    verified.
-4. Store the sealed keys and shares, and then the records. A key without a record is not archived, so a killed run
-   leaves only unreferenced objects.
+4. Store the CA chains, the sealed keys and shares, and then the records. A key without a record is not archived, so a
+   killed run leaves only unreferenced objects.
 5. Check the signing register again. Registering a signing key also writes first and checks afterwards, so at least one
    of the two detects the other. A conflict freezes the key and raises an alarm.
 6. Log one event for these keys. The host stores the receipts, with the head of the log.
@@ -92,7 +92,7 @@ from ..._custody.owners import former_owners
 from ..._items.typed_values import refuse_surrounding_whitespace
 from ..._state.ledger import destroyed_archives, prefetching, records, signing_conflicts, standing, stored_shares
 from ..._state.ledger.decisions import find_approved_for_destruction
-from ..._state.ledger.entries import key_holders, token_users
+from ..._state.ledger.entries import ca_chains, key_holders, token_users
 from ..._state.log import event_log
 from . import former_names, replaced_hosts
 
@@ -440,10 +440,21 @@ def _write(job: Archiving, facts: _Facts, plan: TaskPlan, event_detail: str) -> 
         key_ids = {new_archives.get_location(decision.row): decision.key_id for decision in matches}
         lost_keys.record_locations(host.required_vault, host.name, key_ids, facts.expected)
 
+    _store_chains(job, facts, plan)
     written = _store_archives(job, facts.agents, plan.to_seal, event_detail, opened, record_matches)  # 3 to 6
     located = list(unrecorded.values())
     _record_locations(host, located, facts.in_vault, facts.expected)  # 7
     return written
+
+
+def _store_chains(job: Archiving, facts: _Facts, plan: TaskPlan) -> None:
+    """Store the chains of the keys that get a record. An import stores all, because its files are deleted next."""
+    ca_certificates = facts.reply.relay.get("ca_certificates")
+    decisions = [decision for decision in plan.decisions if not decision.refusal] if job.owners else plan.to_seal
+    if ca_certificates and decisions:
+        certificates = [certificate for decision in decisions for certificate in decision.certificates]
+        decoded = map(canonical.decode_base64, ca_certificates)
+        ca_chains.add_from(job.host.required_vault, job.host.name, certificates, decoded)
 
 
 def _add_age_recipients(

@@ -88,21 +88,6 @@ ENTRIES: tuple[Entry, ...] = (
         "Correct the destination or its item before the recovery",
     ),
     Entry(
-        "item-omits-archived-certificates",
-        Kind.ADVICE,
-        "The item of a requested key has no file for its archived certificates",
-        "To get them, set certificate in the key's item, or format: combined in an item with match. Or give the key "
-        "with certificates_path in keyops_recover_keys. This request remains valid",
-    ),
-    Entry(
-        "archived-certificates-without-item",
-        Kind.ADVICE,
-        "A requested key has archived certificates, but no known item",
-        "A play with keyops_apply_recover restores a key's certificate if its item in that play has certificate. The "
-        "playbook recover does so only if you declare the key with certificate, or give it with certificates_path in "
-        "keyops_recover_keys. This request remains valid",
-    ),
-    Entry(
         "key-requested-without-item",
         Kind.ADVICE,
         "A key is requested to a file that has no item, so it would be written unencrypted",

@@ -150,9 +150,10 @@ ENTRIES = (
         "A recovered key has `certificate_on_token`, but no certificate",
     ),
     Entry(
-        "old-certificate-not-restored",
+        "certificate-not-restored",
         Kind.ADVICE,
-        "An old key is recovered, but its certificate cannot be written",
+        "A key is recovered, but its certificate cannot be written",
+        "Correct the file or its directory, and run recover again with this request's ID in keyops_request_id",
     ),
     Entry(
         "restored-without-chain",

@@ -43,7 +43,8 @@ FREEZE = Risk(
 CERTIFICATE = Risk(
     "A false certificate in reports, or among those delivered with a host's archived keys",
     "It selects no key for a ban. It enters the address book or the chain of a person's file only if a receipt, a"
-    " declared CA or a trusted root vouches for it; with nothing to verify against, it is added with a warning",
+    " declared CA or a trusted root vouches for it; with nothing to verify against, it is added with a warning."
+    " A recovered certificate gets no root, and only CA certificates that have signed the one before them",
 )
 BAN = Risk(
     "Whatever its content, the key is banned for ever. `rotate` replaces and destroys it, even if other hosts use"

@@ -109,16 +109,15 @@ def test_a_recovered_successor_or_predecessor_is_protected_like_its_key(location
 
 
 @pytest.mark.parametrize(
-    ("keys", "archived", "expected"),
+    ("keys", "expected"),
     [
-        ([], ["PEM"], "/a.key.crt.0123456789abcdef"),
-        ([], [], None),
-        ([{"key": "/a.key"}], ["PEM"], None),
-        ([{"key": "/a.key", "certificate": "/a.key"}], ["PEM"], "/a.key.crt.0123456789abcdef"),
+        ([], None),  # key_recovery chooses the file
+        ([{"key": "/a.key"}], None),
+        ([{"key": "/a.key", "certificate": "/a.key"}], "/a.key.crt.0123456789abcdef"),
     ],
 )
-def test_a_predecessor_without_a_separate_certificate_path(keys: list, archived: list, expected: str | None) -> None:
-    row = {"key_id": "0123456789abcdef" * 4, "requested_place": "/a.key.0123456789abcdef", "certificates": archived}
+def test_a_predecessor_without_a_separate_certificate_path(keys: list, expected: str | None) -> None:
+    row = {"key_id": "0123456789abcdef" * 4, "requested_place": "/a.key.0123456789abcdef"}
     (item,) = recovery_places([row], keys, "host")
     assert item.get("certificate") == expected
 

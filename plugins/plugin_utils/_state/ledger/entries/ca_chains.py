@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Store the chains of the CAs that have certified decryption keys, which may be delivered when the CA is long gone.
+"""Store the chains of the CAs that have certified decryption keys, which may be recovered when the CA is long gone.
 
 A host's certificates from one CA share a note, so the notes are few, and one listing finds those of any number of keys.
 A chain is a host's claim. It is stored under the host's name, so that it reaches only the owners of that host's keys.
@@ -15,6 +15,7 @@ from itertools import chain
 
 from .....module_utils._base.errors import FormatError
 from .....module_utils._base.formats import canonical, paths
+from .....module_utils._lifecycle.pkcs12 import key_certificates
 from .....module_utils._pki.keys import certificate_parts
 from ...vault import paging
 from ...vault.contract import Vault
@@ -39,6 +40,13 @@ def add(vault: Vault, host: str, chains: Iterable[Sequence[bytes]]) -> None:
     new_paths = texts_by_path.keys() - vault.exists(texts_by_path)
     if new_paths:
         vault.create({path: notes.dump(_FORMAT, certificates=texts_by_path[path]) for path in new_paths})
+
+
+def add_from(vault: Vault, host: str, certificates: Iterable[bytes], ca_certificates: Iterable[bytes]) -> None:
+    """Store the chains of a host's DER certificates, as far as they are among the DER ``ca_certificates``."""
+    candidates = key_certificates.parse_all(ca_certificates)
+    leaves = {_identify_issuer(host, leaf.der): leaf for leaf in key_certificates.parse_all(certificates)}.values()
+    add(vault, host, ([leaf.der, *key_certificates.find_chain(leaf, candidates)] for leaf in leaves))
 
 
 def read(vault: Vault, hosts: Mapping[bytes, Collection[str]]) -> dict[bytes, list[bytes]]:

@@ -6,6 +6,7 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from pathlib import Path
 
 import pytest
@@ -14,9 +15,13 @@ from ansible.template import Templar
 from issuers.authorities import authority, create_csr, signed_by_openssl
 from plays import story
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import FileError, VaultForbidden
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.recovery.recovered_chains import ChainFinder
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys import pem
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import chain_files
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import ca_chains
 
 
 def read_ders(text: str) -> list[bytes]:
@@ -103,3 +108,121 @@ def test_a_combined_file_is_recovered_with_its_chain_or_a_warning(tmp_path: Path
     assert read_ders(key.read_text()) == read_ders(issued + chain)[:2]
     has_warning = f"{key}: the certificate is restored without a chain" in " ".join(result.get("warnings", []))
     assert has_warning is not is_chain_known
+
+
+def test_of_the_vaults_certificates_only_verified_intermediates_are_used(tmp_path: Path) -> None:
+    root = authority(tmp_path / "Root")
+    policy = authority(tmp_path / "Policy", root)
+    ca = authority(tmp_path / "Issuing", policy)
+    (tmp_path / "other").mkdir()
+    other_policy = authority(tmp_path / "other" / "Policy", root)
+    other_ca = authority(tmp_path / "other" / "Issuing", other_policy)
+    (leaf,) = read_ders(signed_by_openssl(ca, create_csr(tmp_path, "mail")))
+    root_der, policy_der, ca_der, *namesakes = (
+        read_ders(files.certificate.read_text())[0] for files in (root, policy, ca, other_policy, other_ca)
+    )
+
+    def complete(*stored: bytes) -> list[bytes]:
+        return ChainFinder(None, str(tmp_path), [canonical.encode_base64(der) for der in stored]).complete(leaf)
+
+    assert complete(*namesakes, b"damaged", root_der, policy_der, ca_der) == [leaf, ca_der, policy_der]
+    assert complete(*namesakes, root_der, ca_der) == [leaf, ca_der]
+    assert complete(*namesakes, root_der, policy_der) == [leaf]
+
+
+@dataclass
+class LostKey:
+    """An archived key that was deleted with its certificate, and whose recovery is approved."""
+
+    scene: story.Scene
+    host: story.Machine
+    key_id: str
+    request_id: str
+    chain: list[bytes]
+
+    def recover(self, **options: object) -> dict:
+        return self.scene.recover(self.host, self.request_id, self.key_id, **options)
+
+    def read(self, name: str) -> list[bytes]:
+        return read_ders((self.host.folder / name).read_text())
+
+
+@pytest.fixture
+def lost_key(scene: story.Scene, tmp_path: Path, request: pytest.FixtureRequest) -> LostKey:
+    """The parameter says which file has the certificate and its chain when the key is archived."""
+    source = getattr(request, "param", "nearby")
+    host = scene.machine("mail1")
+    key = host.folder / "mail.key"
+    story.openssl("genpkey", "-algorithm", "EC", "-pkeyopt", "ec_paramgen_curve:P-256", "-out", key)
+    root = authority(tmp_path / "Root")
+    ca = authority(tmp_path / "Issuing", root)
+    csr = story.openssl("req", "-new", "-key", key, "-subj", "/CN=mail1", "-addext", "keyUsage=keyAgreement")
+    text = signed_by_openssl(ca, csr.decode()) + ca.certificate.read_text() + root.certificate.read_text()
+    certificate = (host.folder if source == "nearby" else tmp_path) / "mail.pem"
+    certificate.write_text(text)
+
+    if source == "import":
+        old = tmp_path / "old"
+        old.mkdir()
+        files = ("-inkey", key, "-in", certificate, "-out", old / "mail.pfx")
+        story.openssl("pkcs12", "-export", *files, "-passout", "pass:secret")
+        (old / "list.csv").write_text("file,owner,password\nmail.pfx,mail1,secret\n")
+        host.run("key_import", path=str(old), list="list.csv", recovery_groups=scene.groups())
+    else:
+        named = {"certificate": str(certificate)} if source == "certificate" else {}
+        scene.archive(host, item={"usage": "key_agreement", **named})
+    key_id = canonical.hash_bytes(story.openssl("pkey", "-in", key, "-pubout", "-outform", "DER"))
+    key.unlink()
+    certificate.unlink()
+
+    request_id = scene.ask(host, [key_id])
+    for agent in scene.agents[:2]:
+        agent.approve(scene.vault_path, request_id, "mail1")
+    return LostKey(scene, host, key_id, request_id, read_ders(text)[:2])
+
+
+@pytest.mark.parametrize("lost_key", ["nearby", "certificate", "import"], indirect=True)
+def test_the_certificate_returns_next_to_its_key_with_the_vaults_chain(lost_key: LostKey) -> None:
+    assert not lost_key.recover().get("warnings")
+    assert lost_key.read("mail.key.crt") == lost_key.chain
+
+    (lost_key.host.folder / "mail.key.crt").rename(lost_key.host.folder / "renamed.pem")
+    assert not lost_key.recover()["changed"]
+
+    assert lost_key.recover(item={"certificate": str(lost_key.host.folder / "named.pem")})["changed"]
+    assert lost_key.read("named.pem") == lost_key.chain
+
+
+def test_the_file_next_to_the_key_replaces_no_other(lost_key: LostKey) -> None:
+    taken = [lost_key.host.folder / name for name in ("mail.key.crt", f"mail.key.crt.{lost_key.key_id[:16]}")]
+    for path in taken:
+        path.write_text("other content")
+
+    assert "recovered without its certificate" in " ".join(lost_key.recover()["warnings"])
+    assert (lost_key.host.folder / "mail.key").exists() and taken[1].read_text() == "other content"
+
+    taken[1].unlink()
+    assert lost_key.recover()["changed"]
+    assert lost_key.read(taken[1].name) == lost_key.chain and taken[0].read_text() == "other content"
+
+
+def test_a_failure_to_write_that_file_does_not_fail_the_key(lost_key: LostKey, monkeypatch: pytest.MonkeyPatch) -> None:
+    write_new = safe_files.write_new
+
+    def fail_for_certificate(files: list[safe_files.NewFile]) -> list[bool]:
+        if any(file.path.endswith(".crt") for file in files):
+            raise FileError("the disk is full")
+        return write_new(files)
+
+    monkeypatch.setattr(safe_files, "write_new", fail_for_certificate)
+    assert "the disk is full" in " ".join(lost_key.recover()["warnings"])
+    assert (lost_key.host.folder / "mail.key").exists()
+
+
+def test_an_outdated_vault_policy_costs_only_the_chain(lost_key: LostKey, monkeypatch: pytest.MonkeyPatch) -> None:
+    def refuse(*_arguments: object) -> None:
+        raise VaultForbidden("the policy does not let this credential list signing/chain/")
+
+    monkeypatch.setattr(ca_chains, "read", refuse)
+    assert "may lack its chain" in " ".join(lost_key.recover()["warnings"])
+    assert lost_key.read("mail.key.crt") == lost_key.chain[:1]

@@ -85,6 +85,8 @@ def test_a_duty_scans_only_what_it_may_list(duty):
         may_list = "list" in list_capabilities(policy, f"kv/metadata/{path}")
         if (duty, name) == ("archiver", "proof"):  # a scan would also show it the approvals
             may_list = False
+        if (duty, name) == ("restorer", "ca_chain"):  # a scan would also show it the signing register
+            may_list = False
         is_exception = (duty, prefix) == ("auditor", "places")
         expected = ["list", "scan"] if may_list or is_exception else []
         assert list_capabilities(policy, f"kv/detailed-metadata/{prefix}/") == expected, name
