@@ -22,12 +22,11 @@ from typing import TypeVar
 from ...module_utils._base import messages, remedies
 from ...module_utils._base.errors import KeyopsError, OptionError, QuorumNotReached
 from ...module_utils._base.formats import canonical
+from ...module_utils._base.formats.record import Record
 from ...module_utils._base.locations.location import KeyLocation
 from ...module_utils._base.messages import Message
 from ...module_utils._base.remedies import COLLECT_REPLIES, Remedy
-from ...module_utils._custody.release import archived_certificates
 from ...module_utils._lifecycle.certification import certificate_files
-from ...module_utils._lifecycle.pkcs12 import key_certificates
 from ...module_utils._lifecycle.recovery import recovered_certificates
 from ...module_utils._lifecycle.recovery.recovered_chains import describe_unreadable_source
 from ...module_utils._protocol import data_recovery
@@ -53,8 +52,8 @@ from .._custody.approvals import (
 from .._custody.approvals.vault_contents import VaultContents
 from .._custody.archive import age_identities, presealing, recovered_locations, short_ids
 from .._lifecycle.declaration import unlisted_keys
-from .._state.ledger import records, released_disk_keys, standing
-from .._state.ledger.entries import ca_chains, observed_keys
+from .._state.ledger import delivered_certificates, records, released_disk_keys, standing
+from .._state.ledger.entries import observed_keys
 from .._state.ledger.history_requests import Needed
 from .._state.log import event_log, known_heads, policy_notes
 from .._state.vault.predicted import PredictedVault
@@ -196,10 +195,10 @@ def _build_relay(task: ControllerTask[protocol.Options], keys: _RequestedKeys) -
     relay = protocol.RecoverRequest(head=keys.head, keys=relayed_keys, in_use=in_use, disk_key_ids=list(keys.disk_keys))
     if keys.invalid:
         relay["invalid"] = dict(keys.invalid)
-    hosts_by_certificate = _list_certificates_to_complete(items, keys.contents)
-    if hosts_by_certificate:
+    certified = _list_keys_to_complete(items, keys.contents)
+    if certified:
         relay["chain_sources"] = _list_chain_sources(task)
-        relay["ca_certificates"] = _read_ca_certificates(task, hosts_by_certificate)
+        relay["ca_certificates"] = _read_ca_certificates(task, certified)
     declared = _list_declared_locations(task)
     if declared:
         relay["declared"] = declared
@@ -304,24 +303,20 @@ def _plan_presealing(
         return None
 
 
-def _list_certificates_to_complete(items: Sequence[protocol.KeyItem], contents: VaultContents) -> dict[bytes, set[str]]:
-    """Return each DER certificate that may be written with a chain, and the hosts that have archived its key."""
-    hosts_by_certificate = {}
-    for item in filter(recovered_certificates.needs_chain, items):
-        revisions = records.list_valid(contents.revisions[item["key_id"]])
-        for certificate in key_certificates.parse_all(archived_certificates.list_for_key(revisions, item["key_id"])):
-            hosts_by_certificate[certificate.der] = {revision.host for revision in revisions}
-    return hosts_by_certificate
+def _list_keys_to_complete(items: Sequence[protocol.KeyItem], contents: VaultContents) -> dict[str, list[Record]]:
+    """Return, by key ID, the records of the keys whose archived certificates may be written with a chain."""
+    key_ids = [item["key_id"] for item in items if recovered_certificates.needs_chain(item)]
+    revisions = {key_id: list(records.list_valid(contents.revisions[key_id])) for key_id in key_ids}
+    return {key_id: valid for key_id, valid in revisions.items() if any(record.certificates for record in valid)}
 
 
-def _read_ca_certificates(task: ControllerTask[protocol.Options], hosts: Mapping[bytes, Collection[str]]) -> list[str]:
-    """Return the vault's chains of these DER certificates in base64. A refused read blocks no recovery."""
+def _read_ca_certificates(task: ControllerTask[protocol.Options], revisions: Mapping[str, list[Record]]) -> list[str]:
+    """Return the vault's chains for these keys in base64. A refused read blocks no recovery."""
     try:
-        chains = ca_chains.read(task.vault, hosts)
+        return [canonical.encode_base64(der) for der in delivered_certificates.list_cas(task.vault, revisions)]
     except task.vault.tolerated_refusal as error:
         messages.report(describe_unreadable_source(error))
         return []
-    return sorted({canonical.encode_base64(der) for chain in chains.values() for der in chain})
 
 
 def _list_chain_sources(task: ControllerTask[protocol.Options]) -> protocol.ChainSources:

@@ -9,7 +9,7 @@ Any host can claim a certificate. For an archived key, only the claims of the ho
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from itertools import chain
 
 from ....module_utils._base.formats.record import Record
@@ -46,6 +46,15 @@ def find(vault: Vault, key_ids: Collection[str]) -> dict[str, list[str]]:
             delivered += key_certificates.find_chain(certificate, candidates)
         found[key_id] = [pem.write("CERTIFICATE", der).decode() for der in dict.fromkeys(delivered)]
     return found
+
+
+def list_cas(vault: Vault, revisions: Mapping[str, Sequence[Record]]) -> list[bytes]:
+    """Return the unverified DER certificates of the CAs above those in the records, which are given by key ID."""
+    hosts = {}
+    for key_id, key_revisions in revisions.items():
+        for certificate in _list_own(key_id, key_revisions, ()):
+            hosts[certificate.der] = {revision.host for revision in key_revisions}
+    return sorted(set(chain.from_iterable(ca_chains.read(vault, hosts).values())))
 
 
 def _list_own(key_id: str, revisions: Sequence[Record], noted: Iterable[bytes]) -> list[CertificateFacts]:
