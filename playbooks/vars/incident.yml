@@ -9,7 +9,7 @@ __keyops_officer_vault: >-
      else keyops_officer_vault if keyops_officer_vault is defined and (keyops_vault_of is not defined or inventory_hostname != 'localhost')
      else lookup('keyops.lifecycle.vault', 'migrator', hosts=__keyops_samples.vault) }}
 # Only the issuers are flattened: on the keys, that filter would evaluate every option, and fail for a passphrase that this operator lacks.
-# Of the two queries, the first keeps a role's list whose secret this operator lacks, and the second survives a role that is missing.
+# Of the two queries, the second survives a variable that is not a list, and a key in two lists.
 __keyops_all_issuers: >-
   {{ (__keyops_samples.issuers | map('extract', hostvars) | map(attribute='keyops_issuer', default={}) | list
       + __keyops_samples.issuers | map('extract', hostvars) | map(attribute='keyops_keys', default=[]) | select

@@ -6,14 +6,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from ..module_utils._base.errors import OptionError
-from ..module_utils._base.messages import Message
 from ..module_utils._protocol.common import ErrorRow, TaskResult
 from ..modules.key_archive import ARGUMENT_SPEC
-from ..plugin_utils._ansible import guards, role_drift
+from ..plugin_utils._ansible import guards
 from ..plugin_utils._ansible.controller_task import ControllerTask
 from ..plugin_utils._ansible.failures import Failure
 from ..plugin_utils._ansible.host_reply import HostFailed
@@ -22,9 +20,6 @@ from ..plugin_utils._ansible.variable_scope import VariableScope
 from ..plugin_utils._custody.archive.vault_guard import VaultGuard
 from ..plugin_utils._lifecycle.operations import undeclared_warnings
 from ..plugin_utils._tasks.key_archive import run
-
-if TYPE_CHECKING:
-    from ..plugin_utils._items.declarations import Declaration
 
 
 class ActionModule(LifecycleAction):
@@ -90,13 +85,11 @@ class ActionModule(LifecycleAction):
         from ..plugin_utils._custody.archive import key_locations
         from ..plugin_utils._items import declarations
 
-        role_drift.check(self._templar, self._variables)
         scope = VariableScope(self._templar, self._variables)
         declared = declarations.read(scope.read_items("__keyops_keys", declarations.SELECTING_OPTIONS))
-        optional = _explain_missing_role_keys(declared)
         coverages = [item.coverage for item in declared]
         try:
-            result = run(task, key_locations.list_signing_files(declared), optional, coverages)
+            result = run(task, key_locations.list_signing_files(declared), coverages)
         except HostFailed as error:
             if error.result.get("results"):  # only some keys have failed
                 self._describe_items(task, scope)
@@ -117,14 +110,3 @@ class ActionModule(LifecycleAction):
         with_passphrase = {item.coverage for item in evaluated if item.written.get("passphrase")}
         findings = described_items.Findings(item_origins.read_public_items(scope, "__keyops_keys"), with_passphrase)
         described_items.record(task.describe_host(), findings, item_origins.read(self._templar, self._variables))
-
-
-def _explain_missing_role_keys(declared: Sequence[Declaration]) -> dict[str, Message]:
-    """Return, by location, the warning for each key of a role in case it does not exist yet."""
-    of_roles = [item for item in declared if item.role]
-    if not of_roles:
-        return {}
-    # Not at the top: it loads the code for certificates, which archiving does not need otherwise.
-    from ..plugin_utils._certificates import role_names
-
-    return {item.key: role_names.explain_missing(item, "key") for item in of_roles}

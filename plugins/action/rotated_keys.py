@@ -16,7 +16,7 @@ from ..module_utils._base.errors import OptionError
 from ..module_utils._protocol.common import TaskResult
 from ..modules.rotated_keys import ARGUMENT_SPEC
 from ..plugin_utils._ansible import fact_names, guards, item_origins, key_lists, run_notes, unreadable_lists
-from ..plugin_utils._ansible.ansible_internals import evaluate, iterate_host_variables, read_registered
+from ..plugin_utils._ansible.ansible_internals import iterate_host_variables, read_registered
 from ..plugin_utils._ansible.controller_task import ControllerTask
 from ..plugin_utils._ansible.disk_variable import DiskVariable
 from ..plugin_utils._ansible.host_reply import AnyHostReply
@@ -164,7 +164,7 @@ class ActionModule(LifecycleAction):
             may_call_again=playbook_names.is_apply() and "__keyops_role" not in self._variables,
         )
         read_origin = partial(item_origins.read, self._templar, self._variables)
-        return rotated_keys.run(task, peers, self._declared, self._read_trusted_roots, read_origin)
+        return rotated_keys.run(task, peers, self._declared, read_origin)
 
     @property
     def _result_variable(self) -> str:
@@ -174,12 +174,6 @@ class ActionModule(LifecycleAction):
         """Return another host's latest result of this module."""
         result: Mapping[str, Any] = read_registered(host, self._variables, self._result_variable, {})
         return result if self._result_variable == _RESULT else result.get("_rotation", {})
-
-    def _read_trusted_roots(self) -> object:
-        """Return ``keyops_trusted_roots``, unless the host has reported it as a fact."""
-        if "keyops_trusted_roots" in self._variables.get("ansible_facts", ()):
-            return None
-        return evaluate(self._templar, self._variables, "keyops_trusted_roots")
 
     def _name_scope(self) -> str:
         """Return ``Peers.scope``. A host that has a result already may be running the same play a second time."""

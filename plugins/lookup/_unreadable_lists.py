@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Return the failure of a host that has a role's list which cannot be read."""
+"""Return the failure of a host that has a list which cannot be read."""
 
 from __future__ import annotations
 

@@ -35,7 +35,7 @@ options:
     type: bool
     default: false
   _skips_unreadable:
-    description: Internal. Leave out each role's list that cannot be read. The caller must report it.
+    description: Internal. Leave out each list that cannot be read. The caller must report it.
     type: bool
     default: false
     version_added: 1.7.0

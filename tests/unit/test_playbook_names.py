@@ -41,13 +41,7 @@ EXCEPTIONS = {
         "plugin_utils/_lifecycle/rotation/unapplied_changes.py",
         "plugin_utils/_lifecycle/rotation/rotation_results.py",
     ),
-    "it concerns a line that the inventory has": (
-        "plugin_utils/_ansible/key_lists.py",
-        "plugin_utils/_ansible/role_lists.py",
-        "plugin_utils/_certificates/role_names.py",
-        "plugin_utils/_items/declarations.py",
-        "plugin_utils/_items/list_advice.py",
-    ),
+    "it concerns a line that the inventory has": ("plugin_utils/_items/list_advice.py",),
     "its texts are for the manual": (
         "plugin_utils/_ansible/guards.py",
         "plugin_utils/_items/key_schema.py",

@@ -104,8 +104,6 @@ class _OptionalRequest(TypedDict, total=False):
     reserved: dict[str, str]
     #: The signing keys in these files are reported.
     other_files: list[str]
-    #: The locations of those of the step's own keys that need not exist yet.
-    optional: list[str]
     #: The locations of the items that are not in this step. No pattern matches them.
     unmatched: list[str]
 

@@ -72,8 +72,6 @@ class Preparation(TypedDict, total=False):
     new_keys: list[NewKeyCheck]
     #: By key reference, the certificate files to return.
     certificates: dict[str, str]
-    #: The paths of which to report whether they exist.
-    paths: list[str]
     #: The directories to create before the first step, for keys that are staged.
     directories: list[str]
     #: By the path of a combined file that is complete, the path at which its service expects it.
@@ -91,8 +89,6 @@ class Reply(BatchReply, total=False):
     held: list[HeldKey]
     #: By key reference, the certificate and its chain as PEM, before the first step.
     certificates: dict[str, str]
-    #: Those of ``paths`` that exist before the first step.
-    existing: list[str]
 
 
 #: By module name, that module's option ``keys``.

@@ -160,7 +160,7 @@ def _examine_declared(
         further_items: list[protocol.KeyItem] = [{**items[index], "key": key} for key, index in indexes.items()]
 
         extended_task = replace(task, params={**task.params, "keys": [*items, *further_items]})
-        examined, unexamined = examine_keys(extended_task, stores, expected, optional=request.get("optional", ()))
+        examined, unexamined = examine_keys(extended_task, stores, expected)
         messages.report(*unexamined)
         opened = stores.collect_certificates().opened
         if task.params["predecessors"]:

@@ -54,7 +54,6 @@ from .._lifecycle.recovery import (
     expected_locations,
     in_memory_recovery,
     recovered_certificates,
-    withheld_destinations,
 )
 from .._lifecycle.recovery.disk_key_files import DiskKeyFiles
 from .._lifecycle.recovery.recovered_chains import ChainFinder
@@ -204,7 +203,6 @@ def _open_stores(
     stores: dict[str, InstallingStore] = {
         item["key_id"]: disk_files for item in items if item["key_id"] in disk_key_ids
     }
-    stores.update(withheld_destinations.open_all(items))
     other_items = [item for item in items if item["key_id"] not in stores]
     for kind, group in group_by_kind(other_items, lambda item: KeyLocation.of_item(item).kind).items():
         with destinations.refuse_on_error(group, refused):

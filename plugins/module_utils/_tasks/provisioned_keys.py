@@ -10,7 +10,6 @@ start if a new key must not be generated (new_keys.py).
 from __future__ import annotations
 
 import contextlib
-import os
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, cast
@@ -88,8 +87,6 @@ def _run_batch(task: HostTask[Options]) -> FlowResult[Reply, None]:
 
     passphrases = {item["key"]: item["passphrase"] for item in task.params["generate"]}
     batch_reply["certificates"] = read_certificates(request.get("certificates", {}), passphrases)
-    if "paths" in request:
-        batch_reply["existing"] = [path for path in request["paths"] if os.path.lexists(path)]
     new_keys.create_directories(request.get("directories", []))
     new_keys.publish(request.get("publish", {}))
 

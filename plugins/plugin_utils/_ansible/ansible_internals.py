@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The use of Ansible's private API to read variables, the inventory, roles and the results that callbacks get.
+"""The use of Ansible's private API to read variables, the inventory and the results that callbacks get.
 
 private_names.py lists each private name, and what happens if a release of ansible-core lacks it.
 """
@@ -10,10 +10,8 @@ private_names.py lists each private name, and what happens if a release of ansib
 from __future__ import annotations
 
 import dataclasses
-import inspect
 import os
-import re
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -66,23 +64,19 @@ def read_host_variables(host: str, task_vars: Mapping[str, Any]) -> dict[str, An
     return {**read_unevaluated(host), "hostvars": hostvars}
 
 
-def read_inventory_variables(
-    variables: Mapping[str, Any], kept_facts: Collection[str] = (), reads_playbook_dir: bool = True
-) -> dict[str, Any]:
+def read_inventory_variables(variables: Mapping[str, Any], reads_playbook_dir: bool = True) -> dict[str, Any]:
     """Return a host's unevaluated variables without those of the play, of ``set_fact`` and of ``include_vars``.
 
     Args:
-        kept_facts: The names from ``set_fact`` to keep.
         reads_playbook_dir: Whether the ``group_vars`` and ``host_vars`` next to the playbook count. The
             collection's playbooks do not see those of a team's.
     """
     host = variables["inventory_hostname"]
     original = _get_variable_manager(variables)
     private_names.require(original, "safe_basedir")
-    facts = original._nonpersistent_fact_cache.get(host, {})
     manager = object.__new__(type(original))  # copy.copy would drop its loader before ansible-core 2.19
     vars(manager).update(vars(original))
-    manager._nonpersistent_fact_cache = {host: {name: facts[name] for name in kept_facts if name in facts}}
+    manager._nonpersistent_fact_cache = {}
     manager._vars_cache = {}
     manager.safe_basedir = original.safe_basedir and reads_playbook_dir
     hostvars = private_names.load("HostVars")(_get_inventory(variables), manager, get_loader(variables))
@@ -98,20 +92,6 @@ def _get_variable_manager(variables: Mapping[str, Any]) -> Any:
 
 def _get_inventory(variables: Mapping[str, Any]) -> Any:
     return private_names.read(variables["hostvars"], "_inventory")
-
-
-def is_set_for_host(name: str, variables: Mapping[str, Any]) -> bool:
-    """Return whether a variable with a list or dictionary is set for this host itself, and not for a group."""
-    host = _get_inventory(variables).get_host(variables["inventory_hostname"])
-    source = find_source_file(variables[name]) or ""
-    return name in host.vars or "host_vars" in source.split(os.sep)
-
-
-def list_run_variables(variables: Mapping[str, Any]) -> set[str]:
-    """Return the names that -e, ``set_fact`` or ``include_vars`` have set for a host, which override a role's vars."""
-    host = variables["inventory_hostname"]
-    manager = _get_variable_manager(variables)
-    return {*manager.extra_vars, *manager._nonpersistent_fact_cache.get(host, ()), *manager._vars_cache.get(host, ())}
 
 
 @dataclasses.dataclass(frozen=True, repr=False)
@@ -143,27 +123,6 @@ def get_loader(variables: Mapping[str, Any]) -> Any:
 def get_templar(lookup: object) -> Any:
     """Return the templar of a lookup plugin."""
     return private_names.read(lookup, "_templar")
-
-
-def find_collection_role(name: str) -> str | None:
-    """Return the directory of a role with a fully qualified name, or None if no collection has it."""
-    if not re.fullmatch(r"\w+(\.\w+){2,}", name):
-        return None
-    found = private_names.load("_get_collection_role_path")(name)
-    return str(found[1]) if found else None
-
-
-def find_role_files(directory: str, extensions: Sequence[str], loader: Any) -> list[str]:
-    """Return the files that Ansible reads from a role's ``defaults`` or ``vars``, in their order."""
-    find_files = private_names.read(loader, "find_vars_files")
-    return [os.fsdecode(path) for path in find_files(directory, "main", list(extensions), True)]
-
-
-def load_variables(path: str, loader: Any) -> object:
-    """Return the content of a YAML file, whose templates Ansible will evaluate. Raise AnsibleError on failure."""
-    if "trusted_as_template" in inspect.signature(loader.load_from_file).parameters:  # since ansible-core 2.19
-        return loader.load_from_file(path, trusted_as_template=True)
-    return loader.load_from_file(path)
 
 
 def find_source_file(value: object) -> str | None:

@@ -18,11 +18,10 @@ from typing import TypedDict
 from ...module_utils._base.errors import InventoryMistake
 from ...module_utils._base.formats.names import escape_controls
 from ...module_utils._base.rejected_pins import compute_digest
-from .._items import declarations
 from .._items.declarations import Declaration
 from . import run_files, run_logins, written_values
 
-_UNCOMPARED_OPTIONS = ("key", declarations.ROLE)
+_UNCOMPARED_OPTIONS = ("key",)
 
 
 class _Claim(TypedDict):

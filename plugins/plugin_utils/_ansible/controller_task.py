@@ -70,7 +70,7 @@ class ControllerTask(Generic[OptionsT_co, VaultT_co]):
         find_chain_files: Returns the host's declared files that may have CA certificates; None outside a play.
         list_declared_keys: Returns some options of the keys that the host should have; nothing outside a role.
         read_default_issuer: Returns ``keyops_issuer`` with its members unevaluated, or None.
-        explain_unreadable_lists: Returns why a role's list is missing from those keys; None if they are complete.
+        explain_unreadable_lists: Returns why a list is missing from those keys; None if they are complete.
         transport: Ansible's connection type; ``local`` is this machine.
         show: Displays a line to the user immediately, while the task continues.
         playbook_dir: The playbook's directory, in which a CA's files may be.

@@ -18,8 +18,7 @@ from ...module_utils._base.formats import canonical
 from ...module_utils._base.locations.location import KeyLocation
 from ...module_utils._base.playbook_names import choose
 from ...module_utils._base.remedies import offer
-from .._items import declarations
-from . import key_lists, named_hosts, role_drift, run_logins, run_notes, unreadable_lists
+from . import key_lists, named_hosts, run_logins, run_notes, unreadable_lists
 from .ansible_internals import iterate_host_variables, read_host_variables
 from .variable_scope import VariableScope
 
@@ -42,13 +41,11 @@ class DeclaredCa:
         host: The host that has the item.
         is_root: Its issuer is ``self_signed``.
         parent: The CA that certifies it, if its issuer is ``authority``.
-        role: The role whose line in the inventory yields the item, if any.
     """
 
     host: str
     is_root: bool
     parent: CaAddress | None
-    role: str | None = None
 
 
 def read_settings(issuer: object) -> Mapping[str, Any] | None:
@@ -118,13 +115,6 @@ class DeclaredCas:
             address = ca.parent
         return list(chain.values())
 
-    def find_uncalled_role(self, address: CaAddress) -> str | None:
-        """Return the role that alone may create a CA, if this run has not called it and is not a role's call."""
-        ca = self.find(address)
-        if ca is None or ca.role is None or key_lists.is_set_by_caller(self._variables):
-            return None
-        return None if role_drift.has_been_passed(ca.host, address.key) else ca.role
-
     def find_obstacle(self, address: CaAddress) -> FileMissing | None:
         """Return why this run cannot create a declared CA in time, with the remedy; None if it can."""
         chain = self.list_chain(address)
@@ -142,11 +132,6 @@ class DeclaredCas:
         if address.host is None and not self._is_controller(host):
             remedy = offer(f"Set issuer.authority.host: {host}", "correct")
             return FileMissing(f"its item is on {host}, but the issuer looks for it on the controller", remedy)
-
-        role = self.find_uncalled_role(address)
-        if role:
-            remedy = offer(f"Run the play with the role {role}", "run_role", role=role)
-            return FileMissing(f"its item on {host} is a role's, whose own call creates it", remedy)
 
         first = offer(
             f"Run {choose('provision', 'the play that declares the CA')} for {host} first", "run", playbook="provision"
@@ -236,15 +221,14 @@ class DeclaredCas:
             positions = [position for position, item in enumerate(items) if _declares_ca(item, key)]
             if not positions:
                 return None
-            item = scope.read_items("keyops_keys", ("issuer", declarations.ROLE))[positions[0]]
+            item = scope.read_items("keyops_keys", ("issuer",))[positions[0]]
             issuer = item["issuer"] if "issuer" in item else scope.read("keyops_issuer")
             if isinstance(issuer, Mapping):
                 issuer = scope.evaluate(issuer, "keyops_issuer")
         except OptionError:  # the host's own tasks report it
             return None
         is_root = issuer == "self_signed" or (isinstance(issuer, Mapping) and "self_signed" in issuer)
-        role = item.get(declarations.ROLE)
-        return DeclaredCa(host, is_root, read_address(issuer), str(role) if role else None)
+        return DeclaredCa(host, is_root, read_address(issuer))
 
     def _open_scope(self, host: str) -> VariableScope:
         variables = self._variables

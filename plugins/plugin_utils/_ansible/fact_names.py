@@ -68,12 +68,11 @@ def resolve(templar: Any, variables: Mapping[str, Any], facts: Mapping[str, obje
 
 
 def fill(declared: Sequence[Declaration], names_by_key: Mapping[str, Names]) -> list[Declaration]:
-    """Return the declarations with the given names in place of unknown ones, and of those in a role's list."""
+    """Return the declarations with the given names in place of unknown ones."""
     filled = []
     for item in declared:
         names = names_by_key.get(item.key)
-        is_open = item.has_unknown_names or item.role
-        filled.append(item.fill_names(names) if names and is_open else item)
+        filled.append(item.fill_names(names) if names and item.has_unknown_names else item)
     return filled
 
 

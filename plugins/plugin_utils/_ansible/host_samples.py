@@ -53,8 +53,6 @@ def select(hosts: Iterable[tuple[str, Mapping[str, object]]]) -> dict[str, list[
             without_keys.append(host)
         issuers = [_reduce_to_issuers(keys), _reduce_to_issuers(written.get("keyops_people_keys"))]
         issuers += map(_reduce_to_issuers, other_lists)
-        if any(isinstance(line, Mapping) for line in other_lists):  # a role's issuer may use any variable of the host
-            issuers.append(host)
         variables = {**written, _ISSUERS_OF_KEYS: issuers}
         for name, covered in _SAMPLES.items():
             samples[name].setdefault(identify(host, variables, covered), host)

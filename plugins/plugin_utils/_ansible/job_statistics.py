@@ -56,7 +56,7 @@ class Statistics:
         log: ``valid``, the number of ``problems``, and the ``head`` of a valid event log; or None if the run did not
             verify the log.
         rotation: By host and key reference, what a rotation has done.
-        partial_hosts: The hosts whose ``rotation`` lacks the keys of a role's list that cannot be read.
+        partial_hosts: The hosts whose ``rotation`` lacks the keys of a list that cannot be read.
         failed_hosts: The hosts that have failed or were unreachable.
         failed_keys: By host, the references of the keys that have failed or are lost.
         slow_services: By host, the services that have missed a deadline, or were still busy with an earlier action.

@@ -5,13 +5,13 @@
 """Join a host's lists of keys: ``keyops_keys``, and every ``keyops_keys__NAME`` in the order of their names.
 
 No other file reads these variables. Its functions return a host's unevaluated variables, in which ``keyops_keys`` is
-the joined list, and names that lack facts are marked (fact_names.py). An item from a role's list names that role.
+the joined list, and names that lack facts are marked (fact_names.py).
 
 - A caller that sets ``keyops_keys`` works on that list alone. Checks across hosts still see all lists.
-- If ``keyops_keys`` is built from variables with such names, it chooses among them, and only roles' lines are added.
-- A key in two lists is refused. So is a variable that two lists need with different values, and a list that a host has
-  reported as a fact.
-- So is a role's list that cannot be read. A caller that can do without that list or key uses unreadable_lists.py.
+- If ``keyops_keys`` is built from variables with such names, it chooses among them, and no list is added.
+- A key in two lists is refused, and so is a variable that is not a list. A caller that can do without that key or
+  variable uses unreadable_lists.py.
+- A list that a host has reported as a fact is refused.
 - A host without a ``keyops_keys__NAME`` costs one search of its variables' names.
 """
 
@@ -22,17 +22,17 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
-from ...module_utils._base.errors import FileError, OptionError
+from ...module_utils._base.errors import OptionError
 from ...module_utils._base.locations.location import KeyLocation
 from ...module_utils._base.masking import has_pasted_secret
-from ...module_utils._base.remedies import offer
 from .._items import declarations
-from . import ansible_internals, fact_names, role_lists, role_secrets, written_values
-from .role_lists import RoleList
+from . import ansible_internals, fact_names, written_values
 from .variable_names import KEY_LIST_PREFIX, KEYS, list_key_lists
 from .variable_scope import VariableScope
 
 _OWN_ROLES = Path(__file__).resolve().parents[3] / "roles"
+#: By the option of an item, the variable that is its default.
+_ITEM_DEFAULTS = {"issuer": "keyops_issuer", "key_owner": "keyops_key_owner"}
 
 #: An unevaluated item. One that is not a dictionary is passed on, and refused by the task that uses it.
 Item = Any
@@ -41,31 +41,26 @@ ReadList = Callable[[str], object]
 ReadOption = Callable[[object], object]
 
 
-class RoleUnreadable(OptionError):
-    """A file of a role cannot be read, perhaps only because the run lacks its password."""
-
-
 @dataclass(frozen=True, repr=False)
 class Lists:
     """A host's lists before they are joined.
 
     Attributes:
-        variables: The host's variables, with each role's list in place of its line, and with all that the lists use.
+        variables: The host's variables.
         names: The variables that have the lists, in the order in which they are joined.
-        roles: By the name of a line, its role.
     """
 
     variables: Mapping[str, Any]
     names: Sequence[str]
-    roles: Mapping[str, RoleList]
 
 
 def list_added(variables: Mapping[str, Any]) -> list[str]:
-    """Return the names of the lists and lines that are added to a host's ``keyops_keys``."""
+    """Return the names of the variables that are added to a host's ``keyops_keys``."""
     names = list_key_lists(variables)
     if not (names and written_values.mentions(KEY_LIST_PREFIX, variables.get(KEYS), variables)):
         return names
-    return [name for name in names if isinstance(variables[name], Mapping) and "role" in variables[name]]
+    # A variable that names a role is meant to declare keys, so it must be refused, and not ignored.
+    return [name for name in names if declarations.names_role(variables[name])]
 
 
 def has_keys(variables: Mapping[str, object]) -> bool:
@@ -91,12 +86,12 @@ def is_set_by_caller(variables: Mapping[str, Any]) -> bool:
     return not is_our_default
 
 
-def select(templar: Any, variables: Mapping[str, Any]) -> Lists:
+def select(variables: Mapping[str, Any]) -> Lists:
     """Return the lists on which a task works, or raise OptionError."""
     names = list_added(variables)
     if names and is_set_by_caller(variables):
-        return Lists({name: value for name, value in variables.items() if name not in names}, [KEYS], {})
-    return collect(templar, variables)
+        return Lists({name: value for name, value in variables.items() if name not in names}, [KEYS])
+    return collect(variables)
 
 
 def read_selected(templar: Any, variables: Mapping[str, Any]) -> Mapping[str, Any]:
@@ -105,7 +100,7 @@ def read_selected(templar: Any, variables: Mapping[str, Any]) -> Mapping[str, An
     Raises:
         OptionError: The lists cannot be joined.
     """
-    return join(templar, select(templar, variables))
+    return join(templar, select(variables))
 
 
 def read_all(templar: Any, variables: Mapping[str, Any], skips_conflicts: bool = False) -> Mapping[str, Any]:
@@ -117,12 +112,10 @@ def read_all(templar: Any, variables: Mapping[str, Any], skips_conflicts: bool =
         OptionError: The lists cannot be joined.
     """
     if not (list_key_lists(variables) and is_set_by_caller(variables)):
-        return join(templar, collect(templar, variables), skips_conflicts=skips_conflicts)
+        return join(templar, collect(variables), skips_conflicts=skips_conflicts)
 
     inventory = ansible_internals.read_inventory_variables(variables)
-    helpers = written_values.list_reached([variables[KEYS]], variables)
-    lists = collect(templar, {**variables, KEYS: inventory.get(KEYS)}, left_out=helpers)
-    joined = join(templar, lists, skips_conflicts=skips_conflicts)
+    joined = join(templar, _collect_without_caller(variables, inventory), skips_conflicts=skips_conflicts)
     # The caller's issuer and key owner apply only to its own list.
     defaults = _list_overridden_defaults(inventory, variables)
     listed = {path: _add_defaults(item, defaults) for path, item in index(VariableScope(templar, joined)).items()}
@@ -140,9 +133,8 @@ def list_passed_over(templar: Any, variables: Mapping[str, Any]) -> list[dict[st
     if not is_set_by_caller(variables):
         return []
     inventory = ansible_internals.read_inventory_variables(variables)
-    helpers = written_values.list_reached([variables[KEYS]], variables)
     try:
-        lists = collect(templar, {**variables, KEYS: inventory.get(KEYS, [])}, left_out=helpers)
+        lists = _collect_without_caller(variables, inventory)
         return VariableScope(templar, join(templar, lists)).read_items(KEYS, ("key", "match"))
     except OptionError:
         return []
@@ -172,91 +164,51 @@ def index(scope: VariableScope) -> dict[str, Mapping[str, object]]:
     return indexed
 
 
-def collect(templar: Any, variables: Mapping[str, Any], left_out: Collection[str] = ()) -> Lists:
-    """Read the roles that a host's lines name. No list is evaluated.
+def collect(variables: Mapping[str, Any], left_out: Collection[str] = ()) -> Lists:
+    """Return all lists of a host. None is evaluated.
 
     Args:
         left_out: Variables that do not count as lists, whatever their names are.
 
     Raises:
-        OptionError: A line or its role is invalid, or two lists need one variable with different values.
+        OptionError: The host has reported a list as a fact.
     """
     added = [name for name in list_added(variables) if name not in left_out]
-    roles = {}
     for name in added:
         if name in variables.get("ansible_facts", ()):
             raise OptionError(
                 f"{name}: it is among the host's facts, and a host must not choose its own keys. Find out why, clear "
                 "the facts, and set it in the inventory"
             )
-        if isinstance(variables[name], Mapping):
-            roles[name] = read_line(templar, name, variables)
-    names = [KEYS, *added]
-    if not roles:
-        return Lists(variables, names, {})
-    written_lists = {name: role.written for name, role in roles.items()}
-    return Lists({**variables, **_gather_used_variables(variables, names, roles), **written_lists}, names, roles)
+    return Lists(variables, [KEYS, *added])
 
 
-def read_line(templar: Any, line: str, variables: Mapping[str, Any]) -> RoleList:
-    """Return the unevaluated list of the role in a line, or raise an OptionError that names the line."""
-    try:
-        return role_lists.read(templar, variables[line], variables)
-    except FileError as error:
-        role = role_lists.read_name(templar, variables[line], variables)
-        raise RoleUnreadable(f"{line}: the role {role}: {error.cause}", error.remedy) from None
-    except OptionError as error:
-        raise OptionError(f"{line}: {error.cause}", error.remedy) from None
+def _collect_without_caller(variables: Mapping[str, Any], inventory: Mapping[str, Any]) -> Lists:
+    """Return the lists without that of a caller, and without the play's own variables from which that is built."""
+    helpers = written_values.list_reached([variables[KEYS]], variables).difference(inventory)
+    return collect({**variables, KEYS: inventory.get(KEYS, [])}, left_out=helpers)
 
 
-def explain_unevaluated(line: str, role: RoleList, error: OptionError) -> OptionError:
-    """Return the error for a role's list that cannot be evaluated."""
-    cause = error.cause.removeprefix(f"{line}: ").removeprefix(f"{KEYS}: ")
-    remedy = offer(
-        "Correct that in the role's defaults/main.yml or in the inventory. Or remove that line, let the role call "
-        "keyops.lifecycle.apply, and schedule your own play",
-        "correct",
-    )
-    if error.remedy.text:
-        remedy = error.remedy + ". " + remedy
-    return OptionError(
-        f"{line}: the list of the role {role.name} cannot be read: {cause}. The playbooks see no facts, and no "
-        f"variables of a play or of the role's dependencies",
-        remedy,
-    )
-
-
-def join(templar: Any, lists: Lists, protects_secrets: bool = True, skips_conflicts: bool = False) -> Mapping[str, Any]:
+def join(templar: Any, lists: Lists, skips_conflicts: bool = False) -> Mapping[str, Any]:
     """Return the variables of some lists with the joined one as ``keyops_keys``, or raise OptionError.
 
     Args:
-        protects_secrets: Whether to apply ``protect_secrets``. Only a caller that evaluates no secret may omit that.
         skips_conflicts: Whether to leave out a key that two lists have, instead of raising the error.
     """
-    variables, conflicts = join_with_conflicts(templar, lists, protects_secrets)
+    variables, conflicts = join_with_conflicts(templar, lists)
     if conflicts and not skips_conflicts:
         raise OptionError(". ".join(conflicts))
     return variables
 
 
-def join_with_conflicts(
-    templar: Any, lists: Lists, protects_secrets: bool = True
-) -> tuple[Mapping[str, Any], list[str]]:
+def join_with_conflicts(templar: Any, lists: Lists) -> tuple[Mapping[str, Any], list[str]]:
     """Return what ``join`` does without the keys that two lists have, and a message for each of those."""
     lists = replace(lists, variables=fact_names.mark(templar, lists.variables))
     if lists.names == [KEYS]:
         return lists.variables, []
-    if protects_secrets:
-        lists = protect_secrets(templar, lists)
     scope = VariableScope(templar, lists.variables)
     items, conflicts = concatenate(lists, scope.read_list, lambda value: scope.expand(value, KEYS))
     return {**lists.variables, KEYS: items}, conflicts
-
-
-def protect_secrets(templar: Any, lists: Lists) -> Lists:
-    """Return the lists with a placeholder for each secret of a role that must not be evaluated (role_secrets.py)."""
-    variables, roles = role_secrets.protect(templar, lists.variables, lists.roles)
-    return replace(lists, variables=variables, roles=roles)
 
 
 def concatenate(lists: Lists, read_list: ReadList, read_option: ReadOption) -> tuple[list[Item], list[str]]:
@@ -272,9 +224,9 @@ def concatenate(lists: Lists, read_list: ReadList, read_option: ReadOption) -> t
     names_by_location: dict[str, str] = {}
     conflicts: dict[str | None, str] = {}
     for name in lists.names:
-        role = lists.roles.get(name)
-        for item, location in _locate_items(name, role, read_list, read_option):
-            located.append((adapt_item(item, role) if role else item, location))
+        for item in _require_list(name, read_list(name)):
+            location = _locate(item, read_option)
+            located.append((item, location))
             first_name = names_by_location.setdefault(location, name) if location else name
             if first_name != name:
                 conflicts[location] = (
@@ -284,53 +236,16 @@ def concatenate(lists: Lists, read_list: ReadList, read_option: ReadOption) -> t
     return [item for item, location in located if location not in conflicts], list(conflicts.values())
 
 
-def adapt_item(item: Item, role: RoleList) -> Item:
-    """Return a role's item with the role's name and defaults."""
-    if not isinstance(item, Mapping):
-        return item
-    return {**_add_defaults(item, role.item_defaults), declarations.ROLE: role.name}
-
-
-def _locate_items(
-    name: str, role: RoleList | None, read_list: ReadList, read_option: ReadOption
-) -> list[tuple[Item, str | None]]:
-    """Return each item of a list with the identity of its key's location, or raise OptionError."""
-    try:
-        return [(item, _locate(item, read_option)) for item in _require_list(name, read_list(name))]
-    except OptionError as error:
-        if role is None:
-            raise
-        raise explain_unevaluated(name, role, error) from None
-
-
-def _gather_used_variables(
-    variables: Mapping[str, Any], names: Sequence[str], roles: Mapping[str, RoleList]
-) -> dict[str, object]:
-    """Return the variables that the lists use, each with the one value that all of them need."""
-    used: dict[str, object] = {}
-    users: dict[str, str] = {}
-    for name in names:
-        role = roles.get(name)
-        seen = role.variables if role else variables
-        written = role.written if role else variables.get(name)
-        if not written:
-            continue
-        defaults = [seen.get(variable) for variable in role_lists.ITEM_DEFAULTS.values()]
-        for variable in sorted(written_values.list_reached([written, *defaults], seen)):
-            value = used.setdefault(variable, seen[variable])
-            first_user = users.setdefault(variable, name)
-            if not written_values.are_alike(value, seen[variable]):
-                raise OptionError(
-                    f"{first_user} and {name} need the variable {variable} with different values. Rename it in the "
-                    "role, with the role's name as its prefix"
-                )
-    return used
+def explain_wrong_value(name: str, value: object) -> OptionError:
+    """Return the error for a variable that is not a list of keys."""
+    if declarations.names_role(value):
+        return OptionError(f"{name}: it must be a list of keys, and not the name of a role", declarations.TWO_WAYS)
+    return OptionError(f"{name}: it must be a list of keys")
 
 
 def _require_list(name: str, items: object) -> Sequence[Item]:
     if items is not None and not isinstance(items, list):
-        alternative = "" if name == KEYS else ", or {role: NAME}"
-        raise OptionError(f"{name}: it must be a list of keys{alternative}")
+        raise explain_wrong_value(name, items)
     return items or []
 
 
@@ -359,6 +274,6 @@ def _list_overridden_defaults(inventory: Mapping[str, object], variables: Mappin
     """Return, by the option of an item, each default of the inventory for which a task has another value."""
     return {
         option: inventory[variable]
-        for option, variable in role_lists.ITEM_DEFAULTS.items()
+        for option, variable in _ITEM_DEFAULTS.items()
         if variable in inventory and not written_values.are_alike(inventory[variable], variables.get(variable))
     }

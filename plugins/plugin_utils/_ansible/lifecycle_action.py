@@ -87,7 +87,6 @@ from . import (
     log_signers,
     named_hosts,
     omitted_options,
-    role_drift,
     run_heads,
     run_logins,
     run_problems,
@@ -393,7 +392,7 @@ class LifecycleAction(ModuleRunner):
         if self.vault_guard and vault_options["vault"]:
             guard = self.vault_guard(call, host, inventory, params)
             if self.is_called:
-                guard.include(role_drift.list_keys_in_same_vault(self._templar, self._variables))
+                guard.include(unreadable_lists.list_keys_in_same_vault(self._templar, self._variables))
         new_path = None
         if self._may_create_vault():
             new_path = find_path_to_create(vault_options.get("vault") or {})
@@ -596,8 +595,8 @@ class LifecycleAction(ModuleRunner):
         if self._get_target_host() != self._variables.get("inventory_hostname"):
             raise OptionError("keyops_keys: a delegated task gathers no facts for names; gather them in the play")
         facts = self.gather_facts(fact_names.SUBSETS, self._variables)
-        readable = unreadable_lists.separate_for_task(self._templar, self._variables).variables
-        lists = key_lists.protect_secrets(self._templar, key_lists.select(self._templar, readable))
+        readable = unreadable_lists.separate_for_task(self._variables).variables
+        lists = key_lists.select(readable)
         names = fact_names.resolve(self._templar, lists.variables, facts)
         return {location: names[location] for location in locations if location in names}
 

@@ -103,10 +103,7 @@ NAMES = {
     "_inventory": PrivateName(_FAILS, "read the inventory's hosts and groups"),
     "_sources": PrivateName(_FAILS, "find the inventory's group_vars"),
     "get_vars_from_inventory_sources": PrivateName(_FAILS, "read the inventory's group_vars", "ansible.vars.plugins"),
-    "find_vars_files": PrivateName(_FAILS, "find the files with the variables of a role, group or host"),
-    "_get_collection_role_path": PrivateName(
-        _FAILS, "find a role in a collection", "ansible.utils.collection_loader._collection_finder"
-    ),
+    "find_vars_files": PrivateName(_FAILS, "find the files with the variables of a group or host"),
     "Origin": PrivateName(_FAILS, "find the file that sets a variable", "ansible._internal._datatag._tags"),
     "_engine": PrivateName(_SILENT, "evaluate the members of a list only when they are read"),
     "split_host_pattern": PrivateName(_FAILS, "check a host pattern", "ansible.inventory.manager"),

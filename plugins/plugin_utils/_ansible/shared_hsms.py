@@ -87,7 +87,7 @@ class DeclaredSharing:
         """Return what ``read`` finds in a host's keys; None if they are unknown.
 
         Args:
-            needs_all: They are also unknown if only a role's list cannot be read.
+            needs_all: They are also unknown if only a list cannot be read.
         """
         variables = self._variables
         if host != variables.get("inventory_hostname"):

@@ -102,9 +102,7 @@ def _contains_secret(value: object) -> bool:
 
 
 def _has_secrets(variables: Mapping[str, object]) -> bool:
-    """Return whether a host's variables set a PIN or passphrase, or name a role that may. Nothing is evaluated."""
-    if any(name.startswith("keyops_keys__") and isinstance(value, Mapping) for name, value in variables.items()):
-        return True
+    """Return whether a host's variables set a PIN or passphrase. Nothing is evaluated."""
     found = []
 
     def note(option: str) -> bool:

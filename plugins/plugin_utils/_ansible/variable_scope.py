@@ -97,14 +97,6 @@ class VariableScope:
             return isinstance(error, AnsibleUndefinedVariable) or bool(_UNDEFINED.search(str(error)))
         return False
 
-    def require_defined(self, value: object, name: str) -> None:
-        """Raise OptionError for ``name`` if a value uses an undefined one. Other failures are left to its reader."""
-        try:
-            self._templar.template({name: value})
-        except AnsibleError as error:
-            if _UNDEFINED.search(str(error)):
-                raise OptionError(f"{name}: {_explain(error)}") from None
-
     def is_template(self, text: str) -> bool:
         """Return whether a text has to be evaluated."""
         return "{" in text and bool(self._templar.is_template(text))

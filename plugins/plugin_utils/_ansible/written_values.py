@@ -6,10 +6,8 @@
 
 from __future__ import annotations
 
-import operator
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from dataclasses import dataclass, field
 from functools import cache
 
 import jinja2
@@ -20,36 +18,8 @@ from .variable_scope import NOT_SEARCHED
 #: The names of the options whose values are secret.
 SECRET_OPTION = re.compile(r"(\w+_)?(passphrase|password|pin)|token|role_id|secret_id|jwt|eab_hmac_key")
 
-_LOOKUP_FUNCTIONS = ("lookup", "query", "q")
 #: With these, a template can read a variable whose name is a string.
-_READERS_BY_NAME = frozenset((*_LOOKUP_FUNCTIONS, "vars"))
-
-
-@dataclass
-class Usage:
-    """What some templates use.
-
-    Attributes:
-        names: The variables, including undefined ones.
-        members: The attributes and constant texts, which may select a member of a variable.
-        lookups: The lookups, without the names of their collections.
-        relative_lookups: Those whose first term begins with a constant that is not an absolute path.
-    """
-
-    names: set[str] = field(default_factory=set)
-    members: set[str] = field(default_factory=set)
-    lookups: set[str] = field(default_factory=set)
-    relative_lookups: set[str] = field(default_factory=set)
-
-
-def is_secret(option: object) -> bool:
-    """Return whether the option with this name has a secret value."""
-    return bool(SECRET_OPTION.fullmatch(str(option)))
-
-
-def is_searched(name: str) -> bool:
-    """Return whether a user may have written templates in the variable with this name."""
-    return name not in NOT_SEARCHED
+_READERS_BY_NAME = frozenset(("lookup", "query", "q", "vars"))
 
 
 def is_literal(value: object) -> bool:
@@ -59,38 +29,34 @@ def is_literal(value: object) -> bool:
     return value is None or isinstance(value, (int, float))
 
 
-def are_alike(first: object, second: object, are_same: Callable[[object, object], bool] = operator.is_) -> bool:
-    """Return whether two values are written the same. ``are_same`` decides for encrypted values."""
+def are_alike(first: object, second: object) -> bool:
+    """Return whether two values are written the same. Two encrypted values are not compared."""
     if first is second:
         return True
     if isinstance(first, Mapping) and isinstance(second, Mapping):
-        return first.keys() == second.keys() and all(are_alike(first[name], second[name], are_same) for name in first)
+        return first.keys() == second.keys() and all(are_alike(first[name], second[name]) for name in first)
     if isinstance(first, list) and isinstance(second, list):
         pairs = zip(first, second, strict=False)
-        return len(first) == len(second) and all(are_alike(one, other, are_same) for one, other in pairs)
+        return len(first) == len(second) and all(are_alike(one, other) for one, other in pairs)
     if isinstance(first, (str, int, float)) and isinstance(second, (str, int, float)):
         return first == second
-    return are_same(first, second)
+    return False
 
 
-def trace(value: object, variables: Mapping[str, object], is_skipped: Callable[[str], bool] | None = None) -> Usage:
-    """Return what a value uses, directly or through variables, apart from its skipped options."""
-    usage = Usage()
+def trace(value: object, variables: Mapping[str, object], is_skipped: Callable[[str], bool]) -> None:
+    """Call ``is_skipped`` with each option that a value has, directly or through variables, except in skipped ones."""
+    visited = set(NOT_SEARCHED)
     pending = [value]
     while pending:
         current = pending.pop()
         if isinstance(current, Mapping):
-            pending += [member for name, member in current.items() if not (is_skipped and is_skipped(name))]
+            pending += [member for name, member in current.items() if not is_skipped(name)]
         elif isinstance(current, list):
             pending += current
         elif isinstance(current, str) and "{" in current:
-            found = _parse_usage(current)
-            pending += [variables.get(name) for name in found.names - usage.names if is_searched(name)]
-            usage.names |= found.names
-            usage.members |= found.members
-            usage.lookups |= found.lookups
-            usage.relative_lookups |= found.relative_lookups
-    return usage
+            names = _parse_names(current) - visited
+            pending += [variables.get(name) for name in names]
+            visited |= names
 
 
 def list_reached(values: Iterable[object], variables: Mapping[str, object]) -> set[str]:
@@ -136,32 +102,6 @@ def _parse_names(text: str) -> frozenset[str]:
     if names & _READERS_BY_NAME:
         names.update(str(node.value) for node in tree.find_all(nodes.Const))
     return frozenset(names)
-
-
-@cache
-def _parse_usage(text: str) -> Usage:
-    tree = _parse(text)
-    usage = Usage(names={node.name for node in tree.find_all(nodes.Name)})
-    constants = {str(node.value) for node in tree.find_all(nodes.Const)}
-    usage.members = constants | {node.attr for node in tree.find_all(nodes.Getattr)}
-    for call in tree.find_all(nodes.Call):
-        if isinstance(call.node, nodes.Name) and call.node.name in _LOOKUP_FUNCTIONS and call.args:
-            plugin, *terms = call.args
-            name = str(plugin.value).rpartition(".")[2] if isinstance(plugin, nodes.Const) else "with a computed name"
-            usage.lookups.add(name)
-            if terms and _is_relative_path(terms[0]):
-                usage.relative_lookups.add(name)
-    if "vars" in usage.lookups | usage.names:
-        usage.names |= usage.members
-    return usage
-
-
-def _is_relative_path(term: nodes.Expr) -> bool:
-    if isinstance(term, nodes.Concat):
-        return _is_relative_path(term.nodes[0])
-    if isinstance(term, nodes.Add):
-        return _is_relative_path(term.left)
-    return isinstance(term, nodes.Const) and not str(term.value).startswith(("/", "~", "{"))
 
 
 def _parse(text: str) -> nodes.Template:

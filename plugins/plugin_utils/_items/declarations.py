@@ -24,16 +24,21 @@ from ...module_utils._base import option_specs
 from ...module_utils._base.algorithms import NONSIGNING
 from ...module_utils._base.errors import OptionError
 from ...module_utils._base.locations.location import KeyLocation
+from ...module_utils._base.remedies import offer
 from ...module_utils._pki.keys.key_patterns import KeyPattern
 from ...module_utils._pki.usage.usages import EXTENDED_KEY_USAGES
 from . import key_schema, short_form, typed, unknown_names
 from .key_schema import DeclaredKey
-from .list_advice import ROLE_LINE
 
-#: The member with which key_lists.py names the role whose list has an item. The role's own call passes it without.
-ROLE = "_role"
+#: The remedy for a variable that names a role in place of a list.
+TWO_WAYS = offer(
+    "Either remove that variable, let the role pass its own list to keyops.lifecycle.apply, and schedule your play. "
+    "Or move the role's items into the inventory, as keyops_keys__NAME, and let the role pass that list to "
+    "keyops.lifecycle.apply",
+    "correct",
+)
 #: The members that show which keys an item stands for, and whether they are archived. None is secret.
-SELECTING_OPTIONS = ("key", "usage", "purpose", "algorithm", "state", "match", ROLE)
+SELECTING_OPTIONS = ("key", "usage", "purpose", "algorithm", "state", "match")
 #: The only member of an item that stands for lists which cannot be joined. It has the cause.
 LIST_MISTAKE = "_mistake"
 
@@ -112,12 +117,6 @@ class Declaration:
     def coverage(self) -> str | KeyPattern:
         """The item's pattern if it has one, and otherwise its key reference."""
         return self.pattern or self.key
-
-    @property
-    def role(self) -> str | None:
-        """The role from whose list the inventory has taken the item. Only that role's own call creates the key."""
-        role = self.written.get(ROLE)
-        return str(role) if role else None
 
     @property
     def usage(self) -> str | None:
@@ -233,9 +232,8 @@ class Declaration:
         return Declaration(options, _Parsed(options, self.mistake))
 
     def fill_names(self, names: unknown_names.Names) -> Declaration:
-        """Return a new item with these names in place of the unknown ones, or of a role's. Parsing validates them."""
-        fill = unknown_names.replace if self.role else unknown_names.fill
-        return Declaration(fill(self.to_item(), names))
+        """Return a new item with these names in place of the unknown ones. Parsing validates them."""
+        return Declaration(unknown_names.fill(self.to_item(), names))
 
     def to_item(self) -> dict[str, Any]:
         """Return the long form in the user's own spelling, as filters return it."""
@@ -266,10 +264,15 @@ def may_have_request(item: Mapping[str, object]) -> bool:
     return "purpose" in item or "request" in item
 
 
+def names_role(keys: object) -> bool:
+    """Return whether a value that should be a list of keys is a dictionary with the member ``role``."""
+    return isinstance(keys, Mapping) and "role" in keys
+
+
 def require_list(keys: object) -> None:
     """Raise OptionError unless the value is a list of dictionaries."""
-    if isinstance(keys, Mapping) and "role" in keys:
-        raise OptionError(f"a list of keys was expected; a role has a variable of its own, as in {ROLE_LINE}")
+    if names_role(keys):
+        raise OptionError("a list of keys was expected, and not the name of a role", TWO_WAYS)
     if not isinstance(keys, Sequence) or isinstance(keys, str) or not all(isinstance(item, Mapping) for item in keys):
         raise OptionError("a list of keys was expected, each a dictionary of options; a host without keys has []")
     if len(keys) == 1 and LIST_MISTAKE in keys[0]:

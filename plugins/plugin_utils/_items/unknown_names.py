@@ -44,16 +44,6 @@ def fill(item: Mapping[str, Any], names: Names) -> dict[str, Any]:
     return filled
 
 
-def replace(item: Mapping[str, Any], names: Names) -> dict[str, Any]:
-    """Return an item in the long form with ``names`` in place of all that its CSR had."""
-    replaced = {name: value for name, value in item.items() if name not in OPTIONS}
-    if names.get("names"):
-        replaced["names"] = names["names"]
-    request = {name: value for name, value in item.get("request", {}).items() if name not in OPTIONS}
-    request.update({name: names[name] for name in ("subject", "subject_alt_name") if name in names})
-    return {**replaced, "request": request} if "request" in item else {**item, **names}
-
-
 def add_to_rows(rows: Iterable[WaitingRow], names_by_key: Mapping[str, Names]) -> None:
     """Add its key's names to each row of a CSR that waits for further tasks, which validate it against them."""
     for row in rows:

@@ -6,10 +6,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 
-from ...module_utils._base.messages import Message
 from ...module_utils._protocol import key_archive as protocol
 from ...module_utils._protocol.common import TaskResult
 from .._ansible.controller_task import ControllerTask
@@ -25,14 +24,12 @@ from .._state.ledger.undeclared_keys import Coverage
 def run(
     task: ControllerTask[protocol.Options],
     signing_files: Sequence[str] = (),
-    optional: Mapping[str, Message] | None = None,
     declared: Sequence[Coverage] | None = None,
 ) -> TaskResult:
     """Archive the task's keys. If a token fails, archive those in the other stores before the task fails.
 
     Args:
         signing_files: The paths of the host's declared signing keys.
-        optional: As in ``Archiving``.
         declared: The locations of all its items. Only the role knows them, so only it warns of the other keys.
     """
     host = task.describe_host()
@@ -51,7 +48,6 @@ def run(
             placement,
             Sealer(host.connection),
             other_files=others,
-            optional=optional or {},
             patterns=[item for item in items if item.get("match") is not None],
             reports_takeovers=True,
         )

@@ -539,7 +539,7 @@ def _describe_location(
     if row["state"] == "unreadable" and not row["named"]:  # a healthy key of a role may only lack its passphrase here
         if unreadable_lists:
             return (
-                f"{row['key']} cannot be read ({row['problem']}). Its item may be in a role's list that cannot be "
+                f"{row['key']} cannot be read ({row['problem']}). Its item may be in a list that cannot be "
                 f"read. The vault has {key}"
             )
         return f"{row['key']} has no item in keyops_keys, and cannot be read ({row['problem']}). The vault has {key}"
@@ -574,7 +574,7 @@ def _is_obstructed(row: protocol.Row) -> bool:
 def _explain_unnamed(unreadable_lists: KeyopsError | None) -> str:
     """Return why a lost key that the task does not name is not requested."""
     if unreadable_lists:
-        return "It is not requested, because its item may be in a role's list that cannot be read"
+        return "It is not requested, because its item may be in a list that cannot be read"
     return (
         "It has no item in keyops_keys, so it is requested only if you name it in keyops_request_places. If a role "
         f"passes it to the role apply, request it that way, and then {RECOVER_IN_PLAY}. {DECLARE_OTHER_ROLE}"

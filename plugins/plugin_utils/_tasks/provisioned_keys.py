@@ -4,7 +4,7 @@
 
 """The controller side of provisioned_keys: generate, archive and certify a host's keys, and enrol its disks.
 
-1. Skip the keys of owners who have left, and those that only their role's own call may change (role_items.py).
+1. Skip the keys of owners who have left.
    Check that keys can be archived. Change the passphrases of the items with ``old_passphrase``.
 2. Run one pass for the keys (provisioning/provisioning_pass.py), without the missing ones whose items have mistakes or
    whose certificates could not be obtained (first_pass.py). Then archive the matches of the patterns.
@@ -49,7 +49,7 @@ from .._items.declarations import Declaration
 from .._lifecycle.declaration import described_items, unarchivable_keys
 from .._lifecycle.operations import archiving, disk_enrolment, passphrase_changes, replaced_hosts
 from .._lifecycle.operations.isolation import HOST_WIDE
-from .._lifecycle.provisioning import ca_order, cloned_keys, first_pass, pass_results, role_items, split_addresses
+from .._lifecycle.provisioning import ca_order, cloned_keys, first_pass, pass_results, split_addresses
 from .._lifecycle.provisioning.first_pass import Provisioned, Provisioning
 from .._lifecycle.provisioning.pass_observations import PassObservations
 from .._lifecycle.provisioning.pass_results import PassOutcome, ProvisionedValues
@@ -118,8 +118,6 @@ def _run_for_keys(
     owned = declared_owners.read(task.host, declared, task.params["key_owner"])
     task = _skip_departed(task, owned)  # 1
     host = task.describe_host(connection)
-    left_to_roles = role_items.find_skipped(host, connection, task.params, declared, task.expected)
-    task = _without_keys(task, list(left_to_roles))
     patterns = [item for item in task.params["archive"] if item.get("match") is not None]
     if task.params["archive"]:
         archiving.require_usable(host, task.params)
@@ -134,7 +132,6 @@ def _run_for_keys(
         ca_order.assign_rounds(outcome.waiting, task.params["certify"], cas)
 
     result = pass_results.build_result(outcome)
-    messages.report(*left_to_roles.values())
     values = ProvisionedValues()
     changes = outcome.archived.has_only_new_certificates if outcome.archived else {}
     if declared and any(changes.values()):

@@ -63,7 +63,6 @@ from .._lifecycle.rotation import (
     ca_passes,
     kept_predecessors,
     offline_cas,
-    role_keys,
     rotation_observations,
     rotation_peers,
     rotation_predictions,
@@ -97,7 +96,6 @@ def run(
     task: _Task,
     peers: Peers | None = None,
     declared: Sequence[Declaration] | None = None,
-    read_trusted_roots: Callable[[], object] = list,
     read_origin: Callable[[], Origin] | None = None,
 ) -> TaskResult:
     """Rotate the keys that are due as far as possible without further tasks, and return the task's result.
@@ -113,7 +111,6 @@ def run(
     if declared is None:
         declared = declarations.read(task.params["keys"])
     state = _start(task, peers, declared)
-    state.read_trusted_roots = read_trusted_roots
     _attempt(state, lambda: _change_passphrases(state))
     before_survey = rotation_results.build_changes(state)
     plan = _survey(state, peers)  # 1
@@ -234,7 +231,6 @@ def _advance(task: _Task, state: RotationState, peers: Peers) -> None:
         offline_cas.skip_absent_keys(state, task.is_offline)
         absent_tokens.skip_current_keys(state)
         _record_findings(task, state)
-        role_keys.skip_uncertified(state)
         _check_clones(task, state)
     ca_passes.update_findings(state)
     state.accept_plans(state.planned)
@@ -474,8 +470,6 @@ def _report_missing_keys(state: RotationState) -> None:
         if problem and advice:  # otherwise, accepting the plan reports it
             messages.report(*key.messages)
             state.progress.fail(key.key, lost_keys.prepend_advice(advice, problem))
-        elif key.plan.state == "missing" and not problem and state.items.get_declaration(key.key).role:
-            role_keys.warn_of_missing(state, key.key)
         elif key.plan.state == "missing" and not problem:
             remedy = Remedy(f"Generate it with {PROVISION.playbook}", advice.steps)
             messages.report(Message("key-not-generated-yet", f"{advice.text}{key.key} does not exist", remedy, key.key))

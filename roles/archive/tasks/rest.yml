@@ -41,7 +41,7 @@
     ansible_become: false
     ansible_become_password: ""
 
-- name: Fail if a key is lost, or a role's list cannot be read
+- name: Fail if a key is lost, or a list cannot be read
   keyops.lifecycle._fail:
     failures: "{{ __keyops_failures }}"
   vars:

@@ -53,7 +53,7 @@
       - msg: "{{ __keyops_known.restore_problem }}"
   when: __keyops_known.restore_problem is not none
 
-- name: Fail if a role's list cannot be read
+- name: Fail if a list cannot be read
   keyops.lifecycle._fail:
     failures: "{{ query('keyops.lifecycle._unreadable_lists') }}"
   when: query('keyops.lifecycle._unreadable_lists') != []

@@ -49,7 +49,7 @@
     label: "{{ __keyops_wanted_request.key_owner | default('the disk key') }}"
 
 # A key of such a list may be lost too. main.yml first restores the other keys.
-- name: Fail if a role's list cannot be read
+- name: Fail if a list cannot be read
   keyops.lifecycle._fail:
     failures: "{{ query('keyops.lifecycle._unreadable_lists') }}"
   when:

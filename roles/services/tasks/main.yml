@@ -11,7 +11,7 @@
 - name: Bring the services up to date
   ansible.builtin.import_tasks: update.yml
 
-- name: Fail if a role's list cannot be read
+- name: Fail if a list cannot be read
   keyops.lifecycle._fail:
     failures: "{{ query('keyops.lifecycle._unreadable_lists') }}"
   when: query('keyops.lifecycle._unreadable_lists') != []

@@ -50,7 +50,7 @@ head -c 900 ../elsewhere.pem >enc-half.pem
 
 
 class Site:
-    """The host ``host1``, whose keys the role ``app`` declares, and a controller with the job ``archive``."""
+    """The host ``host1``, whose keys are in ``keyops_keys__app``, and a controller with the job ``archive``."""
 
     def __init__(self, fleet: WebFleet) -> None:
         self.fleet = fleet
@@ -58,8 +58,8 @@ class Site:
         self.controller = ScheduleController(create_directory(fleet.folder / "controller"), self.scene)
 
     def declare(self, *items: dict) -> None:
-        defaults = create_directory(self.fleet.folder / "roles/app/defaults") / "main.yml"
-        defaults.write_text(yaml.safe_dump({"app_key_dir": KEYS, "app_keyops_keys": list(items)}))
+        variables = create_directory(self.fleet.folder / "host_vars") / "host1.yml"
+        variables.write_text(yaml.safe_dump({"app_key_dir": KEYS, "keyops_keys__app": list(items)}))
 
     def install_job(self) -> None:
         variables = {
@@ -67,7 +67,7 @@ class Site:
             "keyops_recovery_groups": self.scene.groups(),
             "keyops_audit_paths": [KEYS],
         }
-        self.fleet.write_inventory(variables, {"host1": {"keyops_keys__app": {"role": "app"}}})
+        self.fleet.write_inventory(variables, {"host1": {}})
         inventories = [str(self.fleet.files / "inventory.yml"), str(self.fleet.folder / "inventory.json")]
         job = self.controller.job("archive", Path(), directory=str(self.fleet.folder))
         self.controller.apply([{**job, "inventory": inventories}])

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The files and commands of own-role.md and role-line.md, and the Molecule scenario of the role in examples/team."""
+"""The files and commands of own-role.md, and the Molecule scenario of the role in examples/team."""
 
 from __future__ import annotations
 
@@ -27,7 +27,10 @@ from plays.project import Project
 pytestmark = pytest.mark.full
 
 _PAGE = CHECKOUT / "docs/how-to/own-role.md"
-_LINE_PAGE = CHECKOUT / "docs/reference/role-line.md"
+#: The page's two ways: a role with its own list, and one that passes on the inventory's.
+_OWN_LIST, _INVENTORY_LIST = _PAGE.read_text().split("## Keep the list in the inventory")
+    (CHECKOUT / "docs/how-to/own-role.md").read_text().split("## Keep the list in the inventory")
+)
 
 
 @pytest.fixture
@@ -46,12 +49,12 @@ def project(tmp_path: Path) -> Project:
     )
     project.write_inventory().rename(tmp_path / "inventory.yml")
 
-    _write_files(_PAGE, tmp_path)
+    _write_files(_OWN_LIST, tmp_path)
     return project
 
 
 def test_the_pages_play_creates_and_renews_its_keys(project: Project) -> None:
-    (deploy,) = _read_commands(_PAGE)
+    (deploy,) = _read_commands(_OWN_LIST)
     (job,) = yaml.safe_load(read_blocks("docs/how-to/own-role.md", "Renew every night", "yaml")[0])
     key, configuration = project.keys / "tls.key", project.keys / "shop.conf"
 
@@ -68,9 +71,9 @@ def test_the_pages_play_creates_and_renews_its_keys(project: Project) -> None:
     _verify_certificate(project)
 
 
-def test_the_playbooks_manage_the_keys_of_a_role_with_a_line(project: Project) -> None:
-    _write_files(_LINE_PAGE, project.directory)
-    deploy, rotate = _read_commands(_LINE_PAGE)
+def test_the_playbooks_manage_the_keys_that_a_role_passes_on(project: Project) -> None:
+    _write_files(_INVENTORY_LIST.replace("/etc/shop", str(project.keys)), project.directory)
+    deploy, rotate = _read_commands(_INVENTORY_LIST)
     key = project.keys / "tls.key"
 
     assert "keyops_keys" not in "".join(re.findall(r".*WARNING.*", _run(deploy, project.directory)))
@@ -95,16 +98,16 @@ def test_the_example_roles_scenario_loses_and_recovers_its_key(tmp_path: Path) -
     story.openssl("verify", "-purpose", "sslserver", "-CAfile", scenario / "keyops/ca.pem", scenario / "web1/tls.pem")
 
 
-def _write_files(page: Path, directory: Path) -> None:
-    """Write the files that a page shows. This machine's nginx is left alone; test_team_role_fleet.py reloads one."""
-    files = re.findall(r"^`([\w/]+\.yml)`[^\n]*:\n\n```yaml\n(.*?)```", page.read_text(), re.DOTALL | re.MULTILINE)
+def _write_files(text: str, directory: Path) -> None:
+    """Write the files in a text. This machine's nginx is left alone; test_team_role_fleet.py reloads one."""
+    files = re.findall(r"^`([\w/]+\.yml)`[^\n]*:\n\n```yaml\n(.*?)```", text, re.DOTALL | re.MULTILINE)
     for name, content in files:
         (directory / name).parent.mkdir(parents=True, exist_ok=True)
         (directory / name).write_text(content.replace(", reload: nginx", ""))
 
 
-def _read_commands(page: Path) -> list[str]:
-    (commands,) = re.findall(r"```sh\n(.*?)```", page.read_text(), re.DOTALL)
+def _read_commands(text: str) -> list[str]:
+    (commands,) = re.findall(r"```sh\n(.*?)```", text, re.DOTALL)
     return commands.splitlines()
 
 

@@ -18,6 +18,7 @@ import time
 from pathlib import Path
 
 import pytest
+import yaml
 from manual.runner_jobs import Workflow
 from manual.team_example import Team, start_team
 from plays import story
@@ -64,13 +65,16 @@ def test_jobs_without_state_manage_a_changing_fleet(tmp_path: Path) -> None:
 
 
 def _let_the_playbooks_manage_the_role(team: Team) -> None:
-    """Give the role a line, and let it call provision, so that each job can be one of the collection's playbooks."""
-    with (team.repository / "inventory/group_vars/web.yml").open("a") as variables:
-        variables.write("keyops_keys__website: {role: website}\n")
-        variables.write('website_name: "{{ inventory_hostname }}.example.com"\n')
-        variables.write(f'website_account: "{os.getuid()}"\n')
+    """Move the role's list into the inventory, so that each job can be one of the collection's playbooks."""
+    path = team.repository / "inventory/group_vars/web.yml"
+    defaults = yaml.safe_load((team.repository / "roles/website/defaults/main.yml").read_text())
+    defaults["keyops_keys__website"] = defaults.pop("website_keyops_keys")
+    defaults.update(website_name="{{ inventory_hostname }}.example.com", website_account=str(os.getuid()))
+    defined = yaml.safe_load(path.read_text())
+    with path.open("a") as variables:
+        yaml.safe_dump({name: value for name, value in defaults.items() if name not in defined}, variables)
     tasks = team.repository / "roles/website/tasks/main.yml"
-    tasks.write_text(tasks.read_text().replace("lifecycle.apply", "lifecycle.provision"))
+    tasks.write_text(tasks.read_text().replace("website_keyops_keys", "keyops_keys__website"))
     hosts = team.repository / "inventory/hosts.yml"
     hosts.write_text(re.sub(r" +website_account: .*\n", "", hosts.read_text()))
 

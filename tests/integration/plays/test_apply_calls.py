@@ -106,10 +106,9 @@ def test_an_error_appears_once_and_its_remedy_works(project):
 
 
 @pytest.mark.needs("faketime")
-def test_a_role_with_the_inventorys_line_is_renewed_by_the_night_and_its_play_agrees(project):
+def test_a_list_that_a_role_passes_on_is_renewed_by_the_night_and_its_play_agrees(project):
     item = {"key": f"{project.keys}/shop.key", "purpose": "tls_server", "names": ["shop.example.com"]}
-    project.add_role("shop", [item], called="apply")
-    project.hosts["web1"]["keyops_keys__shop"] = {"role": "shop"}
+    project.add_listed_role("shop", [item])
     assert "WARNING]: web1" not in project.play("shop").require_success()
     old_id = key_id(project.keys / "shop.key")
     project.days_later = 80

@@ -26,7 +26,7 @@ from plays.project import Project
 pytestmark = [pytest.mark.full, pytest.mark.needs("root"), pytest.mark.needs("faketime")]
 
 _COLLECTION_ROLE = "collections/ansible_collections/acme/apps/roles/shop"
-_PROVISION = {"ansible.builtin.include_role": {"name": "keyops.lifecycle.provision"}}
+_APPLY = {"ansible.builtin.include_role": {"name": "keyops.lifecycle.apply"}}
 _HOST = ("-e", "keyops_host=web1", "-e", "keyops_reason=test")
 #: On this day, the certificates are due and the CRLs have expired.
 _RENEWAL_DAY = 20
@@ -102,7 +102,7 @@ class Application:
 class Fleet:
     """One host with three applications.
 
-    The inventory declares mail, a collection's role declares shop, and a role for 1.5.0 declares wiki with its own CA.
+    The inventory has all lists. A collection's role passes on shop's, and another role wiki's, which has its own CA.
     """
 
     def __init__(self, directory: Path) -> None:
@@ -119,21 +119,20 @@ class Fleet:
         self._write_inventory()
 
     def _write_roles(self) -> None:
-        _mail, shop, wiki = self.applications
-        write = self.project.write
-        write(f"{_COLLECTION_ROLE}/defaults/main.yml", {**shop.declare(), "shop_keyops_keys": shop.list_items()})
-        write(f"{_COLLECTION_ROLE}/tasks/main.yml", [{**_PROVISION, "vars": {"keyops_keys": "{{ shop_keyops_keys }}"}}])
-        write("roles/wiki/defaults/main.yml", wiki.declare())
-        write("roles/wiki/vars/main.yml", {"keyops_keys": wiki.list_items(), "keyops_issuer": wiki.issuer})
-        write("roles/wiki/tasks/main.yml", [_PROVISION])
+        for role, name in ((_COLLECTION_ROLE, "shop"), ("roles/wiki", "wiki")):
+            call = {**_APPLY, "vars": {"keyops_keys": f"{{{{ keyops_keys__{name} }}}}"}}
+            self.project.write(f"{role}/tasks/main.yml", [call])
 
     def _write_inventory(self) -> None:
-        mail, _shop, wiki = self.applications
+        mail, shop, wiki = self.applications
+        wiki_tls, wiki_archived = wiki.list_items()
         self.project.hosts["web1"] = {
             **mail.declare(),
+            **shop.declare(),
+            **wiki.declare(),
             "keyops_keys": mail.list_items(),
-            "keyops_keys__shop": {"role": "acme.apps.shop"},
-            "keyops_keys__wiki": {"role": "wiki"},
+            "keyops_keys__shop": shop.list_items(),
+            "keyops_keys__wiki": [{**wiki_tls, "issuer": wiki.issuer}, wiki_archived],
         }
         self.project.variables.update(
             keyops_strict=True,

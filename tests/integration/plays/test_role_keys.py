@@ -5,9 +5,10 @@
 """Keys that a team's own roles declare, with the real ansible-playbook. test_key_lists.py has the lists' rules."""
 
 import json
-import subprocess
+import re
 
 import pytest
+from cryptography import x509
 from faults.outside import key_id
 from issuers import authorities
 from plays import story
@@ -16,11 +17,10 @@ from plays.project import Project, list_names, read_certificate
 
 @pytest.fixture
 def project(tmp_path):
-    """A project with a CA on the controller, and the role shop with its line in the inventory."""
+    """A project with a CA on the controller, and the role shop with a list of its own."""
     project = Project(tmp_path)
     ca = authorities.authority(tmp_path / "ca", days=900)
     project.variables["keyops_issuer"] = {"authority": {"key": str(ca.key), "certificate": str(ca.certificate)}}
-    project.hosts["web1"]["keyops_keys__shop"] = {"role": "shop"}
     tls = {"key": f"{project.keys}/shop/tls.key", "purpose": "tls_server", "names": ["{{ shop_name }}"]}
     project.add_role("shop", [tls], shop_name="shop.example.com")
     return project
@@ -36,21 +36,6 @@ def add_vault(project):
     project.variables["keyops_vault"] = {"path": f"{project.directory}/vault/vault.db", "create": True}
     group = {"name": "office", "threshold": 2, "agents": [agent.option() for agent in agents]}
     project.variables["keyops_recovery_groups"] = [group]
-
-
-def replace_key(project, *arguments):
-    current = key_id(project.keys / "shop/tls.key")
-    return project.run("rotate", "-e", f"keyops_rotate_key_ids={current}", *arguments)
-
-
-def plant_certificate(project, certificate):
-    """Replace the certificate with one for the same key, whose name the host has chosen."""
-    extensions = ["subjectAltName=DNS:bank.example.com", "keyUsage=digitalSignature", "basicConstraints=CA:FALSE"]
-    command = ["openssl", "req", "-x509", "-key", project.keys / "shop/tls.key", "-subj", "/CN=bank.example.com"]
-    subprocess.run([*command, *(f"-addext={text}" for text in extensions), "-out", certificate], check=True)
-    for note in project.directory.glob("state-web1/**/*.json"):
-        if '"asked"' in note.read_text():
-            note.unlink()
 
 
 def test_the_result_tells_the_caller_what_has_changed(project, certificate):
@@ -72,115 +57,34 @@ def test_the_result_tells_the_caller_what_has_changed(project, certificate):
     assert repeated == {**unchanged, "certificate_changed": False, "changed": False}
 
 
-@pytest.mark.full(except_first=1)
-@pytest.mark.parametrize("playbook", ["provision", "rotate", "archive"])
-def test_only_the_role_creates_its_first_key(project, playbook):
+def test_compromise_replaces_in_one_run_a_key_that_a_role_passes_on(project, certificate):
     add_vault(project)
-    orders = {"key": f"{project.keys}/shop/orders.key", "usage": "key_agreement", "owner": "no-such-account"}
-    tls = {"key": f"{project.keys}/shop/tls.key", "purpose": "tls_server", "names": ["shop.example.com"]}
-    project.add_role("shop", [orders, {**tls, "fullchain": f"{project.keys}/shop/chain.pem", "reload": "shop"}])
-    project.hosts["web1"]["keyops_keys"] = [{"key": f"{project.keys}/own.key", "usage": "key_agreement"}]
-    project.variables["keyops_strict"] = True
-    if playbook != "provision":
-        project.run("provision").require_success()
+    key = project.keys / "shop/tls.key"
+    tls = {"key": str(key), "purpose": "tls_server", "names": ["{{ ansible_facts.hostname }}.example.com"]}
+    project.add_listed_role("shop", [tls, {"key": f"{project.keys}/shop/orders.key", "usage": "key_agreement"}])
+    assert "keyops_keys" not in "".join(re.findall(r"WARNING\]:.{200}", project.play("shop").require_success()))
+    stolen_id, stolen_certificate, names = key_id(key), read_certificate(certificate), list_names(certificate)
 
-    text = project.run(playbook).require_success()
+    theft = {"keyops_compromised_keys": [stolen_id], "keyops_reason": "theft"}
+    project.run("compromise", "-e", json.dumps(theft)).require_success()
 
-    assert "orders.key: the role shop has not created its key yet" in text
-    assert [path.name for path in project.keys.iterdir()] == ["own.key"]
-
-
-@pytest.mark.full
-@pytest.mark.parametrize("playbook", ["provision", "rotate"])
-def test_only_the_role_obtains_its_first_certificate(project, certificate, playbook):
-    project.add_role("early", [{"key": f"{project.keys}/shop/tls.key", "usage": "authentication"}])
-    del project.hosts["web1"]["keyops_keys__shop"]
-    project.play("early").require_success()
-    project.hosts["web1"]["keyops_keys__shop"] = {"role": "shop"}
-
-    assert "the role shop has not created its certificate yet" in project.run(playbook).require_success()
-    assert not certificate.exists()
-
-
-def test_a_role_parameter_is_refused_before_anything_changes(project):
-    text = project.play({"role": "shop", "shop_name": "other.example.com"}).require_failure()
-
-    assert "tls.key: this call and the inventory's keyops_keys__shop differ in names" in text
-    assert not list(project.keys.iterdir())
-
-
-def test_the_playbooks_keep_the_names_until_the_role_changes_them(project, certificate):
-    project.play("shop").require_success()
-    first = read_certificate(certificate)
-    project.variables["shop_name"] = "new.example.com"
-
-    assert "keeps other names" in project.run("provision").require_success()
-    assert read_certificate(certificate) == first
-    assert "keeps other names" in replace_key(project).require_success()
-    assert read_certificate(certificate).public_key() != first.public_key()
-    assert list_names(certificate) == ["shop.example.com"]
-
-    project.play("shop").require_success()
-    assert list_names(certificate) == ["new.example.com"]
-
-
-@pytest.mark.full
-def test_a_host_cannot_choose_its_names_with_a_certificate_of_its_own(project, certificate):
-    project.play("shop").require_success()
-    plant_certificate(project, certificate)
-
-    assert "vouches for that certificate" in replace_key(project).require_failure()
-
-    certificate.unlink()
-    project.play("shop").require_success()
-    replace_key(project).require_success()
-    assert list_names(certificate) == ["shop.example.com"]
-
-
-@pytest.mark.full
-@pytest.mark.parametrize("is_planted", [False, True], ids=["issued", "planted"])
-def test_a_ca_that_a_role_declares_on_another_host_vouches_for_its_certificates(project, certificate, is_planted):
-    root = {"key": f"{project.keys}/ca/root.key", "purpose": "ca", "names": ["Root"], "issuer": "self_signed"}
-    project.add_role("pki", [root])
-    project.hosts["ca1"] = {"keyops_keys__pki": {"role": "pki"}}
-    authority = {"host": "ca1", "key": root["key"], "certificate": f"{project.keys}/ca/root.pem"}
-    project.variables["keyops_issuer"] = {"authority": authority}
-    project.play("pki", hosts="ca1").require_success()
-    project.play("shop").require_success()
-    project.variables["shop_name"] = "new.example.com"
-    if is_planted:
-        plant_certificate(project, certificate)
-    old_key = key_id(project.keys / "shop/tls.key")
-
-    result = replace_key(project)
-
-    if is_planted:
-        assert "vouches for that certificate" in result.require_failure()
-        assert key_id(project.keys / "shop/tls.key") == old_key
-    else:
-        result.require_success()
-        assert key_id(project.keys / "shop/tls.key") != old_key
-        assert list_names(certificate) == ["shop.example.com"]
-
-
-@pytest.mark.full
-def test_names_from_facts_are_gathered_for_a_roles_list(project, certificate):
-    project.variables["shop_name"] = "{{ ansible_facts.hostname }}.example.com"
-    project.play("shop").require_success()
-    names = list_names(certificate)
-
-    assert "keeps other names" not in replace_key(project).require_success()
+    assert key_id(key) != stolen_id
     assert list_names(certificate) == names
+    (crl,) = project.directory.glob("ca/ca-records/*/crl.pem")
+    assert [entry.serial_number for entry in x509.load_pem_x509_crl(crl.read_bytes())] == [
+        stolen_certificate.serial_number
+    ]
+    assert "changed=0" in project.play("shop").require_success()
 
 
 @pytest.mark.full
-def test_a_bad_line_stops_only_its_host_with_one_error(project):
+def test_the_name_of_a_role_in_place_of_a_list_stops_only_its_host_with_one_error(project):
     project.hosts["web2"] = {"keyops_keys": [{"key": f"{project.keys}/web2.key", "usage": "signature"}]}
-    project.hosts["web1"]["keyops_keys__shop"] = {"role": "shpo"}
+    project.hosts["web1"]["keyops_keys__shop"] = {"role": "shop"}
 
     text = project.run("provision").require_failure()
 
-    assert "keyops_keys__shop: the role shpo is in no collection" in text
+    assert "keyops_keys__shop: it must be a list of keys, and not the name of a role" in text
     assert "lookup plugin" not in text
     assert (project.keys / "web2.key").exists()
 

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The playbooks on a host with a role's list that cannot be read. test_key_lists.py has the causes."""
+"""The playbooks on a host with the name of a role in place of a list. test_key_lists.py has the causes."""
 
 import json
 import re
@@ -17,8 +17,8 @@ from plays.project import Project
 pytestmark = pytest.mark.full
 
 HOST = ("-e", "keyops_host=web1", "-e", "keyops_reason=test")
-CAUSE = "keyops_keys__shop: the list of the role shop cannot be read"
-UNDECLARED = re.compile(r"not in (this run's )?keyops_keys|has no item|add only this line|undeclared")
+CAUSE = "keyops_keys__shop: it must be a list of keys, and not the name of a role"
+UNDECLARED = re.compile(r"not in (this run's )?keyops_keys|has no item|undeclared")
 
 
 class Site:
@@ -36,17 +36,17 @@ class Site:
                 {"name": "office", "threshold": 2, "agents": [agent.option() for agent in self.agents]}
             ],
             keyops_audit_dir=f"{directory}/audit",
-            shop_dir=str(project.keys),
         )
-        project.hosts["web1"].update(keyops_keys=_declare(project.keys, "mail"), keyops_keys__shop={"role": "shop"})
-        project.add_role("shop", _declare("{{ shop_dir }}", "shop"))
+        self._shop_keys = _declare(project.keys, "shop")
+        project.hosts["web1"]["keyops_keys"] = _declare(project.keys, "mail")
+        project.add_listed_role("shop", self._shop_keys)
         project.play("shop", "keyops.lifecycle.provision").require_success()
 
     def break_list(self):
-        del self.project.variables["shop_dir"]
+        self.project.hosts["web1"]["keyops_keys__shop"] = {"role": "shop"}
 
     def repair_list(self):
-        self.project.variables["shop_dir"] = str(self.project.keys)
+        self.project.hosts["web1"]["keyops_keys__shop"] = self._shop_keys
 
     def fail(self, playbook, *arguments):
         """Return the output of a playbook that must fail for the list, and must call no key undeclared."""
@@ -98,7 +98,7 @@ def test_a_host_without_other_keys_fails(tmp_path, playbook):
     project.variables["keyops_recovery_groups"] = [{"name": "office", "threshold": 2, "agents": []}]
     project.hosts["web1"]["keyops_keys__shop"] = {"role": "shop"}
 
-    assert "keyops_keys__shop: the role shop is in no collection" in project.run(playbook).require_failure()
+    assert CAUSE in project.run(playbook).require_failure()
 
 
 def test_only_keys_with_an_item_are_recovered(site):

@@ -55,15 +55,9 @@ def build(variables: Mapping[str, Option], get_key_spec: Callable[[str], Option]
         get_key_spec: Returns what the modules specify for an option of ``keyops_keys``.
     """
     properties = {name: _convert_variable(name, variables[name]) for name in sorted(variables)}
-    role_line = {
-        "type": "object",
-        "properties": {"role": {"type": "string"}},
-        "required": ["role"],
-        "additionalProperties": False,
-    }
     key_list = {
-        "description": "More keys of the host: a list like `keyops_keys`, or the role that has one.",
-        "anyOf": [{"$ref": "#/$defs/variables/properties/keyops_keys"}, role_line],
+        "description": "More keys of the host: a list like `keyops_keys`.",
+        "$ref": "#/$defs/variables/properties/keyops_keys",
     }
     to_variables = {"$ref": "#/$defs/variables"}
     to_group = {"$ref": "#/$defs/group"}

@@ -19,7 +19,7 @@ from cryptography import x509
 from plays.local_play import CHECKOUT
 
 #: Python's sleep fails under libfaketime 0.9.10.
-_SLEEP = "import select, time; time.sleep = lambda seconds: select.select([], [], [], seconds) and None"
+SLEEP = "import select, time; time.sleep = lambda seconds: select.select([], [], [], seconds) and None"
 
 
 @dataclass(frozen=True)
@@ -85,6 +85,15 @@ class Project:
         }
         self.write(f"roles/{name}/tasks/main.yml", [call, *later_tasks])
 
+    def add_listed_role(self, name: str, keys: list[dict], host: str = "web1") -> None:
+        """Put a list into a host's inventory variables, and write a role that passes it on to ``apply``."""
+        self.hosts[host][f"keyops_keys__{name}"] = keys
+        call = {
+            "ansible.builtin.include_role": {"name": "keyops.lifecycle.apply"},
+            "vars": {"keyops_keys": f"{{{{ keyops_keys__{name} }}}}"},
+        }
+        self.write(f"roles/{name}/tasks/main.yml", [call])
+
     def play(self, *roles: object, arguments: tuple[str, ...] = (), **keywords: object) -> Result:
         """Run a play with these roles."""
         self.write("site.yml", [{"hosts": "web1", "gather_facts": False, "roles": list(roles), **keywords}])
@@ -126,7 +135,7 @@ class Project:
         """Return the arguments of ``env`` that run a command ``days_later``."""
         if not self.days_later:
             return []
-        (self.directory / "sitecustomize.py").write_text(_SLEEP)
+        (self.directory / "sitecustomize.py").write_text(SLEEP)
         settings = [f"PYTHONPATH={self.directory}", "NO_FAKE_STAT=1", "KEYOPS_PRELOAD="]
         return [*settings, "faketime", "--exclude-monotonic", "-f", f"+{self.days_later}d"]
 

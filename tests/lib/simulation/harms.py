@@ -118,7 +118,6 @@ PROMISES: dict[Harm, tuple[str, ...]] = {
         "people: no keys",
         "people: no page",
         "role: names not applied",
-        "role: other names",
         "shared HSM: not removed",
         "token: certificate",
         "token: duplicate",

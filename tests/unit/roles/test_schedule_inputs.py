@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import getpass
 import json
-import os
 import subprocess
 import sys
 from pathlib import Path
@@ -40,12 +39,9 @@ def build_groups(directory: object) -> dict:
 
 @pytest.fixture
 def project(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """A project whose agents and roles are found only from its own directory, which is not the working directory."""
-    files = {"agents/a1.yml": "name: a1", "roles/shop/defaults/main.yml": "shop_keyops_keys: []"}
-    for name, text in files.items():
-        path = tmp_path / "project" / name
-        path.parent.mkdir(parents=True)
-        path.write_text(text)
+    """A project whose agents are found only from its own directory, which is not the working directory."""
+    (tmp_path / "project/agents").mkdir(parents=True)
+    (tmp_path / "project/agents/a1.yml").write_text("name: a1")
     (tmp_path / "project/inventories/live").mkdir(parents=True)
     monkeypatch.chdir(tmp_path)
     return tmp_path / "project"
@@ -76,18 +72,18 @@ def test_missing_agents_are_an_obstacle_until_the_directory_is_set(project, monk
 
 
 @pytest.mark.parametrize("is_absolute", [True, False])
-@pytest.mark.parametrize("kind", ["agents", "role"])
-def test_files_that_a_later_task_may_deploy_only_cause_a_warning(project, kind, is_absolute):
+def test_files_that_a_later_task_may_deploy_only_cause_a_warning(project, is_absolute):
     path = str(project / "later") if is_absolute else "later"
-    shared = build_groups(path) if kind == "agents" else {"keyops_keys__shop": {"role": path}}
+    shared = build_groups(path)
     report = check(project, "archive", {"app1": DECRYPTS}, shared, has_directory=not is_absolute)
     (warning,) = report["warnings"]
     assert path in warning and not report["obstacles"]
 
 
-def test_invalid_line_is_an_obstacle_although_the_job_has_a_directory(project):
-    report = check(project, "rotate", {"web1": {}}, {"keyops_keys__shop": {"name": "shop"}}, has_directory=True)
-    assert len(report["obstacles"]) == 1
+def test_variable_that_is_not_a_list_is_a_warning_because_the_other_lists_need_the_job(project):
+    report = check(project, "rotate", {"web1": SIGNS}, SHOP)
+    (warning,) = report["warnings"]
+    assert warning.startswith("web1: keyops_keys__shop: it must be a list of keys") and not report["obstacles"]
 
 
 def test_missing_policy_file_only_causes_a_warning(project):
@@ -113,33 +109,11 @@ def test_playbook_that_may_need_agents_gets_a_warning(project, playbook):
     assert (len(report["obstacles"]), len(report["warnings"])) == (0, 1)
 
 
-@pytest.mark.parametrize("mistake", [build_groups("mistyped"), {"keyops_keys__shop": {"role": "mistyped"}}])
-def test_mistake_of_one_host_is_a_warning(project, mistake):
+def test_mistake_of_one_host_is_a_warning(project):
+    mistake = build_groups("mistyped")
     report = check(project, "archive", {"app1": DECRYPTS, "app2": DECRYPTS | mistake}, build_groups(project / "agents"))
     (warning,) = report["warnings"]
     assert warning.startswith("app2: ") and not report["obstacles"]
-
-
-@pytest.mark.parametrize(("own", "shared"), [(SHOP, {}), ({}, SHOP)])
-def test_missing_role_is_an_obstacle_until_the_directory_is_set(project, monkeypatch, own, shared):
-    (obstacle,) = check(project, "rotate", {"web1": own}, shared)["obstacles"]
-    assert obstacle.startswith("web1: keyops_keys__shop: the role shop is in no collection")
-    monkeypatch.chdir(project)
-    assert check(project, "rotate", {"web1": own}, shared) == NOTHING
-
-
-def test_missing_role_of_a_group_is_an_obstacle_although_other_hosts_work(project):
-    report = check(project, "rotate", {"web1": {}, "web2": {"keyops_keys__shop": [], **SIGNS}}, SHOP)
-    assert len(report["obstacles"]) == 1
-
-
-@pytest.mark.parametrize("name", ["shop", "shop/defaults", "shop/defaults/main.yml"])
-def test_role_without_read_access_is_an_obstacle(project, monkeypatch, name):
-    hidden = str(project / "roles" / name)
-    monkeypatch.setattr(os, "access", lambda path, _mode: path != hidden)  # modes do not restrict root
-    monkeypatch.chdir(project)
-    (obstacle,) = check(project, "archive", {"web1": {}}, SHOP)["obstacles"]
-    assert f"{hidden} cannot be read. Give the user" in obstacle
 
 
 def test_hosts_with_the_same_groups_share_one_read(project, monkeypatch):
@@ -156,7 +130,7 @@ def test_hosts_with_the_same_groups_share_one_read(project, monkeypatch):
     [
         ({}, 78, "set the job's directory"),
         ({"directory": "project"}, 0, ""),
-        ({"directory": "project/roles"}, 0, "If a later task deploys those files"),
+        ({"directory": "project/inventories"}, 0, "If a later task deploys those files"),
         ({"arguments": ["--limit=web1"]}, 0, ""),
         ({"playbook": "keyops.lifecycle.people"}, 0, "The job job may fail: "),
     ],

@@ -21,7 +21,7 @@ from plays import story
 pytestmark = pytest.mark.system
 
 CHECKOUT = Path(__file__).resolve().parents[3]
-#: A file in group_vars or the role website, its text, the replacement, and a part of the message.
+#: A file in group_vars, its text, the replacement, and a part of the message.
 MISTAKES = [
     ("all", "threshold: 2", "threshold: 4", "threshold"),
     ("all", "key_dir:", "keyops_polcy: default\nkey_dir:", "did you mean keyops_policy"),
@@ -33,8 +33,8 @@ MISTAKES = [
     ("stations", 'path: "{{ key_dir }}/', 'path: "', "not an absolute path"),
 ]
 #: With these variables, validate also checks the items of the role website.
-ROLE_LINE = """
-keyops_keys__website: {role: website}
+ROLE_VARIABLES = """
+keyops_keys__website: "{{ website_keyops_keys }}"
 website_name: www.example.com
 website_account: www-data
 nginx_services: [nginx]
@@ -43,10 +43,13 @@ nginx_services: [nginx]
 
 @pytest.fixture
 def repository(tmp_path: Path) -> Path:
-    """Return a copy of the example repository with three agents, and with a line for its role."""
+    """Return a copy of the example repository with three agents, and with its role's list in the inventory."""
     copy = shutil.copytree(CHECKOUT / "examples/team", tmp_path / "team")
     with (copy / "inventory/group_vars/web.yml").open("a") as variables:
-        variables.write(ROLE_LINE)
+        variables.write(ROLE_VARIABLES)
+    defaults = copy / "roles/website/defaults/main.yml"
+    shutil.copy(defaults, copy / "inventory/group_vars/website.yml")
+    (copy / "inventory/website.yml").write_text(yaml.safe_dump({"website": {"children": {"web": {}}}}))
     (copy / "agents").mkdir()
     for agent in story.create_scene(tmp_path / "scene").agents:
         (copy / f"agents/{agent.name}.yml").write_text(yaml.safe_dump(agent.option()))
@@ -54,8 +57,8 @@ def repository(tmp_path: Path) -> Path:
 
 
 def edit(repository: Path, name: str, old: str, new: str) -> None:
-    """Replace a text in the variables of a group, or in the defaults of the role website."""
-    path = repository / ("roles/website/defaults/main.yml" if name == "website" else f"inventory/group_vars/{name}.yml")
+    """Replace a text in the variables of a group."""
+    path = repository / f"inventory/group_vars/{name}.yml"
     assert old in path.read_text()
     path.write_text(path.read_text().replace(old, new, 1))
 

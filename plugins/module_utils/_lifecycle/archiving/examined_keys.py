@@ -77,7 +77,6 @@ def examine_keys(
     stores: OpenStores,
     expected: Iterable[str] = (),
     opened_before: Iterable[str] = (),
-    optional: Iterable[str] = (),
 ) -> tuple[list[ExaminedKey], list[Message]]:
     """Evaluate whether each key may be archived, and return the results and the evidence that was not examined.
 
@@ -86,11 +85,10 @@ def examine_keys(
     Args:
         expected: The paths or URIs of archived keys, which are reported as lost if missing.
         opened_before: The digests of the PKCS#12 files whose certificates an earlier step has evaluated.
-        optional: The paths or URIs of other keys that may be missing.
     """
     items = task.params["keys"]
     expected_locations = set(expected)
-    optional_locations = expected_locations.union(optional)
+    optional_locations = expected_locations
     if task.presumes_keys:
         optional_locations = {item["key"] for item in items}
     all_facts = keys_to_archive.read_public_facts(items, optional_locations, stores)

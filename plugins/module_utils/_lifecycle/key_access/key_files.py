@@ -9,7 +9,6 @@ import os
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from ..._base import withheld_secrets
 from ..._base.errors import FileMissing, KeyNotFound, KeyopsError, KeyUnreadable, OptionError, WrongPassphrase
 from ..._base.formats import age_locations
 from ..._base.fs import safe_files
@@ -96,12 +95,10 @@ def path_in_errors(path: str) -> Iterator[None]:
 
 @contextmanager
 def explain_passphrase_change(passphrase: str | None) -> Iterator[None]:
-    """Add to any WrongPassphrase how to change the passphrase of a managed key file, unless that one is withheld."""
+    """Add to any WrongPassphrase how to change the passphrase of a managed key file."""
     try:
         yield
     except WrongPassphrase as error:
-        if withheld_secrets.find_reason(passphrase):  # it was never tried, and the error has its own remedy
-            raise
         raise WrongPassphrase(
             error.cause, error.remedy + ". " + HOW_TO_REENCRYPT if error.remedy else Remedy(HOW_TO_REENCRYPT)
         ) from error

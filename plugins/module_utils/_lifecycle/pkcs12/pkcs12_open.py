@@ -15,7 +15,6 @@ import time
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 
-from ..._base import withheld_secrets
 from ..._base.errors import FormatError, KeyUnreadable, WrongPassphrase, record_missing_library
 from ..._pki.keys import ber, der, pem
 from ..._pki.keys.containers import pkcs12
@@ -56,7 +55,6 @@ def decrypt(data: bytes, password: str) -> DecryptedFile:
         WrongPassphrase: The password is wrong.
         KeyUnreadable: The file is not valid PKCS#12, or has too many iterations.
     """
-    withheld_secrets.refuse(password, WrongPassphrase)
     if data[:1] != b"\x30":
         hint = "a PEM file, " if pem.looks_like_pem(data) else ""
         raise KeyUnreadable(f"it is {hint}not a PKCS#12 file")

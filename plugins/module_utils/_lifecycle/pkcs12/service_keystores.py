@@ -13,7 +13,6 @@ import functools
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 
-from ..._base import withheld_secrets
 from ..._base.errors import FormatError, KeyUnreadable, OptionError, WrongPassphrase, record_missing_library
 from ..._base.formats import x509_loading
 from ..._base.model import PrivateKey
@@ -144,7 +143,6 @@ def _read_subject_and_issuer(der: bytes) -> tuple[x509.Name, x509.Name]:
 
 def check_password(passphrase: str | None) -> str:
     """Return the passphrase, or raise OptionError if Java would not accept it for a keystore."""
-    withheld_secrets.refuse(passphrase, OptionError)
     if not passphrase or not (passphrase.isascii() and passphrase.isprintable()):
         raise OptionError("passphrase: a PKCS#12 keystore requires a password of printable ASCII characters")
     return passphrase

@@ -20,7 +20,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from ..._base import fips, withheld_secrets
+from ..._base import fips
 from ..._base.errors import FormatError, KeyUnreadable, WrongPassphrase, record_missing_library
 from ..._base.model import KeyFacts, PrivateKey
 from ..._base.remedies import offer
@@ -116,7 +116,6 @@ def serialize_pkcs8(pkcs8_key: bytes, passphrase: str | None = None) -> bytes:
     """Return a DER PKCS#8 key of any algorithm as PEM, encrypted if a passphrase is given."""
     if passphrase is None:
         return pem.write("PRIVATE KEY", pkcs8_key)
-    withheld_secrets.refuse(passphrase, WrongPassphrase)
     # Imported lazily: many keys have no passphrase.
     from .containers import pbes2
 
@@ -209,7 +208,6 @@ def _detect_der_format(data: bytes) -> _KeyFile:
 
 def _decode_key(source: _KeyFile, passphrase: str | None) -> pkcs8.PrivateKeyInfo:
     """Return the PKCS#8 fields of a key file, decrypting it if necessary."""
-    withheld_secrets.refuse(passphrase, WrongPassphrase)
     if source.encrypted and passphrase is None:
         raise WrongPassphrase("the key is encrypted", offer("give its passphrase", "correct"))
     if source.container == "pkcs8":

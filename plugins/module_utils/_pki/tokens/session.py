@@ -14,7 +14,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from typing import Any
 
-from ..._base import portability, rejected_pins, withheld_secrets
+from ..._base import portability, rejected_pins
 from ..._base.errors import OptionError, TokenError, WrongPin
 from ..._base.fs import safe_files
 from ..._base.locations.uri import TokenUri
@@ -41,7 +41,6 @@ def opened(token: Any, pin: str | None = None, user_type: str = USER, writable: 
         WrongPin: The PIN is wrong, or was not tried because the next wrong one would lock the token.
         TokenError: The token refuses.
     """
-    withheld_secrets.refuse(pin, WrongPin)
     # Read the flags again: python-pkcs11 caches them, and another process may have used up tries since.
     with token_errors("inspecting a token"):
         facts = get_token_facts(token.slot.get_token())

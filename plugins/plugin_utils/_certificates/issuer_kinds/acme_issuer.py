@@ -43,12 +43,6 @@ class AcmeIssuer(Issuer):
         if len(paths) > 1 or not all(str(path).startswith("/") for path in paths):
             raise OptionError(f"issuer.acme: for {key}: it may have either webroot or dns_tasks, as an absolute path")
 
-    def list_vouching_cas(self, installed: str, context: IssuerContext) -> list[str]:
-        """Return the controller's public roots, because an ACME server does not name its own."""
-        import ssl  # not at the top: few runs need this
-
-        return list(map(ssl.DER_cert_to_PEM_cert, ssl.create_default_context().get_ca_certs(binary_form=True)))
-
     def identify(self) -> str:
         return f"acme {self.settings['directory']}"
 

@@ -311,10 +311,6 @@ class Issuer(ABC):
         """Return PEM texts with the CA's certificate and those above it, as far as the CA itself supplies them."""
         return []
 
-    def list_vouching_cas(self, installed: str, context: IssuerContext) -> list[str]:
-        """Return PEM texts with the CAs under which an installed certificate counts as this issuer's."""
-        return self.fetch_ca_certificates(context)
-
     def get_mount(self) -> str | None:
         """Return the path of the CA on a vault server, at which the status can ask for those dates."""
         return None

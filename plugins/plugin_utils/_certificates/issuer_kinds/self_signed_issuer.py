@@ -51,10 +51,6 @@ class SelfSignedIssuer(Issuer):
     def omits_revocation_source(self) -> bool:
         return True
 
-    def list_vouching_cas(self, installed: str, context: IssuerContext) -> list[str]:
-        """Return the certificate itself. A host can sign any names for itself, so choosing them gains it nothing."""
-        return [installed]
-
     def identify(self) -> str:
         return self.kind
 

@@ -61,11 +61,6 @@ class TaskPlan:
     located: list[ArchiveDecision]
 
 
-def find_missing(rows: Iterable[protocol.FactsRow], optional: Iterable[str]) -> set[str]:
-    """Return those of the optional locations that have no key, and have not lost one."""
-    return {row["key"] for row in rows if not (row["key_id"] or row["lost"])}.intersection(optional)
-
-
 def presume_new_keys(
     items: Sequence[protocol.KeyItem], rows: Sequence[protocol.FactsRow], new_keys: Collection[str]
 ) -> list[protocol.FactsRow]:

@@ -8,7 +8,8 @@ Invariant: if a task's key locations have receipts, the host is changed only if 
 or archives that they name, or if the vault's log records that a rollback or a new vault was accepted. A missing vault
 is never created for such a task. If only the receipts of other locations do not match, no key is sealed, and all other
 work goes on. A sealed key's receipt would match this vault, and so silence the check for good. A host that uses two
-vaults on purpose needs an acceptance. For a role with a line in the inventory, all listed keys count as the task's.
+vaults on purpose needs an acceptance. If a role passes on one of the inventory's lists, the keys of all those lists
+count as the task's.
 
 The check travels with the task's first call (module_utils/_vault_match.py), so it normally costs no call of its own.
 The reply also has the newest receipts, as evidence for the task's later checks for a rollback

@@ -52,7 +52,7 @@ MODULES = (*_MODULES, "key_certificate")
 _SERVICE_OPTIONS = {"leaf", "chain", "fullchain", "ca_file", "crl_file", "reload", "restart", "verify"}
 #: The options of an item with ``match``. The last six also apply to a recovered key.
 _PATTERN_OPTIONS = {
-    *("key", "match", "usage", "accept_declared_usage", "certificates", "key_owner", "former_owner", declarations.ROLE),
+    *("key", "match", "usage", "accept_declared_usage", "certificates", "key_owner", "former_owner"),
     *("passphrase", "owner", "group", "mode", "format", "alias"),
 }
 #: The modules that a recovery runs with the items of all keys.
@@ -207,7 +207,7 @@ def check_option_names(item: Mapping[str, Any]) -> None:
     request = item.get("request", {})
     if not isinstance(request, Mapping):
         raise OptionError(f"{item.get('key')}: request: must be a dictionary of options")
-    _refuse_unknown_options(item, set(item) - {declarations.ROLE}, set(key_schema.OPTIONS), "")
+    _refuse_unknown_options(item, set(item), set(key_schema.OPTIONS), "")
     if _has_path_for_key(item):
         raise OptionError(f"{item['path']}: key is missing; {option_hints.PATH_HINT}")
     if "key" not in item:

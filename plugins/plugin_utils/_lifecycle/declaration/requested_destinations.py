@@ -16,8 +16,8 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, cast
 
-from ....module_utils._base import mistaken_secrets, option_specs, remedies, withheld_secrets
-from ....module_utils._base.errors import KeyopsError, OptionError, WrongPassphrase
+from ....module_utils._base import mistaken_secrets, option_specs, remedies
+from ....module_utils._base.errors import KeyopsError, OptionError
 from ....module_utils._base.formats import canonical
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.formats.record import Record
@@ -133,7 +133,6 @@ def _refuse_keystore(item: KeyItem) -> None:
 
 def _check_item(item: KeyItem, key: RequestedKey) -> None:
     """Run those checks of key_recovery that need only the item, including all that need its secrets."""
-    withheld_secrets.refuse(item["passphrase"], WrongPassphrase)
     recovery_destinations.prepare(item, key.revisions, key.disk_key)
     destinations.check_options(item)
     if KeyLocation.of_item(item).file and not key.disk_key:

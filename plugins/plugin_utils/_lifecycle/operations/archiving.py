@@ -117,7 +117,6 @@ class Archiving(KeyJob[protocol.KeyItem]):
         certified_ids: In check mode, the IDs of the keys for which a real run would have installed a certificate.
         absent: The locations of the age identities that this run has removed or given up, or would have.
         other_files: The host's other declared key files, with their passphrases. Unknown signing keys are registered.
-        optional: By the location of a key that need not exist yet, the message if it does not.
         patterns: The items with ``match``, which are not among ``items``.
         reports_takeovers: Whether a key that stays another person's is a problem, because no other step replaces or
             refuses it.
@@ -131,7 +130,6 @@ class Archiving(KeyJob[protocol.KeyItem]):
     certified_ids: Collection[str] = ()
     absent: Collection[str] = ()
     other_files: Mapping[str, str | None] = field(default_factory=dict, repr=False)
-    optional: Mapping[str, Message] = field(default_factory=dict)
     patterns: Sequence[protocol.KeyItem] = field(default=(), repr=False)
     reports_takeovers: bool = False
 
@@ -239,9 +237,6 @@ def _archive(job: Archiving, facts: _Reply | None, reported: Sequence[Message]) 
     with host.log.refusals_recorded("archive", []):
         reply = _ask_host(job, agents, expected, facts)  # 1
         messages.report(*reply.messages)
-        missing = archive_plans.find_missing(reply.results, job.optional)
-        if missing:
-            return _archive_without(job, missing)
         reply = replace(reply, results=archive_plans.presume_new_keys(job.items, reply.results, job.new_keys))
         violations = _check_reported_keys(job, agents, reply.results)
     messages.report(*agents.missing_layers, *violations)
@@ -307,8 +302,6 @@ def _ask_host(job: Archiving, agents: _Agents, expected: lost_keys.ExpectedKeys,
     request = protocol.FactsRequest(belongs=sorted(expected.in_task), reserved=reserved)
     if job.other_files:
         request["other_files"] = list(job.other_files)
-    if job.optional:
-        request["optional"] = list(job.optional)
     if job.patterns:
         request["unmatched"] = list(job.placement.reserved_locations)
     return host.connection.call(protocol.FACTS, request, False, keys=items)
@@ -542,13 +535,6 @@ def _find_being_destroyed(
     except vault.tolerated_refusal:
         # An archiver cannot read whether a hold has stopped the destruction, and a held key must stay recoverable.
         return frozenset()
-
-
-def _archive_without(job: Archiving, missing: Collection[str]) -> Archived:
-    """Archive the other keys than some optional ones that do not exist, and report these."""
-    items = [item for item in job.items if item["key"] not in missing]
-    messages.report(*(job.optional[key] for key in sorted(missing)))
-    return archive(replace(job, items=items, optional={})) if items or job.patterns else Archived()
 
 
 def _compare_locations(

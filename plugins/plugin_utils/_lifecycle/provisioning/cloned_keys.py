@@ -17,18 +17,19 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from ....module_utils._base import messages
-from ....module_utils._base.errors import CertificateRefused, FormatError, SharingRefused, VaultError
+from ....module_utils._base.errors import CertificateRefused, FormatError, KeyopsError, SharingRefused, VaultError
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._base.messages import Message
 from ....module_utils._base.playbook_names import choose
 from ....module_utils._base.remedies import offer
-from ....module_utils._pki.usage import usages
-from ....module_utils._protocol import private_key
+from ....module_utils._pki.usage import csr_profiles, usages
+from ....module_utils._protocol import csr, key_certificate, private_key
 from ..._ansible import run_notes
 from ..._ansible.hsm_keys import ReadSharedKeys
 from ..._ansible.managed_host import ListLocations
-from ..._certificates import issued
+from ..._certificates import current_certificates, issued
+from ..._certificates.issuer_kinds.issuer import SubjectKey
 from ..._state.ledger import certified_names, key_origins
 from ..._state.ledger.commands import format_key_run, format_variable
 from ..._state.vault.contract import Vault
@@ -240,3 +241,21 @@ def _explain(context: Context, found: _Clone) -> Message:
     if clone.signs:
         return Message("cloned-signing-key", cause, instruction, place, clone.key_id)
     return Message("cloned-decryption-key", cause, instruction, place, clone.key_id)
+
+
+def has_other_names(row: key_certificate.InspectionRow, item: csr.KeyItem, issuer_id: str | None) -> bool:
+    """Return whether an installed certificate is known to have been requested with other names than its item has."""
+    usage = item["usage"]
+    if usage is None:
+        return False
+    try:
+        installed = issued.read(row["certificate"])
+        algorithm = installed.description["algorithm"] or ""
+        content = csr_profiles.build_desired_content(item, usage, installed.facts.key_id, algorithm)
+        desired = current_certificates.HostCsr("", content, usage, SubjectKey(algorithm))
+        # A CA may have changed the names, so the digest of the certificate's own CSR decides, if the host has noted it.
+        if row["asked"] and not current_certificates.is_outdated(installed, row["asked"], desired, item, issuer_id):
+            return False
+        return current_certificates.has_other_names(installed, desired, item, issuer_id)
+    except KeyopsError:  # the pass reports an invalid item or file
+        return False

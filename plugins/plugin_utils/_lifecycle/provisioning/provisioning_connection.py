@@ -43,13 +43,6 @@ class ProvisioningConnection(BatchConnection):
         super().__init__(send, disks, {**_NO_KEYS, "other_keys": []})
         self.preparation = Preparation()
         self.certificates: dict[str, str] = {}
-        self._existing: list[str] = []
-
-    def find_existing(self, paths: Sequence[str]) -> set[str]:
-        """Return those of some paths that exist on the host. The call also runs the attached inspections."""
-        self.preparation = Preparation(paths=list(paths))
-        self._run([])
-        return set(self._existing)
 
     def publish(self, final_paths: Mapping[str, str]) -> None:
         """Have the host move staged files to their final paths."""
@@ -82,5 +75,4 @@ class ProvisioningConnection(BatchConnection):
         if "held" in reply:
             raise KeysHeld(reply["held"])
         self.certificates.update(reply.get("certificates", {}))
-        self._existing = reply.get("existing", [])
         return reply

@@ -49,7 +49,7 @@ from ..operations.batch_connection import BatchConnection, QueuedWriteFailed, Wr
 from ..operations.certification import Certified
 from ..operations.isolation import HOST_WIDE, Isolated
 from ..operations.undeclared_roots import DeclaredRoots, MayDeclare
-from . import cloned_keys, csr_drafts, pass_results, role_items
+from . import cloned_keys, csr_drafts, pass_results
 from .pass_inspections import PassInspections
 from .pass_results import PassOutcome
 
@@ -251,7 +251,9 @@ class ProvisioningPass:
             return False
         (row,) = self._connection.call(key_certificate.INSPECT, None, keys=[order]).results
         csrs = [item for item in self._items["csr"] if item["key"] == key]
-        return not row["certificate"] or any(role_items.has_other_names(row, item, order["issuer_id"]) for item in csrs)
+        return not row["certificate"] or any(
+            cloned_keys.has_other_names(row, item, order["issuer_id"]) for item in csrs
+        )
 
     def _send_receipts(self) -> None:
         """Send the queued receipts that no earlier call to the host has included."""

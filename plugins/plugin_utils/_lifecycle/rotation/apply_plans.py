@@ -38,8 +38,6 @@ class ApplyPlan(TypedDict):
     first: list[str]
     permissions_only: list[str]
     left_out: list[str]
-    #: The keys in ``first`` that have vanished, and that are to be replaced.
-    vanished: list[str]
     #: Whether the rotation is going to renew or replace anything.
     has_work: bool
     #: The pass had nothing to do, and the other return values are its complete result.
@@ -73,7 +71,6 @@ def build(state: RotationState) -> ApplyPlan:
         first=keys[Treatment.FIRST],
         permissions_only=keys[Treatment.PERMISSIONS],
         left_out=keys[Treatment.NOTHING],
-        vanished=[key for key in keys[Treatment.FIRST] if _has_vanished(state, key)],
         has_work=not busy.issubset(keys[Treatment.FIRST]),
         is_idle=not busy and _is_idle(state),
     )
@@ -81,7 +78,7 @@ def build(state: RotationState) -> ApplyPlan:
 
 def build_for_skipped_host(keys: list[str]) -> ApplyPlan:
     """Return the plan of an offline CA's host that is switched off."""
-    return ApplyPlan(first=[], permissions_only=[], left_out=keys, vanished=[], has_work=False, is_idle=True)
+    return ApplyPlan(first=[], permissions_only=[], left_out=keys, has_work=False, is_idle=True)
 
 
 def _treat(state: RotationState, key: str) -> Treatment:
@@ -97,14 +94,6 @@ def _treat(state: RotationState, key: str) -> Treatment:
     replaces_lost = state.items.get_declaration(key).options.get("lost") == "replace"
     # The CSR of a staged key is that of the new key, and no trace of a former one.
     return choose_treatment(planned.plan, planned.row["key_id"] is not None, replaces_lost or planned.row["is_staged"])
-
-
-def _has_vanished(state: RotationState, key: str) -> bool:
-    """Return whether a key is missing although it has existed."""
-    planned = state.planned.get(key)
-    if planned is None or planned.row["is_staged"]:
-        return False
-    return planned.row["key_id"] is None and planned.plan.problem is not None
 
 
 def _is_idle(state: RotationState) -> bool:

@@ -7,13 +7,17 @@
 from __future__ import annotations
 
 from ....module_utils._base.errors import OptionError
+from ....module_utils._base.formats import key_id_placeholder
 from ....module_utils._base.playbook_names import ROTATE
 from ....module_utils._pki.keys import pem
-from ..._certificates import issued, role_names
+from ..._certificates import issued
 from ..._items.unknown_names import Names
 from ..._state.ledger import holdings
 from ..._state.ledger.commands import format_rotation_option
 from ..._state.vault.contract import Vault
+
+#: RFC 4514 has no name for this attribute, so a formatted subject has its OID.
+_EMAIL_ADDRESS = "1.2.840.113549.1.9.1="
 
 
 def read(vault: Vault | None, host: str, location: str, key_id: str | None, in_use: str | None) -> Names:
@@ -25,16 +29,19 @@ def read(vault: Vault | None, host: str, location: str, key_id: str | None, in_u
     Raises:
         OptionError: The vault has none.
     """
-    certificate = find(vault, host, key_id, in_use)
+    certificate = _find(vault, host, key_id, in_use)
     if certificate is None:
         raise OptionError(
             f"{location}: its names come from facts, and the vault has no certificate of the key to take them from. "
             f"Run {ROTATE.playbook} with {format_rotation_option(key_id or 'KEY_ID')}, which gathers them"
         )
-    return role_names.read(certificate)
+    subject, alt_names = certificate.names
+    if certificate.facts.is_authority:
+        subject = key_id_placeholder.restore(subject, certificate.facts.key_id)
+    return {"subject": subject.replace(_EMAIL_ADDRESS, "emailAddress=") or None, "subject_alt_name": list(alt_names)}
 
 
-def find(vault: Vault | None, host: str, key_id: str | None, in_use: str | None) -> issued.IssuedCertificate | None:
+def _find(vault: Vault | None, host: str, key_id: str | None, in_use: str | None) -> issued.IssuedCertificate | None:
     """Return the certificate from which ``read`` takes the names, or None."""
     known = holdings.list_key_certificates(vault, host, key_id) if vault is not None and key_id else []
     certificates = [issued.read(pem.write("CERTIFICATE", der).decode()) for der in known]

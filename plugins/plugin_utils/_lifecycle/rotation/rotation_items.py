@@ -129,7 +129,7 @@ class RotationItems:
         return self._considered[key].has_unknown_names
 
     def fill_names(self, key: str, names: unknown_names.Names) -> None:
-        """Use these names for a key's CSRs, in place of those that depend on facts or that a role's list has."""
+        """Use these names for a key's CSRs, in place of those that depend on facts."""
         self._considered[key] = self._considered[key].fill_names(names)
 
     def can_renew(self, key: str) -> bool:

@@ -137,9 +137,7 @@ class Progress:
         shared: For each key on a shared HSM, the ID of the successor that this host is ready for; or empty. Check mode
             generates none, so there it is the ID of the key itself.
         shared_pass: The present pass over those keys.
-        names: By key reference, the names that the inventory leaves to the host's facts, or that a role's key keeps.
-        unverified: By key reference, the PEM certificate that has supplied such names, if only its CA's host can
-            vouch for it.
+        names: By key reference, the names that the inventory leaves to the host's facts.
         needs_pass: Whether the role must start the next pass, once all hosts have finished this one.
         dependants: By reference, the keys whose issuer is a CA on a host.
         ca_level: The present pass over those keys (ca_passes.py); 0 until their CAs have been asked.
@@ -167,7 +165,6 @@ class Progress:
     shared: dict[str, str] = field(default_factory=dict)
     shared_pass: int = FIRST_PASS
     names: dict[str, Mapping[str, Any]] = field(default_factory=dict)
-    unverified: dict[str, str] = field(default_factory=dict)
     needs_pass: bool = False
     dependants: dict[str, Dependant] = field(default_factory=dict)
     ca_level: int = 0

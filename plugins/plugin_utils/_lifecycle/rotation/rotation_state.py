@@ -52,7 +52,6 @@ class RotationState:
         undeclared: By reference, the PEM certificate of each managed key that the task lacks; None if the key is gone,
             or a declared key has taken over its certificate file.
         discarded, prepared, switched: The keys for which this task has taken that step, which it does not repeat.
-        read_trusted_roots: Evaluates ``keyops_trusted_roots``.
         partners: By key reference, the other hosts of a shared key that this task may switch.
         new_passphrases: The keys whose passphrase this task has changed.
     """
@@ -65,7 +64,6 @@ class RotationState:
     progress: Progress
     connection: RotationConnection
     inspections: Inspections
-    read_trusted_roots: Callable[[], object] = list
     key_inspection: KeyInspection | None = None
     archive_facts: Inspection[key_archive.FactsReply, key_archive.FactsRow] | None = None
     planned: dict[str, PlannedKey] = field(default_factory=dict)

@@ -21,7 +21,7 @@ from ..._custody.archive.sealer import Sealer
 from ..._state.ledger import records
 from ..declaration import derived_items
 from ..operations import archiving, generation
-from . import kept_predecessors, predecessor_plans, recorded_names, role_keys, rotation_evidence, switching
+from . import kept_predecessors, predecessor_plans, recorded_names, rotation_evidence, switching
 from .key_plans import NextStep
 from .planned_keys import PlannedKey
 from .rotation_inspections import InspectionReport
@@ -282,8 +282,6 @@ def build_lists(state: RotationState, key: PlannedKey) -> ModuleLists:
             names = recorded_names.read(state.host.vault, state.host.name, key.key, key.row["key_id"], key.row["leaf"])
             state.items.fill_names(key.key, names)
             state.progress.names[key.key] = names
-        else:
-            role_keys.keep_names(state, key)
         return state.items.build_lists(key)
     except KeyopsError as error:
         state.progress.fail(key.key, error)

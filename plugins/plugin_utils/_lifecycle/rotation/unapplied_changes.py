@@ -15,9 +15,8 @@ from ....module_utils._base.messages import Message
 from ....module_utils._base.remedies import Remedy
 from ....module_utils._pki.keys import pem
 from ....module_utils._pki.usage import csr_profiles
-from ..._certificates import current_certificates, issued, role_names
+from ..._certificates import current_certificates, issued
 from ..._certificates.issuer_kinds.issuer import SubjectKey
-from . import role_keys
 from .key_plans import NextStep
 from .planned_keys import PlannedKey
 from .rotation_items import RotationItems
@@ -49,9 +48,7 @@ def report(state: RotationState, unremoved: Iterable[str]) -> None:
         if planned.row["has_other_protection"]:
             _report(key, "its file lacks the mode, owner, group or passphrase of its item")
         difference = _compare_request(state.items, planned) if planned.plan.state == "current" else None
-        if difference and role_keys.has_other_names(state, planned):
-            messages.report(role_names.explain_kept_names(state.items.get_declaration(key)))
-        elif difference:
+        if difference:
             _report(key, difference, _REMEDY if state.items.get_issuer(key) else _REMEDY_WITHOUT_ISSUER)
 
 

@@ -24,7 +24,6 @@ from ....module_utils._protocol import key_services as protocol
 from ....module_utils._protocol.common import TaskResult
 from ..._ansible import ca_inventory
 from ..._ansible.ca_inventory import CaInventory, InventoryCa
-from ..._ansible.declared_cas import DeclaredCas, build_address
 from ..._ansible.failures import Failure
 from ..._ansible.host_reply import KeysFailed, explain_malformed_reply
 from ..._ansible.managed_host import ManagedHost
@@ -83,7 +82,6 @@ class Member:
         variables = membership.play.variables
         self._host = host
         self._variables = variables
-        self._declared_cas = DeclaredCas(templar, variables, is_local, lockstep=True)
         self._needs_crls = any(item["crl_file"] for item in items)
         self._caller = membership.caller
         self._scope = membership.scope
@@ -183,8 +181,7 @@ class Member:
         """Return whether a real run would create a missing CA before this member needs it."""
         if self._caller != "provision" or ca.item_host not in self._variables["ansible_play_hosts_all"]:
             return False
-        role = self._declared_cas.find_uncalled_role(build_address(ca.item_host, ca.options["key"]))
-        return role is None and not self._is_in_later_batch(ca)
+        return not self._is_in_later_batch(ca)
 
     def _is_in_later_batch(self, ca: InventoryCa) -> bool:
         hosts = list(self._variables["ansible_play_hosts"])

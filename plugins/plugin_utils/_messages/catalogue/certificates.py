@@ -125,23 +125,6 @@ ENTRIES: tuple[Entry, ...] = (
         "If it is rejected again, correct the service",
     ),
     Entry(
-        "role-has-not-run",
-        Kind.ADVICE,
-        "A role has not yet created a key or a certificate that the inventory lists for it",
-        "Run the play with that role",
-    ),
-    Entry(
-        "role-names-kept",
-        Kind.ADVICE,
-        "A certificate keeps other names than those in its role's list",
-        "Run the play with that role",
-    ),
-    Entry(
-        "role-names-replaced",
-        Kind.ADVICE,
-        "A new key gets the names in its role's list, and not those of its self-signed certificate",
-    ),
-    Entry(
         "possible-former-host-name",
         Kind.ADVICE,
         "The inventory lacks a recorded user of a key on a token",

@@ -94,7 +94,7 @@ ENTRIES = (
     Entry(
         "recovery-will-be-withheld",
         Kind.ADVICE,
-        "A key is requested to a file whose item may be in a role's list that cannot be read",
+        "A key is requested to a file whose item may be in a list that cannot be read",
     ),
     Entry(
         "recovered-key-unextractable",

@@ -118,41 +118,10 @@ ENTRIES: tuple[Entry, ...] = (
         is_about_host=False,
     ),
     Entry(
-        "list-outside-inventory",
-        Kind.ADVICE,
-        "A list of keys is set outside the inventory, so the collection's playbooks do not see it",
-        "Move it there",
-        is_about_host=False,
-    ),
-    Entry(
-        "role-list-fails-playbooks",
-        Kind.ADVICE,
-        "The collection's playbooks cannot read a role's list of keys",
-    ),
-    Entry(
-        "role-list-differs",
-        Kind.ADVICE,
-        "The collection's playbooks would get other keys or secrets from a role's list than its own call",
-        "Set the values in the inventory, with absolute paths",
-        is_about_host=False,
-    ),
-    Entry(
-        "role-next-to-playbook",
-        Kind.ADVICE,
-        "The collection's playbooks will not find a role that a line of the inventory names",
-        "Add its directory to roles_path in ansible.cfg, or give its path in that line",
-        is_about_host=False,
-    ),
-    Entry(
         "roles-share-key",
         Kind.ADVICE,
         "Two roles declare one key differently",
         "Give each role a key of its own, or declare it once",
-    ),
-    Entry(
-        "role-keys-not-certified",
-        Kind.ADVICE,
-        "The role `certify` skips the keys of a role's list",
     ),
     Entry(
         "undefined-optional-variable",

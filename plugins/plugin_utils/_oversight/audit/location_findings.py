@@ -84,8 +84,8 @@ def _report_not_audited(host: HostSurvey, reason: str) -> Finding:
     if reason != host.unreadable_lists:
         remedy = finding_kinds.CORRECT_VARIABLE if _WRONG_VARIABLE.search(reason) else Remedy()
         return Finding(finding_kinds.HOST_NOT_AUDITED, host.name, detail=reason, remedy=remedy)
-    detail = f"the keys of a role were not audited: {reason}"
-    advice = "Correct the role's list or its line, and run the audit again."
+    detail = f"some keys were not audited: {reason}"
+    advice = "Correct the list, and run the audit again."
     return Finding(finding_kinds.HOST_NOT_AUDITED, host.name, detail=detail, subject="lists", remedy=advice)
 
 

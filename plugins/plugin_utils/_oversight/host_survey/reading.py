@@ -53,7 +53,7 @@ from .survey import (
     UnreadableKey,
 )
 
-#: The member of a result with the cause if a role's list is missing from the keys that the host has inspected.
+#: The member of a result with the cause if a list is missing from the keys that the host has inspected.
 UNREADABLE_LISTS = "_unreadable_lists"
 
 #: A SHA-256 digest in hexadecimal, such as a key ID.

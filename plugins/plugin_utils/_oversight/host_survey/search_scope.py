@@ -12,7 +12,7 @@ from typing import Any
 
 from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._protocol.private_key_info import NearKeyItem, SearchOptions
-from ..._items import declarations, key_schema
+from ..._items import key_schema
 
 
 def drop_other_options(options: Mapping[str, Any]) -> dict[str, Any]:
@@ -25,7 +25,7 @@ def drop_other_options(options: Mapping[str, Any]) -> dict[str, Any]:
         reduced["tokens"] = _drop_members(options["tokens"], {"probe", "rehearse"})
     search = options.get("search")
     if isinstance(search, Mapping) and "near_keys" in search:
-        unused = {*key_schema.OPTIONS, declarations.ROLE} - NearKeyItem.__annotations__.keys()
+        unused = set(key_schema.OPTIONS) - NearKeyItem.__annotations__.keys()
         reduced["search"] = {**search, "near_keys": _drop_members(search["near_keys"], unused)}
     return reduced
 

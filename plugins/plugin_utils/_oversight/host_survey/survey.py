@@ -298,7 +298,7 @@ class HostSurvey:
         taken: The paths of people's files and pages that the vault lists as waiting, and that it no longer has.
         noted_files: By path, whether the file of an undeclared key in the vault's notes exists, if it could check that.
         real_paths: For each single file that it was told to search, the ``path`` of the keys in it.
-        unreadable_lists: Why a role's list is missing from its items, with the remedy. That is also its ``problem``.
+        unreadable_lists: Why a list is missing from its items, with the remedy. That is also its ``problem``.
     """
 
     name: str

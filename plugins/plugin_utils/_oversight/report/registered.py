@@ -68,7 +68,7 @@ class ProvisionResult(ProvisionedValues, ServeResult, total=False):
 
 class RotationResult(RotatedValues, ServeResult, total=False):
     changed: bool
-    #: Why a role's list is missing from the keys.
+    #: Why a list is missing from the keys.
     _unreadable_lists: FailureValues
 
 

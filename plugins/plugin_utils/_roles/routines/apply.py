@@ -23,7 +23,7 @@ from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.messages import Message
 from ..._ansible import failures
 from ..._ansible.failures import Failure
-from ..._certificates import ca_lineages, role_names
+from ..._certificates import ca_lineages
 from ..._lifecycle.declaration import declared_keys
 from ..._lifecycle.rotation import apply_results, rotation_results
 from ..errands import calls
@@ -141,7 +141,6 @@ class Apply(Routine[Inputs]):
         try:
             self._provision.require_archives()
             self._provision.provide({"left_out": plan["left_out"], "permissions_only": plan["permissions_only"]})
-            self._require_replacements(plan)
             if self.run.play.check_mode:
                 self._announce_new_cas(plan)
         except PolicyRefused as error:
@@ -152,15 +151,6 @@ class Apply(Routine[Inputs]):
             has_changed = self.run.has_changed
             self.run.has_changed |= had_changed
         return has_changed
-
-    def _require_replacements(self, plan: ApplyPlan) -> None:
-        """Fail for each vanished key that provisioning has left to the own call of its role."""
-        values = self._provision.values
-        handled = {row["key"] for row in values.get("generated", {}).get("results", [])}
-        handled.update(values.get("failed_keys", ()))
-        for item in self._declared:
-            if item.role and item.key in plan["vanished"] and item.key not in handled:
-                self._provision.note_failure(Failure.of_error(role_names.explain_unreplaced(item)))
 
     def _announce_new_cas(self, plan: ApplyPlan) -> None:
         """Note in check mode the CAs that a real run would have created, so that their CRLs are not missed."""

@@ -10,7 +10,6 @@ from collections.abc import Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any, TypedDict
 
-from ....module_utils._base.messages import Message
 from ....module_utils._protocol.common import TaskResult
 from ..._ansible import failures, item_origins
 from ..._ansible.controller_task import ControllerTask
@@ -50,11 +49,7 @@ class Certify(Routine[Inputs]):
     def proceed(self) -> None:
         run = self.run
         declared = declared_keys.read(self.inputs["keys"])
-        own = [item for item in declared if not item.role]
-        for role in dict.fromkeys(item.role for item in declared if item.role and item.has_request):
-            cause = f"the keys of the role {role} are skipped; its own call certifies them"
-            run.report(Message("role-keys-not-certified", cause))
-        items = declared_keys.select(own, "key_certificate", self.inputs["issuer"], False)
+        items = declared_keys.select(declared, "key_certificate", self.inputs["issuer"], False)
         if not items:
             return
         options = calls.CertifyOptions(keys=items, presume_requests=run.play.check_mode)

@@ -4,8 +4,7 @@
 
 """The role provision.
 
-1. Refuse a role's keys that the playbooks would treat differently, and a key that the policy requires to be archived,
-   but that would not be. Create the missing tokens.
+1. Refuse a key that the policy requires to be archived, but that would not be. Create the missing tokens.
 2. Generate, archive and certify the keys (_tasks/provisioned_keys.py), except those that were delivered and removed.
 3. Obtain the certificates that need errands, from the roots down. Move the staged keys that have one into service.
 4. In check mode, look for the CAs that the run would need, but not create.

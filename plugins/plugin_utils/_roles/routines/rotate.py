@@ -218,11 +218,7 @@ class Rotate(Routine[Inputs]):
         """Obtain the requested certificates, and return the outcome."""
         issuer = self._options.get("issuer")
         certification = Certification(self.run, issuer, self._describe_records)
-        csrs = declared_csrs.describe(self._declared, requests.waiting)
-        unverified = self._progress.unverified if self._progress else {}
-        refusals = role_calls.verify_names(self.run, csrs, self._declared, issuer, unverified)
-        certification.failures.update(refusals)
-        certification.obtain([csr for csr in csrs if csr.key not in refusals])
+        certification.obtain(declared_csrs.describe(self._declared, requests.waiting))
         return certification
 
     def _describe_records(self, csrs: Sequence[WaitingCsr]) -> calls.ProvisionOptions:

@@ -30,7 +30,7 @@ class HostCopies:
         others: Other copies, including successors, predecessors and matches of patterns, which must be removed.
         problem: Why the host must be searched again, or None.
         has_reached_limit: Whether that problem is only a limit of the search.
-        has_unreadable_lists: Whether that problem is a role's list. Any of ``others`` may then be in use.
+        has_unreadable_lists: Whether that problem is a list. Any of ``others`` may then be in use.
         unseen_in_use: The keys in ``keyops_keys`` that the host must be enabled to read. Any of them may be stolen,
             because the vault does not know every location of a signing key.
         needing_library: The keys that the host's library is too old for, or refuses in FIPS mode.

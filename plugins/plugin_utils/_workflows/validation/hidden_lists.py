@@ -12,9 +12,8 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from ....module_utils._base.messages import Message
-from ....module_utils._base.playbook_names import choose
 from ....module_utils._base.remedies import Remedy
-from ..._ansible import ansible_internals, key_lists, role_files, role_lists, written_values
+from ..._ansible import ansible_internals, key_lists, role_files, written_values
 from ..._ansible.ansible_internals import InventoryGroup
 from ..._ansible.variable_names import KEY_LIST_PREFIX, KEYS, list_key_lists
 
@@ -86,7 +85,7 @@ def describe_unpassed_list(task_variables: Mapping[str, Any]) -> list[Message]:
     callers = role_files.list_callers(task_variables)
     if not callers or _KEYS_OF_ROLE not in task_variables:
         return []
-    name = role_lists.name_list(callers[0])
+    name = _name_list(callers[0])
     if not task_variables.get(name) or key_lists.is_set_by_caller(task_variables):
         return []
     if name in written_values.list_reached([task_variables.get(KEYS)], task_variables):
@@ -113,13 +112,16 @@ def describe_hiding_role(task_variables: Mapping[str, Any], hosts: Iterable[str]
         inventory = ansible_internals.read_host_variables(host, task_variables)
         if key_lists.has_keys(inventory):
             hidden = " and ".join(name for name in (KEYS, *list_key_lists(inventory)) if inventory.get(name))
-            line = choose(
-                f". Then add this line to the inventory: {KEY_LIST_PREFIX}{role_name}: {{role: {role_name}}}", ""
-            )
             cause = (
                 f"{KEYS} in vars/ of the role {role_name} applies to the whole play, and hides the inventory's "
                 f"{hidden} ({host}) from {task_variables.get('ansible_role_name')}"
             )
-            remedy = f"In that role, rename it to {role_lists.name_list(role)} and pass it in the vars of include_role"
-            return [Message("role-hides-key-list", cause, Remedy(remedy + line), place=role_name)]
+            remedy = f"In that role, rename it to {_name_list(role)} and pass it in the vars of include_role"
+            return [Message("role-hides-key-list", cause, Remedy(remedy), place=role_name)]
     return []
+
+
+def _name_list(role: str) -> str:
+    """Return the conventional name of the variable with the keys of the role in this directory."""
+    short_name = os.path.basename(role).rpartition(".")[2]
+    return f"{short_name.replace('-', '_')}_keyops_keys"

@@ -133,12 +133,10 @@ class HostChecks:
         """Return the items of all lists of a host, or None if it has no list. Report why they cannot be joined."""
         if not list_key_lists(variables):
             return self._without_lookups.read(variables, "keyops_keys")
-        separated = unreadable_lists.separate(self._templar, variables, unreadable_lists.Depth.FILES)
-        for unreadable in separated.errors.values():
-            messages = findings.unchecked if isinstance(unreadable, key_lists.RoleUnreadable) else findings.mistakes
-            messages.append(str(unreadable))
+        separated = unreadable_lists.separate(variables)
+        findings.mistakes += map(str, separated.errors.values())
         try:
-            lists = key_lists.collect(self._templar, separated.variables)
+            lists = key_lists.collect(separated.variables)
 
             def read_list(name: str) -> object:
                 items = self._without_lookups.read(lists.variables, name)
@@ -147,10 +145,9 @@ class HostChecks:
             def read_option(value: object) -> object:
                 return None if has_gaps(value) else value
 
-            # The items are evaluated already, but a role's defaults for them are not.
             items, conflicts = key_lists.concatenate(lists, read_list, read_option)
             findings.mistakes += conflicts
-            return [self._without_lookups.evaluate(item, lists.variables) for item in items]
+            return items
         except OptionError as error:
             findings.mistakes.append(str(error))
         return []

@@ -21,14 +21,12 @@ from ....module_utils._base import messages
 from ....module_utils._base.algorithms import is_post_quantum
 from ....module_utils._base.errors import InventoryMistake
 from ....module_utils._base.messages import Message
-from ....module_utils._base.playbook_names import choose
 from ....module_utils._base.remedies import Remedy
 from ....module_utils._pki.keys import post_quantum
 from ....module_utils._protocol.common import TaskResult
 from ..._ansible import variable_names
 from ..._ansible.wrapper_variables import VarsFile
 from ..._items import declarations, typed_values
-from ..._items.list_advice import ROLE_LINE
 from . import hidden_lists
 
 #: The maximum number of hosts or keys in one message.
@@ -126,9 +124,7 @@ def require_variables(names: Sequence[str], hosts: Iterable[Host], is_partial: b
         "group_vars or host_vars; a collection's playbook does not read those of your playbook directory."
     )
     if variable_names.KEYS in names:
-        missing += choose(
-            f" For the keys of a role, add the line {ROLE_LINE}.", " For the keys of a role, run its play."
-        )
+        missing += " For the keys of a role, run its play."
     if is_partial and not unknown:
         messages.report(Message("no-variables-within-limit", f"This playbook has no work within the limit. {missing}"))
         return

@@ -10,10 +10,9 @@ A play may deploy files after the jobs, so an unreadable file causes a warning. 
 relative and the job has no directory, because the job then looks for it in ``/``. Even then:
 
 - The recovery groups are an obstacle only if none of the hosts that need them can evaluate them.
-- A role is no obstacle if its line is one host's own, and the job has other hosts to serve.
 - The policy is never an obstacle.
 
-An invalid line counts like a role that the job cannot find, because no later task repairs it.
+A variable ``keyops_keys__NAME`` that is not a list causes a warning, because the job still works on the other lists.
 """
 
 from __future__ import annotations
@@ -21,12 +20,12 @@ from __future__ import annotations
 import os
 import re
 import tempfile
-from collections.abc import Callable, Hashable, Mapping, Sequence
+from collections.abc import Hashable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from ....module_utils._base.errors import FileError, OptionError
-from ..._ansible import ansible_internals, host_samples, key_lists, role_lists, unreadable_lists, variable_scope
+from ....module_utils._base.errors import OptionError
+from ..._ansible import host_samples, unreadable_lists, variable_scope
 from ..._ansible.variable_names import KEYS
 from ..._items import declarations
 from .findings import Findings, format_lines
@@ -53,25 +52,25 @@ class Needs:
 
     Attributes:
         variables: Those that it evaluates, and that often read files. They have only public data.
-        reads_roles: Whether it reads the roles that the hosts' lines name.
+        reads_lists: Whether it reads the hosts' lists of keys.
         reads_all_hosts: Whether it evaluates the variables also for hosts outside ``keyops_hosts`` and the limit.
         only_to_archive: Whether it evaluates them only for a host with something to archive.
         is_certain: Whether every run evaluates them.
     """
 
     variables: Sequence[str] = ()
-    reads_roles: bool = False
+    reads_lists: bool = False
     reads_all_hosts: bool = False
     only_to_archive: bool = False
     is_certain: bool = True
 
 
 _NEEDS = {
-    "archive": Needs((_GROUPS, _POLICY), reads_roles=True, only_to_archive=True),
-    "apply": Needs((_GROUPS, _POLICY), reads_roles=True),
-    "provision": Needs((_GROUPS, _POLICY), reads_roles=True),
-    "rotate": Needs((_GROUPS, _POLICY), reads_roles=True),
-    "audit": Needs((_GROUPS, _POLICY), reads_roles=True),
+    "archive": Needs((_GROUPS, _POLICY), reads_lists=True, only_to_archive=True),
+    "apply": Needs((_GROUPS, _POLICY), reads_lists=True),
+    "provision": Needs((_GROUPS, _POLICY), reads_lists=True),
+    "rotate": Needs((_GROUPS, _POLICY), reads_lists=True),
+    "audit": Needs((_GROUPS, _POLICY), reads_lists=True),
     "people": Needs((_GROUPS, _POLICY), is_certain=False),
     "status": Needs((_GROUPS,), reads_all_hosts=True),
     "agents": Needs((_GROUPS,), reads_all_hosts=True),
@@ -108,8 +107,9 @@ class JobInputs:
         findings = {host: Findings() for host in self.hosts}
         for name in self.needs.variables:
             self._check_variable(name, findings)
-        if self.needs.reads_roles:
-            self._check_roles(findings)
+        if self.needs.reads_lists:
+            for host, variables in self.hosts.items():
+                findings[host].unchecked += map(str, unreadable_lists.separate(variables).errors.values())
         return {
             "obstacles": format_lines({host: found.mistakes for host, found in findings.items()}),
             "warnings": format_lines({host: found.unchecked for host, found in findings.items()}),
@@ -121,7 +121,7 @@ class JobInputs:
         for host, variables in self.hosts.items():
             if name not in variables:
                 continue
-            failure = self._try_once(self._try_variable, host, name)
+            failure = self._try_once(host, name)
             if failure is None:
                 working.append(host)
             elif self._needs_variables(host):
@@ -137,29 +137,11 @@ class JobInputs:
             messages = findings[host].mistakes if is_obstacle else findings[host].unchecked
             messages.append(failure.message)
 
-    def _check_roles(self, findings: Mapping[str, Findings]) -> None:
-        failures: dict[tuple[str, str], _Failure] = {}
-        for host, variables in self.hosts.items():
-            lines = [name for name in key_lists.list_added(variables) if isinstance(variables[name], Mapping)]
-            for name in lines:
-                failure = self._try_once(self._try_role, host, name)
-                if failure:
-                    failures[host, name] = failure
-
-        others = self.hosts.keys() - {host for host, _name in failures}
-        serves_others = any(key_lists.has_keys(self.hosts[host]) for host in others)
-        for (host, name), failure in failures.items():
-            is_own_mistake = serves_others and ansible_internals.is_set_for_host(name, self.hosts[host])
-            messages = (
-                findings[host].unchecked if is_own_mistake or failure.may_be_deployed else findings[host].mistakes
-            )
-            messages.append(failure.message)
-
-    def _try_once(self, attempt: Callable[[Variables, str], _Failure | None], host: str, name: str) -> _Failure | None:
+    def _try_once(self, host: str, name: str) -> _Failure | None:
         """Return why a host's variable cannot be read, or None. Hosts with the same value share one attempt."""
         identity = (name, host_samples.identify(host, self.hosts[host], [name]))
         if identity not in self._failures:
-            self._failures[identity] = attempt(self.hosts[host], name)
+            self._failures[identity] = self._try_variable(self.hosts[host], name)
         return self._failures[identity]
 
     def _try_variable(self, variables: Variables, name: str) -> _Failure | None:
@@ -184,18 +166,6 @@ class JobInputs:
                 return variable_scope.find_public_failure(self.templar, variables, name) == error
             finally:
                 os.chdir(working_directory)
-
-    def _try_role(self, variables: Variables, name: str) -> _Failure | None:
-        try:
-            role = role_lists.read_name(self.templar, variables[name], variables)
-        except OptionError as error:
-            return _Failure(f"{name}: {error}", may_be_deployed=False)
-        try:
-            role_lists.read_role(self.templar, variables[name], variables)
-        except (FileError, OptionError) as error:
-            is_absolute = os.path.isabs(os.path.expanduser(role))
-            return _Failure(f"{name}: {error}", self.has_directory or is_absolute)
-        return None
 
     def _needs_variables(self, host: str) -> bool:
         """Return whether the playbook evaluates its variables for a host. No secret of an item is evaluated."""

@@ -136,7 +136,6 @@ ALL = (
     people_cas.check_members_reject_revoked_people,
     mesh.check_trust_files,
     mesh.check_offline_root_is_not_missed,
-    roles.check_other_runs_keep_the_names,
     roles.check_own_call_applies_the_names,
     application.check_good_matches_are_archived,
     application.check_signing_matches_are_not_archived,

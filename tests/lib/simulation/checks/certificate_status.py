@@ -153,7 +153,7 @@ def _check_host(step: Transition, host: Host, rows: dict[str, dict]) -> Iterator
         row = rows.get(locations.get_name(item["key"]))
         detail = f"for {item['key']}, it has {row}"
         chain = _read_chain(step, item)
-        if step.is_skipped(item) and (row is None or step.run.skips_roles):
+        if step.is_skipped(item) and row is None:
             continue
         if row and row["state"] == "withdrawn":
             continue

@@ -6,7 +6,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator
 from dataclasses import dataclass
 
@@ -17,8 +16,6 @@ from simulation.hosts import TOKEN_KEYS, Host
 from simulation.ledger import Key, Ledger, Rollback, State
 from simulation.player.runs import Outcome, Run
 from simulation.world import World
-
-_LEFT_TO_ROLE = "{key}: (the role \\S+ has not created its|its certificate keeps other names)"
 
 
 class Broken(AssertionError):
@@ -64,9 +61,7 @@ class Transition:
         return is_real and self.outcome.succeeded and self.run.includes(*playbooks)
 
     def is_skipped(self, item: dict) -> bool:
-        """Return whether the run has told the operator that it skips an item: its owner has left, or it is a role's."""
-        if self.run.skips_roles and re.search(_LEFT_TO_ROLE.format(key=re.escape(item["key"])), self.outcome.screen):
-            return True
+        """Return whether the run has told the operator that it skips an item, because its owner has left."""
         return f"{item['key']} is skipped, because {item.get('key_owner')} has left" in self.outcome.screen
 
     def is_current(self, state: State) -> bool:

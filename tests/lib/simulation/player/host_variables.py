@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The variable ``hostvars``, with the private members through which the collection reads roles and the inventory."""
+"""The variable ``hostvars``, with the private members through which the collection reads the inventory."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ class HostVariables(Mapping):
         """Wrap the variables of the inventory and the facts, which are by host, and the extra variables."""
         self._inventory = SimpleNamespace(hosts=hosts, get_host=lambda name: name if name in inventory else None)
         self._variable_manager = _VariableManager(inventory, facts, extra)
-        self._loader = _Loader()
+        self._loader = None
 
     def raw_get(self, host: str) -> dict:
         """Return a host's unevaluated variables."""
@@ -54,17 +54,6 @@ class _VariableManager:
     def get_vars(self, host: str, include_hostvars: bool = False) -> dict:
         assert not include_hostvars
         return {**self._inventory_variables[host], **self._nonpersistent_fact_cache.get(host, {}), **self.extra_vars}
-
-
-class _Loader:
-    """The part of Ansible's DataLoader that reads a role's variables."""
-
-    def find_vars_files(self, directory: str, name: str, extensions: list[str], _allow_directory: bool) -> list[Path]:
-        paths = [Path(directory, f"{name}{extension}") for extension in extensions]
-        return [path for path in paths if path.is_file()][:1]
-
-    def load_from_file(self, path: str) -> object:
-        return load_yaml(Path(path))
 
 
 def load_yaml(path: Path) -> object:

@@ -5,6 +5,7 @@
 """Write a team's project: a role that declares some of the hosts' keys, and the playbook that calls it.
 
 Steps and faults see all items of a host in ``keyops_keys``. They are distributed to their lists just before a run.
+The role's list is in the inventory, and the role passes it on. For a run with ``has_own_list``, it is in the role.
 """
 
 from __future__ import annotations
@@ -34,15 +35,16 @@ def write(site: Site, run: Run) -> tuple[Site, Path | None]:
     role = directory / "roles/app"
 
     hosts = {name: _distribute(variables, site.key_lists.get(name)) for name, variables in site.hosts.items()}
-    is_applied = run.calls_roles and run.playbook == "apply"
     role_keys = {}
     for name, variables in hosts.items():
         if ROLE_LIST in variables:
-            role_keys[name] = variables.pop(ROLE_LIST)
-            variables.update({"has_app": True} if is_applied else {ROLE_LIST: {"role": str(role)}})
-    defaults = {"app_keyops_keys": "{{ app_keys_by_host[inventory_hostname] }}", "app_keys_by_host": role_keys}
-    _write_yaml(role / "defaults/main.yml", defaults)
-    _write_yaml(role / "tasks/main.yml", _build_role_tasks("apply" if is_applied else "provision"))
+            variables["has_app"] = True
+            if run.has_own_list:
+                role_keys[name] = variables.pop(ROLE_LIST)
+    is_applied = run.playbook == "apply"
+    passed = "app_keys_by_host[inventory_hostname]" if run.has_own_list else ROLE_LIST
+    _write_yaml(role / "defaults/main.yml", {"app_keys_by_host": role_keys})
+    _write_yaml(role / "tasks/main.yml", _build_role_tasks("apply" if is_applied else "provision", passed))
     playbook = site.inventory.with_name(PLAYBOOK)  # a run describes only a playbook below its working directory
     _write_yaml(playbook, _build_apply_playbook(role) if is_applied else _build_playbook(role))
     return replace(site, hosts=hosts), playbook if run.calls_roles else None
@@ -58,12 +60,12 @@ def _distribute(variables: dict, list_names: list[str] | None) -> dict:
     return distributed
 
 
-def _build_role_tasks(called_role: str) -> list[dict]:
+def _build_role_tasks(called_role: str, passed: str) -> list[dict]:
     return [
         {
             "name": "Generate, archive and certify the keys",
             "ansible.builtin.include_role": {"name": f"keyops.lifecycle.{called_role}"},
-            "vars": {"keyops_keys": "{{ app_keyops_keys }}"},
+            "vars": {"keyops_keys": f"{{{{ {passed} }}}}"},
         }
     ]
 
@@ -84,7 +86,7 @@ def _build_playbook(role: Path) -> list[dict]:
             "name": "Install the application",
             "hosts": "{{ keyops_hosts | default('all') }}",
             "gather_facts": False,
-            "tasks": [{**call, "when": f"{ROLE_LIST} is defined"}],
+            "tasks": [{**call, "when": "has_app is defined"}],
         },
         {"name": "Provision the other keys", "ansible.builtin.import_playbook": "keyops.lifecycle.provision"},
     ]

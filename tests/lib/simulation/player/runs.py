@@ -20,8 +20,9 @@ class Run:
 
     Attributes:
         skips_roles: Where a team's role declares keys, ``provision`` stands for the team's playbook, which calls that
-            role and then imports the collection's. ``apply`` stands for a play without the role's line, in which the
-            role calls ``apply``. With this, both are the collection's playbook alone.
+            role and then imports the collection's. ``apply`` stands for a play in which the role calls ``apply``. With
+            this, both are the collection's playbook alone.
+        has_own_list: The role passes its own list, which the inventory lacks during this run.
     """
 
     playbook: str
@@ -29,6 +30,7 @@ class Run:
     limit: str | None = None
     check_mode: bool = False
     skips_roles: bool = False
+    has_own_list: bool = False
 
     @property
     def calls_roles(self) -> bool:

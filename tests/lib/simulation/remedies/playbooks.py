@@ -57,12 +57,6 @@ def run(simulation: Simulation, remedy: dict, failed: Run) -> None:
 
 
 @action
-def run_role(simulation: Simulation, _remedy: dict, _failed: Run) -> None:
-    """Run the team's playbook, which calls its role. Another tool's certificate is replaced with its key."""
-    run_and_follow(simulation, Run("provision"), heeded=("certify", "replace_key"))
-
-
-@action
 def run_play(simulation: Simulation, remedy: dict, _failed: Run) -> None:
     """Run the team's playbook on one host. Another tool's certificate is replaced with its key."""
     run = Run("apply", read_variables(remedy), limit=remedy["host"])

@@ -30,7 +30,7 @@ def follow(simulation: Simulation, failed: Run, outcome: Outcome) -> None:
     requested_runs = []
     for remedy in outcome.remedies:
         require(remedy["action"] in HANDLERS, "7: unknown action", str(remedy))
-        if remedy["action"] in ("run", "run_play", "run_role"):
+        if remedy["action"] in ("run", "run_play"):
             command = {**remedy, "from": "", "text": ""}
             if command in requested_runs:
                 continue

@@ -73,7 +73,9 @@ class _ChosenRun:
         self._simulation = simulation
         self._days = choices.maybe("days", [1, 25, 65, 85, 100], 0.5)
         calls_role = simulation.world.key_layout is not None and choices.flag("from_role", 0.5)
-        self.command = Run("apply", limit=host.name if host else None, skips_roles=not calls_role)
+        has_own_list = calls_role and not choices.flag("passed_on", 0.5)
+        limit = host.name if host else None
+        self.command = Run("apply", limit=limit, skips_roles=not calls_role, has_own_list=has_own_list)
         self._manner = Manner.choose(choices)
 
     def run(self) -> None:

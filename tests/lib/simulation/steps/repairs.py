@@ -53,19 +53,10 @@ def repair(simulation: Simulation, _choices: Choices) -> None:
                 follow(simulation, run, outcome)
             elif run.playbook == "status" and not simulation.unfinished:
                 failures += _finish_incidents(simulation, run, outcome)
-            else:
-                failures += _call_roles(simulation, run, outcome)
         if not failures:
             simulation.counts["7: the remedies lead to success"] += 1
             return
     raise Broken("7: dead end", f"after {_MAX_ROUNDS} rounds of remedies: {' | '.join(failures)}")
-
-
-def _call_roles(simulation: Simulation, run: Run, outcome: Outcome) -> list[str]:
-    """Run the team's playbook if a successful run has warned of what it leaves to a role, and return a line then."""
-    remedies = [remedy for remedy in outcome.remedies if remedy["action"] == "run_role"]
-    follow(simulation, run, replace(outcome, remedies=remedies))
-    return [f"{run}: {remedy}" for remedy in remedies]
 
 
 def _finish_incidents(simulation: Simulation, status: Run, outcome: Outcome) -> list[str]:

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""A team's role declares keys, and the collection's playbooks run before the team's own does."""
+"""A team's role passes on a list of the inventory, and the collection's playbooks run before the team's own does."""
 
 from __future__ import annotations
 

@@ -2,7 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""A host's lists of keys, and the guard of a role's own call, on Ansible's own inventory and variables."""
+"""A host's lists of keys, on Ansible's own inventory and variables."""
+
+import inspect
 
 import pytest
 from ansible.inventory.manager import InventoryManager
@@ -13,12 +15,11 @@ from ansible.vars.manager import VariableManager
 from plays.project import Project
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base import messages
-from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import InventoryMistake, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import (
     ansible_internals,
     host_samples,
     key_lists,
-    role_drift,
     task_messages,
     unreadable_lists,
     variable_names,
@@ -31,6 +32,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._workflows.valida
 TLS = {"key": "/etc/shop/tls.key", "purpose": "tls_server", "names": ["{{ shop_name }}"]}
 ORDERS = {"key": "/etc/shop/orders.key", "usage": "key_agreement", "archive": False}
 WWW = {"key": "/etc/www.key", "usage": "signature"}
+WIKI = {"key": "/etc/wiki.key", "purpose": "tls_server", "names": ["wiki.example.com"]}
 
 
 class Run:
@@ -51,21 +53,15 @@ class Run:
 
     def read_variables(self, host="web1", **of_play):
         """Return a task's variables. Those of the play are loaded from a file, so that they may have templates."""
-        written = ansible_internals.load_variables(str(self._project.write("play.yml", of_play)), DataLoader())
+        load = DataLoader().load_from_file
+        trust = {"trusted_as_template": True} if "trusted_as_template" in inspect.signature(load).parameters else {}
+        written = load(str(self._project.write("play.yml", of_play)), **trust)
         return {**ansible_internals.read_host_variables(host, {"hostvars": self._hostvars}), **written}
 
     def select(self, **of_play):
         """Return the evaluated keys on which a task works."""
         joined = key_lists.read_selected(self.templar, self.read_variables(**of_play))
         return ansible_internals.evaluate(self.templar, joined, "keyops_keys")
-
-    def call_role(self, **of_play):
-        """Run the guard of the role shop's own call, and return its warnings."""
-        own = {"shop_name": "shop.example.com", "keyops_keys": [TLS], **of_play}
-        variables = self.read_variables(ansible_parent_role_paths=[f"{self._project.directory}/roles/shop"], **own)
-        with messages.hold() as reported:
-            role_drift.check(self.templar, variables)
-        return task_messages.publish({}, reported, variables["inventory_hostname"]).get("warnings", [])
 
     def validate(self):
         variables = self.read_variables()
@@ -78,8 +74,7 @@ class Run:
 def project(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     project = Project(tmp_path)
-    project.add_role("shop", [TLS, ORDERS], shop_name="shop.example.com")
-    project.hosts["web1"]["keyops_keys__shop"] = {"role": "shop"}
+    project.hosts["web1"].update(keyops_keys__shop=[TLS, ORDERS], shop_name="shop.example.com")
     return project
 
 
@@ -93,7 +88,6 @@ def test_lists_are_joined_in_the_order_of_their_names(project):
     items = Run(project).select()
 
     assert list_paths(items) == [WWW["key"], "/mail.key", TLS["key"], ORDERS["key"]]
-    assert [item.get("_role") for item in items] == [None, None, "shop", "shop"]
 
 
 def test_a_callers_issuer_does_not_hide_that_of_the_other_lists(project):
@@ -116,56 +110,9 @@ def test_a_host_without_further_lists_keeps_its_variables(project):
     assert key_lists.read_selected(run.templar, variables) is variables
 
 
-@pytest.mark.parametrize("last", ["defaults", "inventory", "vars", "extra"])
-def test_a_roles_variables_have_ansibles_precedence(project, last):
-    sources = ["defaults", "inventory", "vars", "extra"]
-    given = sources[: sources.index(last) + 1]
-    project.add_role("shop", [TLS], shop_name="defaults")
-    if "inventory" in given:
-        project.variables["shop_name"] = "inventory"
-    if "vars" in given:
-        project.write("roles/shop/vars/main/names.yml", {"shop_name": "vars"})
-    extra_vars = {"shop_name": "extra"} if "extra" in given else {}
-
-    assert Run(project, **extra_vars).select()[0]["names"] == [last]
-
-
-@pytest.mark.parametrize("name", ["old-app", "acme.old-app", "roles/old-app", "{{ 'old-app' }}"])
-@pytest.mark.parametrize("file", [{"keyops_keys": [WWW]}, {"old_app_keyops_keys": [WWW], "keyops_keys": []}])
-def test_a_role_is_found_by_name_or_path_with_either_name_of_its_list(project, name, file):
-    for directory in ("old-app", "acme.old-app"):
-        project.write(f"roles/{directory}/vars/main.yml", file)
-    project.hosts["web1"] = {"keyops_keys__old": {"role": name}}
-
-    assert list_paths(Run(project).select()) == [WWW["key"]]
-
-
-def test_a_role_next_to_the_inventorys_directory_is_found_from_anywhere(project, monkeypatch):
-    monkeypatch.chdir(project.keys)
-
-    assert list_paths(Run(project).select()) == [TLS["key"], ORDERS["key"]]
-
-
-def test_no_role_is_taken_from_a_directory_that_any_user_can_write(project):
-    project.directory.chmod(0o777)
-
-    with pytest.raises(OptionError, match="the role shop is in no collection"):
-        Run(project).select()
-
-
-def test_a_roles_issuer_and_owner_apply_only_to_its_own_items(project):
-    project.write("roles/shop/vars/main.yml", {"keyops_issuer": "self_signed", "keyops_key_owner": "{{ shop_name }}"})
-    project.hosts["web1"]["keyops_keys"] = [WWW]
-
-    www, tls, orders = Run(project).select()
-
-    assert www == WWW
-    assert (tls["issuer"], tls["key_owner"]) == ("self_signed", "shop.example.com")
-    assert "issuer" not in orders
-
-
 def test_a_secret_that_a_run_does_not_use_is_not_evaluated(project):
-    project.add_role("shop", [{**ORDERS, "passphrase": "{{ shop_secret }}"}], shop_secret="{{ undef() }}")
+    project.hosts["web1"]["keyops_keys__shop"] = [{**ORDERS, "passphrase": "{{ shop_secret }}"}]
+    project.variables["shop_secret"] = "{{ undef() }}"
     run = Run(project)
 
     scope = key_lists.open_scope(run.templar, run.read_variables())
@@ -179,17 +126,13 @@ def test_a_secret_that_a_run_does_not_use_is_not_evaluated(project):
     [
         ({"keyops_keys": [ORDERS]}, "orders.key is in both keyops_keys and keyops_keys__shop"),
         ({"keyops_keys__a": [{"key": "/etc//shop/orders.key"}]}, "in both keyops_keys__a and keyops_keys__shop"),
-        ({"keyops_keys__a": "text"}, "keyops_keys__a: it must be a list of keys, or {role: NAME}"),
-        ({"keyops_keys__a": {"role": "shop", "vars": {}}}, "keyops_keys__a: it must be a list of keys, or {role: N"),
-        ({"keyops_keys__a": {"role": "shpo"}}, "keyops_keys__a: the role shpo is in no collection"),
-        ({"keyops_keys__a": {"role": "empty"}}, "has no list of keys. Define empty_keyops_keys"),
-        ({"keyops_keys__a": {"role": "empty"}}, "calls keyops.lifecycle.apply, remove this line"),
-        ({"keyops_keys__a": {"role": "wiki"}}, "keyops_keys__a and keyops_keys__shop need the variable shop_name"),
+        ({"keyops_keys__a": "text"}, "keyops_keys__a: it must be a list of keys"),
+        ({"keyops_keys__a": "{{ 'text' }}"}, "keyops_keys__a: it must be a list of keys"),
+        ({"keyops_keys__a": WWW}, "keyops_keys__a: it must be a list of keys"),
+        ({"keyops_keys__a": {"role": "shop"}}, "keyops_keys__a: it must be a list of keys, and not the name of a role"),
     ],
 )
 def test_an_invalid_list_is_refused_and_validate_reports_it(project, variables, message):
-    project.write("roles/empty/tasks/main.yml", [])
-    project.add_role("wiki", [{**TLS, "key": "/etc/wiki.key"}], shop_name="wiki.example.com")
     project.hosts["web1"].update(variables)
     run = Run(project)
 
@@ -198,8 +141,8 @@ def test_an_invalid_list_is_refused_and_validate_reports_it(project, variables, 
     assert message in run.validate()["mistakes"][0]
 
 
-def test_validate_checks_a_roles_items(project):
-    project.add_role("shop", [{**WWW, "mdoe": "0600"}])
+def test_validate_checks_the_items_of_a_named_list(project):
+    project.hosts["web1"]["keyops_keys__shop"] = [{**WWW, "mdoe": "0600"}]
 
     assert "unsupported option mdoe" in Run(project).validate()["mistakes"][0]
 
@@ -243,7 +186,7 @@ def test_a_list_that_is_built_from_such_names_chooses_among_them(project, built)
     project.hosts["web1"].update(HELPERS, keyops_keys=built)
     run = Run(project)
 
-    assert list_paths(run.select()) == [WWW["key"], TLS["key"], ORDERS["key"]]
+    assert list_paths(run.select()) == [WWW["key"]]
     assert "are not added to it: keyops_keys__by_stage, keyops_keys__dir," in str(run.validate())
 
 
@@ -264,27 +207,8 @@ def test_a_variable_whose_name_is_a_number_is_ignored(project):
     assert variable_names.find_unknown(variables) == []
 
 
-@pytest.mark.parametrize(
-    "variable", ["keyops_vault", "keyops_recovery_groups", "keyops_state_dir", "keyops_policy", "vault_path"]
-)
-def test_a_role_must_not_set_what_applies_to_the_whole_host(project, variable):
-    project.variables.update(keyops_vault={"path": "{{ vault_path }}"}, vault_path="/srv/vault.db")
-    project.write("roles/shop/vars/main.yml", {variable: "other"})
-
-    with pytest.raises(OptionError, match=f"the role shop sets {variable}"):
-        Run(project).select()
-
-
-def test_a_role_may_repeat_a_setting_or_have_a_default_that_the_inventory_overrides(project):
-    project.variables.update(keyops_vault={"path": "/srv/vault.db"})
-    project.add_role("shop", [ORDERS], keyops_state_dir="/other")
-    project.write("roles/shop/vars/main.yml", {"keyops_vault": {"path": "/srv/vault.db"}})
-
-    assert list_paths(Run(project).select()) == [ORDERS["key"]]
-
-
 @pytest.mark.parametrize("passed", [[], [{"key": "/other.key"}, ORDERS]], ids=["empty", "two"])
-@pytest.mark.parametrize("inventory_list", [{}, {"keyops_keys": [WWW]}], ids=["lines", "both"])
+@pytest.mark.parametrize("inventory_list", [{}, {"keyops_keys": [WWW]}], ids=["named", "both"])
 def test_a_caller_gets_only_its_list_but_checks_across_hosts_see_all(project, passed, inventory_list):
     project.hosts["web1"].update(inventory_list)
     run = Run(project)
@@ -306,79 +230,43 @@ def test_another_host_is_not_given_the_callers_list(project):
     assert "keyops_keys" not in variables
 
 
-def test_a_line_is_a_known_variable_that_gives_a_host_keys_and_issuers():
-    line = {"keyops_keys__shop": {"role": "shop"}}
+def test_a_named_list_is_a_known_variable_that_gives_a_host_keys_and_issuers():
+    named = {"keyops_keys__shop": [WIKI | {"issuer": "self_signed"}]}
 
-    assert variable_names.find_unknown(line, line) == []
+    assert variable_names.find_unknown(named, named) == []
     assert variable_names.find_nearest("keyops_keys_shop") == "keyops_keys__shop"
-    assert variable_names.has_all(["keyops_keys"], line)
-    samples = host_samples.select([("web1", line), ("web2", line), ("db1", {})])
-    assert (samples["without_keys"], samples["issuers"]) == (["db1"], ["web1", "web2", "db1"])
+    assert variable_names.has_all(["keyops_keys"], named)
+    samples = host_samples.select([("web1", named), ("web2", named), ("db1", {})])
+    assert (samples["without_keys"], samples["issuers"]) == (["db1"], ["web1", "db1"])
 
 
-def test_the_own_call_may_pass_a_part_of_its_list(project):
-    assert Run(project).call_role(keyops_keys=[TLS]) == []
+@pytest.mark.parametrize(("passed", "count"), [("{{ keyops_keys__shop }}", 2), ("{{ keyops_keys__shop[1:] }}", 1)])
+def test_a_role_may_pass_on_a_list_of_the_inventory_and_no_item_changes_its_position(project, passed, count):
+    project.hosts["web1"]["keyops_keys__www"] = [WWW]
+    run = Run(project)
+
+    assert len(run.select(keyops_keys=passed)) == count
+    everything = key_lists.evaluate_all(run.templar, run.read_variables(keyops_keys=passed))
+    assert list_paths(everything) == list_paths(run.select())
 
 
 @pytest.mark.parametrize(
-    ("of_play", "message"),
+    ("of_play", "is_same_vault"),
     [
-        (
-            {"shop_name": "other.example.com"},
-            "tls.key: this call and the inventory's keyops_keys__shop differ in names",
-        ),
-        ({"keyops_issuer": "self_signed"}, "differ in issuer"),
-        ({"keyops_key_owner": "sales"}, "differ in key_owner"),
-        ({"keyops_keys": [WWW]}, "www.key: the role passes this key, but the inventory's keyops_keys__shop does not"),
-        ({"keyops_vault": {"path": "/other.db"}}, "keyops_vault: this call has another value"),
-        ({"keyops_recovery_groups": [{"name": "other"}]}, "keyops_recovery_groups: this call has another value"),
-        ({"keyops_state_dir": "/other"}, "keyops_state_dir: this call has another value"),
-        ({"keyops_trusted_roots": ["/root.pem"]}, "keyops_trusted_roots: this call has another value"),
-        ({"keyops_policy": "default"}, "keyops_policy: this call has another value"),
+        ({"keyops_keys": "{{ keyops_keys__shop }}"}, True),
+        ({"keyops_keys": "{{ keyops_keys__shop }}", "keyops_vault": {"path": "/other.db"}}, False),
+        ({"keyops_keys": [WIKI]}, False),
+        ({}, False),
     ],
+    ids=["passed on", "own vault", "own list", "no caller"],
 )
-def test_the_own_call_is_refused_if_the_playbooks_would_see_something_else(project, of_play, message):
-    with pytest.raises(InventoryMistake, match=message):
-        Run(project).call_role(**of_play)
-
-
-@pytest.mark.parametrize("source", ["set_fact", "include_vars", "playbook directory"])
-def test_the_own_call_notices_host_variables_that_the_playbooks_lack(project, source):
-    if source == "playbook directory":
-        project.write("playbooks/host_vars/web1.yml", {"shop_name": "other.example.com"})
+def test_all_listed_keys_must_match_the_vault_of_a_role_that_passes_on_a_list(project, of_play, is_same_vault):
+    project.hosts["web1"].update(keyops_keys=[WWW], keyops_keys__old={"role": "old"})
     run = Run(project)
-    if source == "set_fact":
-        run.manager.set_nonpersistent_facts("web1", {"shop_name": "other.example.com"})
-    elif source == "include_vars":
-        run.manager.set_host_variable("web1", "shop_name", "other.example.com")
 
-    assert run.read_variables()["shop_name"] == "other.example.com"
-    with pytest.raises(InventoryMistake, match="differ in names"):
-        run.call_role(shop_name="other.example.com")
+    keys = unreadable_lists.list_keys_in_same_vault(run.templar, run.read_variables(**of_play))
 
-
-def test_the_own_call_names_a_variable_that_only_its_play_defines(project):
-    project.add_role("shop", [TLS])
-
-    with pytest.raises(InventoryMistake, match=r"the playbooks cannot evaluate names.*shop_name"):
-        Run(project).call_role()
-
-
-def test_the_role_testing_stands_for_the_inventory(project):
-    project.write("roles/shop/vars/main.yml", {"keyops_issuer": {"acme": {}}})
-    run = Run(project)
-    facts = {"keyops_vault": {"path": "/test.db"}, "keyops_issuer": "self_signed", "__keyops_testing_host": {}}
-    run.manager.set_nonpersistent_facts("web1", facts)
-
-    assert run.call_role() == []
-
-
-def test_the_own_call_warns_of_a_line_that_only_its_play_has(project):
-    project.hosts["web1"] = {}
-
-    [warning] = Run(project).call_role(keyops_keys__shop={"role": "shop"})
-
-    assert warning.startswith("keyops_keys__shop is not in the inventory")
+    assert keys == ([WWW["key"], TLS["key"], ORDERS["key"]] if is_same_vault else [])
 
 
 @pytest.mark.parametrize(("passed", "count"), [({}, 1), ({"keyops_keys": "{{ shop_keyops_keys }}"}, 0)])
@@ -388,28 +276,14 @@ def test_a_role_that_forgets_to_pass_its_list_is_warned(project, passed, count):
     assert len(hidden_lists.describe_unpassed_list(Run(project).read_variables(**of_role, **passed))) == count
 
 
-def test_a_line_in_keyops_keys_itself_is_explained(project):
-    project.hosts["web1"] = {"keyops_keys": {"role": "shop"}}
+@pytest.mark.parametrize("variable", ["keyops_keys", "keyops_keys__shop"])
+def test_the_name_of_a_role_in_place_of_a_list_shows_both_ways(project, variable):
+    project.hosts["web1"] = {variable: {"role": "shop"}}
 
-    assert "keyops_keys__ROLE" in Run(project).validate()["mistakes"][0]
+    [mistake] = Run(project).validate()["mistakes"]
 
-
-WIKI = {"key": "/etc/wiki.key", "purpose": "tls_server", "names": ["wiki.example.com"]}
-UNDEFINED = "{{ common_value }}"
-UNREADABLE_ITEMS = {
-    "path from a fact": {**WIKI, "key": "/etc/{{ ansible_facts.os_family }}.key"},
-    "owner": {**WIKI, "owner": UNDEFINED},
-    "service": {**WIKI, "reload": [UNDEFINED]},
-    "passphrase": {**WIKI, "passphrase": UNDEFINED},
-    "issuer": {**WIKI, "issuer": {"authority": {"host": UNDEFINED}}},
-    "whole item": UNDEFINED,
-    "no dictionary": "text",
-}
-
-
-def add_wiki(project, *items):
-    project.add_role("wiki", list(items))
-    project.hosts["web1"]["keyops_keys__wiki"] = {"role": "wiki"}
+    assert "let the role pass its own list to keyops.lifecycle.apply, and schedule your play" in mistake
+    assert "move the role's items into the inventory" in mistake
 
 
 def read_readable(project, **of_play):
@@ -421,71 +295,46 @@ def read_readable(project, **of_play):
     return list_paths(scope.read_items("keyops_keys", ["key"])), error and str(error)
 
 
-@pytest.mark.parametrize("item", UNREADABLE_ITEMS.values(), ids=UNREADABLE_ITEMS)
-def test_a_list_that_cannot_be_evaluated_fails_only_its_own_keys(project, item):
-    add_wiki(project, {**WWW, "key": "/etc/wiki-2.key"}, item)
-    project.hosts["web1"]["keyops_keys"] = [WWW]
+@pytest.mark.parametrize("value", [{"role": "wiki"}, WIKI, "text"], ids=["role", "item", "text"])
+def test_a_variable_that_is_not_a_list_stops_no_other_list(project, value):
+    project.hosts["web1"].update(keyops_keys=[WWW], keyops_keys__wiki=value)
 
     paths, message = read_readable(project)
 
     assert paths == [WWW["key"], TLS["key"], ORDERS["key"]]
-    assert message.startswith("keyops_keys__wiki: the list of the role wiki cannot be read: ")
-    assert "keyops.lifecycle.apply" in message
+    assert message.startswith("keyops_keys__wiki: it must be a list of keys")
 
 
-@pytest.mark.parametrize("fault", ["missing", "invalid YAML", "no list", "own vault"])
-def test_a_role_that_cannot_be_read_fails_only_its_own_keys(project, fault):
-    project.hosts["web1"]["keyops_keys__wiki"] = {"role": "wiki"}
-    if fault == "invalid YAML":
-        project.write("roles/wiki/defaults/main.yml", {}).write_text("[")
-    elif fault == "no list":
-        project.write("roles/wiki/defaults/main.yml", {})
-    elif fault == "own vault":
-        project.write("roles/wiki/vars/main.yml", {"keyops_keys": [WIKI], "keyops_vault": {"path": "/other.db"}})
+def test_the_name_of_a_role_is_refused_also_if_keyops_keys_chooses_among_the_lists(project):
+    project.hosts["web1"].update(keyops_keys="{{ keyops_keys__shop }}", keyops_keys__wiki={"role": "wiki"})
 
     paths, message = read_readable(project)
 
     assert paths == [TLS["key"], ORDERS["key"]]
-    assert message.startswith("keyops_keys__wiki: the role wiki")
-
-
-def test_a_list_fails_with_the_list_whose_variable_it_uses(project):
-    project.add_role("shop", [TLS, UNREADABLE_ITEMS["owner"] | {"key": "/etc/b.key"}], shop_name="shop.example.com")
-    add_wiki(project, {**WIKI, "names": TLS["names"]})
-
-    paths, message = read_readable(project)
-
-    assert paths == []
-    assert "the keys of keyops_keys__shop and keyops_keys__wiki are skipped" in message
+    assert message.startswith("keyops_keys__wiki: it must be a list of keys")
 
 
 def test_names_from_facts_and_lookups_of_secrets_leave_a_list_readable(project):
     lookup = f"{{{{ lookup('ansible.builtin.password', '{project.directory}/invented') }}}}"
-    add_wiki(project, {**WIKI, "names": ["{{ ansible_facts.fqdn }}"], "passphrase": lookup})
+    project.hosts["web1"]["keyops_keys__wiki"] = [{**WIKI, "names": ["{{ ansible_facts.fqdn }}"], "passphrase": lookup}]
 
     assert read_readable(project) == ([TLS["key"], ORDERS["key"], WIKI["key"]], None)
     assert not (project.directory / "invented").exists()
 
 
-@pytest.mark.parametrize("role", ["archive", "recovery"])
-@pytest.mark.parametrize(("fault", "is_readable"), [("issuer", True), ("service", True), ("passphrase", False)])
-def test_archiving_and_recovery_need_no_issuer_and_no_service(project, role, fault, is_readable):
-    add_wiki(project, UNREADABLE_ITEMS[fault])
-
-    paths, _message = read_readable(project, ansible_role_name=f"keyops.lifecycle.{role}")
-
-    assert (WIKI["key"] in paths) == is_readable
-
-
 def test_a_pattern_is_skipped_because_it_may_cover_the_keys_of_an_unreadable_list(project):
-    add_wiki(project, UNREADABLE_ITEMS["owner"])
+    project.hosts["web1"]["keyops_keys__wiki"] = {"role": "wiki"}
     project.hosts["web1"]["keyops_keys"] = [{"key": "/etc", "match": "*.key", "usage": "key_agreement"}]
 
     assert read_readable(project)[0] == [TLS["key"], ORDERS["key"]]
 
+    del project.hosts["web1"]["keyops_keys__shop"]
+    with pytest.raises(OptionError, match="keyops_keys__wiki: it must be a list of keys"):
+        read_readable(project)
+
 
 def test_a_key_in_two_lists_fails_only_itself(project):
-    add_wiki(project, ORDERS)
+    project.hosts["web1"]["keyops_keys__wiki"] = [ORDERS]
 
     paths, message = read_readable(project)
 
@@ -504,7 +353,7 @@ def test_validate_reports_misplaced_options_and_unquoted_names(project):
 
 
 def test_a_reader_that_needs_all_keys_never_gets_a_part(project):
-    add_wiki(project, UNREADABLE_ITEMS["path from a fact"])
+    project.hosts["web1"]["keyops_keys__wiki"] = {"role": "wiki"}
     run = Run(project)
     variables = run.read_variables()
 
@@ -513,17 +362,16 @@ def test_a_reader_that_needs_all_keys_never_gets_a_part(project):
     assert list_paths(unreadable_lists.evaluate_all(run.templar, variables)) == [TLS["key"], ORDERS["key"]]
 
 
-@pytest.mark.parametrize("options", [{"purpose": "ca"}, {"purpose": "{{ 'ca' }}"}, {"issuer": "self_signed"}])
-def test_the_search_for_cas_fails_for_a_list_that_may_name_one(project, options):
-    add_wiki(project, UNREADABLE_ITEMS["path from a fact"] | options)
+def test_the_search_for_cas_fails_for_a_key_in_two_lists(project):
+    project.hosts["web1"]["keyops_keys__wiki"] = [ORDERS]
     run = Run(project)
 
     with pytest.raises(OptionError, match="keyops_keys__wiki"):
         unreadable_lists.open_scope_with_all_cas(run.templar, run.read_variables())
 
 
-def test_the_search_for_cas_skips_a_list_that_names_none(project):
-    add_wiki(project, UNREADABLE_ITEMS["path from a fact"])
+def test_the_search_for_cas_skips_a_variable_that_is_not_a_list(project):
+    project.hosts["web1"]["keyops_keys__wiki"] = {"role": "wiki"}
     run = Run(project)
 
     assert (
@@ -531,20 +379,10 @@ def test_the_search_for_cas_skips_a_list_that_names_none(project):
     )
 
 
-def test_the_own_call_only_warns_of_another_roles_list(project):
+def test_a_caller_is_not_stopped_by_a_variable_that_it_does_not_use(project):
     project.hosts["web1"]["keyops_keys__wiki"] = {"role": "wiki"}
 
-    [warning] = Run(project).call_role()
-
-    assert "keyops_keys__wiki: the role wiki is in no collection" in warning
     assert read_readable(project, keyops_keys=[WWW]) == ([WWW["key"]], None)
-
-
-def test_the_own_call_is_refused_if_its_role_sets_the_vault(project):
-    project.write("roles/shop/vars/main.yml", {"keyops_vault": {"path": "/other.db"}})
-
-    with pytest.raises(OptionError, match="keyops_keys__shop: the role shop sets keyops_vault"):
-        Run(project).call_role()
 
 
 def test_validate_checks_the_other_lists_too(project):
@@ -576,9 +414,9 @@ def test_only_an_unrelated_group_hides_a_list_by_accident(project, groups, is_hi
     assert ["of the group web hides that of the group mail" in message.cause for message in found] == [True] * is_hidden
 
 
-@pytest.mark.parametrize("has_line", [True, False])
-def test_a_caller_with_its_own_list_passes_over_the_inventorys_items(project, has_line):
-    if not has_line:
+@pytest.mark.parametrize("has_named_list", [True, False])
+def test_a_caller_with_its_own_list_passes_over_the_inventorys_items(project, has_named_list):
+    if not has_named_list:
         project.hosts["web1"] = {}
     project.hosts["web1"].update(keyops_keys=[{"key": "{{ base }}", "match": "*/id", "passphrase": "{{ unset }}"}])
     project.variables["base"] = "/srv/app"
@@ -586,8 +424,8 @@ def test_a_caller_with_its_own_list_passes_over_the_inventorys_items(project, ha
 
     items = key_lists.list_passed_over(run.templar, run.read_variables(keyops_keys=[WWW]))
 
-    of_role = [{"key": TLS["key"]}, {"key": ORDERS["key"]}] if has_line else []
-    assert items == [{"key": "/srv/app", "match": "*/id"}, *of_role]
+    named = [{"key": TLS["key"]}, {"key": ORDERS["key"]}] if has_named_list else []
+    assert items == [{"key": "/srv/app", "match": "*/id"}, *named]
     assert key_lists.list_passed_over(run.templar, run.read_variables()) == []
 
 

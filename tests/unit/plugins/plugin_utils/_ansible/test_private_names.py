@@ -191,7 +191,6 @@ USES = {
     "get_ds": lambda release: release.action._uses_from_yaml("policy", {}),
     "get_variable_manager": lambda release: release.action._read_play_variables(),
     "find_vars_files": lambda release: ansible_internals.list_vars_files(release.directory, "all", release.loader),
-    "_get_collection_role_path": lambda _: ansible_internals.find_collection_role("keyops.lifecycle.provision"),
     "Origin": lambda _: ansible_internals.find_source_file([]),
     "split_host_pattern": lambda _: ansible_internals.split_pattern("web:!db"),
     "LookupModule": lambda release: ansible_internals.list_matches("all", {"all": ["web1"]}, release.loader),
@@ -235,7 +234,7 @@ def test_a_missing_name_has_the_effect_in_the_table(release, name):
         assert not release.warnings
 
 
-@pytest.mark.parametrize("name", ["_parent", "_uuid", "_execute_module", "raw_get", "_get_collection_role_path"])
+@pytest.mark.parametrize("name", ["_parent", "_uuid", "_execute_module", "raw_get", "split_host_pattern"])
 def test_a_task_that_can_do_without_a_name_succeeds(release, name):
     release.remove(name)
     assert release.run_task() is False

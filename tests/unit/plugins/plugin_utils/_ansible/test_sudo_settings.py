@@ -22,7 +22,7 @@ User ops may run the following commands on web1:
     [
         ({"keyops_keys": [{"key": "/a.key", "passphrase": "{{ undefined }}"}]}, "sudo-logs-secrets"),
         ({"keyops_tokens": "{{ tokens }}", "tokens": [{"so_pin": "12345678"}]}, "sudo-logs-secrets"),
-        ({"keyops_keys__shop": {"role": "shop"}}, "sudo-logs-secrets"),
+        ({"keyops_keys__shop": [{"key": "/a.key", "passphrase": "secret"}]}, "sudo-logs-secrets"),
         ({"keyops_keys": [{"key": "/a.key"}], "keyops_vault": {"log_signing_key_passphrase": "x"}}, "sudo-logs-input"),
     ],
 )

@@ -37,19 +37,6 @@ def plan(items, states, declared_count=None, on_refusal="fail", **members):
     return archive_plans.plan_task(keys, decisions, on_refusal)
 
 
-@pytest.mark.parametrize(
-    ("row", "optional", "missing"),
-    [
-        (build_row("/a", None), ["/a"], {"/a"}),
-        (build_row("/a", None), ["/b"], set()),
-        (build_row("/a"), ["/a"], set()),
-        (build_row("/a", None, lost=True), ["/a"], set()),
-    ],
-)
-def test_only_an_optional_key_that_never_existed_is_missing(row, optional, missing):
-    assert archive_plans.find_missing([row], optional) == missing
-
-
 def test_only_the_keys_that_a_real_run_would_generate_are_presumed():
     items = [{"key": "/a", "usage": "encryption"}, {"key": "/b", "usage": "encryption"}]
     rows = [build_row("/a"), build_row("/b")]
