@@ -29,8 +29,6 @@ pytestmark = pytest.mark.full
 _PAGE = CHECKOUT / "docs/how-to/own-role.md"
 #: The page's two ways: a role with its own list, and one that passes on the inventory's.
 _OWN_LIST, _INVENTORY_LIST = _PAGE.read_text().split("## Keep the list in the inventory")
-    (CHECKOUT / "docs/how-to/own-role.md").read_text().split("## Keep the list in the inventory")
-)
 
 
 @pytest.fixture
