@@ -383,6 +383,7 @@ OTHER_WRITERS = {
     "ca_copies.parse",
     "chosen_certificates.propose",
     "freezes.freeze",
+    "item_descriptions.build_name",
     "key_holders.index_hosts",
     "key_notes.decode_certificates",
     "key_notes.parse_certificate",

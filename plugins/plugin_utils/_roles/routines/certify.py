@@ -6,17 +6,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any, TypedDict
 
-from ....module_utils._protocol.common import TaskResult
 from ..._ansible import failures, item_origins
-from ..._ansible.controller_task import ControllerTask
 from ..._ansible.failures import Failure
-from ..._ansible.host_reply import HostFailed
-from ..._items.declarations import Declaration
-from ..._lifecycle.declaration import declared_keys, described_items
+from ..._lifecycle.declaration import declared_keys
 from ..._tasks import key_certificate
 from ..errands import calls
 from .certification import Certification, WaitingCsr
@@ -53,7 +48,9 @@ class Certify(Routine[Inputs]):
         if not items:
             return
         options = calls.CertifyOptions(keys=items, presume_requests=run.play.check_mode)
-        result = run.call(calls.CERTIFY, options, duty="archiver", entry=partial(self._certify_and_describe, declared))
+        read_origin = partial(item_origins.read, run.play.templar, run.play.variables)
+        entry = partial(key_certificate.run_for_role, declared, read_origin)
+        result = run.call(calls.CERTIFY, options, duty="archiver", entry=entry)
         waiting = result.values.get("waiting", [])
         if result.failure and not (result.changed or waiting):
             raise Stopped(result.raw)
@@ -73,23 +70,6 @@ class Certify(Routine[Inputs]):
         self._certification.update_rows(rows, csrs)
         rows = [row for row in rows if row["key"] not in self._certification.failures]
         self._urgent = self._certification.list_urgent_requests(rows, declared)
-
-    def _certify_and_describe(self, declared: Sequence[Declaration], task: ControllerTask[Any, Any]) -> TaskResult:
-        """Run key_certificate, and describe the items unless the host or the vault has failed."""
-        try:
-            result = key_certificate.run(task)
-        except HostFailed as error:
-            if error.result.get("results"):
-                self._describe(declared, task)
-            raise
-        self._describe(declared, task)
-        return result
-
-    def _describe(self, declared: Sequence[Declaration], task: ControllerTask[Any, Any]) -> None:
-        """Add the missing descriptions. The role's list may have only the items' options for certificates."""
-        findings = described_items.Findings.of((item for item in declared if item.has_request), is_complete=False)
-        origin = item_origins.read(self.run.play.templar, self.run.play.variables)
-        described_items.record(task.describe_host(), findings, origin)
 
     def build_result(self) -> CertifiedValues:
         return {**self._values, **failures.defer([self._failure, self._certification.build_failure(), *self._urgent])}

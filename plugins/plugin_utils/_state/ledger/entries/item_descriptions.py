@@ -17,7 +17,7 @@ from typing import Any
 
 from .....module_utils._base import messages
 from .....module_utils._base.errors import FormatError, VaultError, VaultReadOnly
-from .....module_utils._base.formats import age_locations, canonical, paths
+from .....module_utils._base.formats import canonical, paths
 from .....module_utils._base.formats.names import MAX_LOCATION_LENGTH, escape_controls
 from .....module_utils._base.locations.location import KeyLocation
 from .....module_utils._base.messages import Message
@@ -145,7 +145,7 @@ def _report_failure(host: str, error: VaultError) -> None:
 
 def record_removed(vault: Vault | None, host: str, removed: Iterable[str]) -> None:
     """Drop the descriptions of keys that were removed on purpose. A file stays when one of its age identities goes."""
-    names = {build_name(location) for location in removed if not age_locations.is_identity(location)}
+    names = {build_name(key) for key in removed if KeyLocation.parse(key).declared_key == key}
 
     def change(descriptions: Descriptions) -> None:
         for name in names:
