@@ -30,17 +30,24 @@ options:
           - V(age) for an age identity file. All its identities are archived. Those after the first have further
             results.
           - V(der), V(combined) and V(pkcs12) apply only with O(keys[].match), and were added in 1.7.0. They state how a
-            match will be recovered. A match in another format causes a warning.
+            match will be recovered. A match that would return in another format is a problem.
           - With V(pkcs12), a keystore that cannot be rebuilt is refused.
         type: str
         choices: [age, der, combined, pkcs12]
         version_added: 1.1.0
       alias:
         description: >-
-          With O(keys[].format=pkcs12), the name of the key in the keystore. The default is the file's name without its
-          extension.
+          With O(keys[].format=pkcs12), the name of the key in a recovered keystore. The default is its former alias, or
+          else the file's name without its extension.
         type: str
         version_added: 1.7.0
+      profile:
+        description:
+          - The ciphers of a recovered keystore, as in M(keyops.lifecycle.key_export).
+          - The default is V(windows), or V(modern) if the keystore had that. V(legacy) is never a default.
+        type: str
+        choices: [modern, windows, legacy]
+        version_added: 2.0.0
       usage:
         description:
           - The key's usage. Only V(key_transport) and V(key_agreement) can be archived.

@@ -43,7 +43,7 @@ options:
         description:
           - Key reference, an absolute path or a C(pkcs11:) URI. It must match the location in the recovery request. If
             the key is already there, it is left unchanged.
-          - Key files are written in PEM format. Use M(keyops.lifecycle.key_export) to create a PKCS#12 file.
+          - A key file is PKCS#8 in PEM, except as described for O(keys[].format).
           - If the URI has no C(object), the key gets its original label.
         type: str
         required: true
@@ -53,8 +53,10 @@ options:
       format:
         description:
           - V(age) adds the key to an age identity file, which several items may name. This is the default for a key
-            that was archived as an age identity, unless it gets a passphrase.
-          - V(der) writes PKCS#8 in DER. V(combined) writes the key and its newest archived certificate to one PEM file.
+            that was archived as an age identity. With a passphrase, such a key needs another format.
+          - V(der) writes DER. This is the default for a key that returns to the path at which it was in DER. It is
+            PKCS#1 or SEC1 if the archived file was, and if there is no passphrase; and otherwise PKCS#8.
+          - V(combined) writes the key and its newest archived certificate to one PEM file.
             V(pkcs12) writes both to a keystore, and requires O(keys[].passphrase). These were added in 1.7.0.
           - If O(keys[].certificate) is the key's own path, the default is V(combined). It is V(pkcs12) for a name that
             ends in C(.p12) or C(.pfx) and, with a passphrase, for one in C(.pkcs12), C(.jks) or C(.keystore).
@@ -63,10 +65,17 @@ options:
         version_added: 1.1.0
       alias:
         description: >-
-          With O(keys[].format=pkcs12), the name of the key in the keystore. The default is the file's name without its
-          extension.
+          With O(keys[].format=pkcs12), the name of the key in a recovered keystore. The default is its former alias, or
+          else the file's name without its extension.
         type: str
         version_added: 1.7.0
+      profile:
+        description:
+          - The ciphers of a recovered keystore, as in M(keyops.lifecycle.key_export).
+          - The default is V(windows), or V(modern) if the keystore had that. V(legacy) is never a default.
+        type: str
+        choices: [modern, windows, legacy]
+        version_added: 2.0.0
       extractable:
         description: >-
           Whether the token may wrap the key, which is required to archive it again. A rotation requires it only on a

@@ -56,7 +56,7 @@ ALLOWED = {
     "module_utils/_lifecycle/key_access/key_reader.py": "reads PEM, PKCS#12 or an identity file",
     "module_utils/_tasks/key_certificate.py": "PKCS#12 encrypts certificates",
     "module_utils/_tasks/private_key_permissions.py": "identity files and TPM keys have another parser",
-    "module_utils/_lifecycle/archiving/matched_formats.py": "compares a file's content with the option format",
+    "module_utils/_lifecycle/archiving/file_forms.py": "compares a file's content with the option format",
     # Other stored formats.
     "filter/recovery_places.py": "in a record, the name of a PKCS#12 file marks a copy",
     "module_utils/_lifecycle/recovery/recovered_files.py": "in a record, the name of a PKCS#12 file marks a copy",

@@ -402,6 +402,7 @@ PLAIN_READS = {
     "departures.list_unfinished": {"people"},
     "engine_mounts.read": {"_certificates"},
     "entry_issuers.read": {"status"},
+    "file_form_notes.read": {"_tasks"},
     "fresh_successors.find": {"rotation"},
     "group_notes.read": {"membership"},
     "handover_notes.read": {"membership"},

@@ -186,6 +186,7 @@ _KEY_WITH_FORMAT = {**EXISTING_KEY, "format": {"type": "str", "choices": ["age"]
 
 #: The format of an application's key files (formats/key_file_formats.py).
 _ANY_FORMAT = {"format": {"type": "str", "choices": ["age", "der", "combined", "pkcs12"]}}
+_KEYSTORE = {"alias": {"type": "str"}, "profile": {"type": "str", "choices": ["modern", "windows", "legacy"]}}
 
 #: The options of an item of ``keyops_keys`` that a change of its passphrase reads.
 PASSPHRASE_CHANGE: ArgumentSpec = {
@@ -352,7 +353,7 @@ ARCHIVED_KEYS: ArgumentSpec = {
         "options": {
             **EXISTING_KEY,
             **_ANY_FORMAT,
-            "alias": {"type": "str"},
+            **_KEYSTORE,
             "pin": {"type": "str", "no_log": True},
             "usage": {"type": "str", "choices": USAGES},
             "certificates": {"type": "list", "elements": "path", "default": []},
@@ -505,7 +506,7 @@ RECOVERED_KEYS: ArgumentSpec = {
             "key_id": {"type": "str", "required": True},
             **EXISTING_KEY,
             **_ANY_FORMAT,
-            "alias": {"type": "str"},
+            **_KEYSTORE,
             "pin": {"type": "str", "no_log": True},
             "extractable": {"type": "bool", "default": False},
             "unwrap": {"type": "bool", "default": False},

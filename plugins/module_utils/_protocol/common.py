@@ -104,10 +104,20 @@ class ErrorRow(_ErrorText, total=False):
     remedies: list[RemedyRow]
 
 
-class AliasOption(TypedDict, total=False):
-    """The option that names the key in a PKCS#12 keystore (_base/formats/key_file_formats.py)."""
+class KeystoreOptions(TypedDict, total=False):
+    """The options for the key's name and the ciphers in a PKCS#12 keystore (_base/formats/key_file_formats.py)."""
 
     alias: str | None
+    profile: str | None
+
+
+class FileForm(TypedDict):
+    """How a DER file or a keystore encoded a key when it was last examined (docs/formats.md, "File forms")."""
+
+    place: str
+    encoding: str
+    alias: str  # of a keystore, or else empty
+    profile: str  # likewise
 
 
 class FormatOption(TypedDict, total=False):

@@ -9,9 +9,10 @@ from typing import TypedDict
 
 from .challenge import Challenge
 from .common import (
-    AliasOption,
     ErrorRow,
     ExistingKeyItem,
+    FileForm,
+    KeystoreOptions,
     PatternOption,
     PolicyOptions,
     RecoveryGroupOptions,
@@ -26,7 +27,7 @@ class _MatchOrigin(TypedDict, total=False):
     _matched_by: str | None  # from ``KeyPattern.encode``
 
 
-class KeyItem(ExistingKeyItem, PatternOption, AliasOption, _MatchOrigin):
+class KeyItem(ExistingKeyItem, PatternOption, KeystoreOptions, _MatchOrigin):
     """An item of ``keys``."""
 
     format: str | None
@@ -187,6 +188,7 @@ class _OptionalFacts(TypedDict, total=False):
     receipted: dict[str, str]  # the key IDs that receipts expect at references without a file
     predecessors: list[Predecessor]
     patterns: list[PatternFacts]  # for the items with ``match``, which have no row
+    forms: dict[str, FileForm]  # by key ID
     signing_keys: list[SigningKeyFacts]  # those in ``other_files``
     identities: list[Predecessor]  # the further age identities that no rotation has replaced
     not_in_use: list[str]  # the ``key`` of each item whose file begins with an unsupported age identity

@@ -8,12 +8,21 @@ from __future__ import annotations
 from typing import Any, TypedDict
 
 from .approvals import KeysRequest
-from .common import AliasOption, ErrorRow, ExistingKeyItem, LogHead, PolicyOptions, Presealing, StateDirOptions
+from .common import (
+    ErrorRow,
+    ExistingKeyItem,
+    FileForm,
+    KeystoreOptions,
+    LogHead,
+    PolicyOptions,
+    Presealing,
+    StateDirOptions,
+)
 from .key_storage import KeyFileFacts
 from .step import Step
 
 
-class KeyItem(ExistingKeyItem, AliasOption):
+class KeyItem(ExistingKeyItem, KeystoreOptions):
     """An item of ``keys``."""
 
     format: str | None
@@ -93,6 +102,8 @@ class _OptionalRequest(TypedDict, total=False):
     predecessors: dict[str, list[str]]
     #: For the keys on tokens whose archives have other recovery groups.
     presealing: Presealing
+    #: By key ID, how its former file was encoded.
+    forms: dict[str, FileForm]
     #: By key ID, why the controller has found the options of its item invalid.
     invalid: dict[str, ErrorRow]
 

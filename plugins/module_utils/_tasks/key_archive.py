@@ -28,7 +28,7 @@ from .._base.host_task import AnyFlowResult, FlowResult, HostTask
 from .._base.locations.location import KeyLocation
 from .._base.messages import Message
 from .._base.remedies import offer
-from .._lifecycle.archiving import new_receipts
+from .._lifecycle.archiving import file_forms, new_receipts
 from .._lifecycle.archiving.examined_keys import (
     ExaminedKey,
     apply_refusals_to_copies,
@@ -72,11 +72,17 @@ class _DeclaredKeys:
 
 @dataclass(frozen=True)
 class _Matches:
-    """The keys that only patterns cover, the report on each pattern, and the digests of decrypted PKCS#12 files."""
+    """The keys that only patterns cover, and their files.
+
+    Attributes:
+        reports: One for each pattern.
+        opened: The digests of the PKCS#12 files that were decrypted.
+    """
 
     keys: list[ExaminedKey] = field(default_factory=list, repr=False)
     reports: list[protocol.PatternFacts] = field(default_factory=list)
     opened: frozenset[str] = frozenset()
+    files: list[file_forms.KeyFile] = field(default_factory=list)
 
 
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
@@ -107,7 +113,7 @@ def _gather_facts(task: HostTask[protocol.Options]) -> FlowResult[protocol.Facts
     1. Examine the declared keys, and refuse a copy of a key that belongs at another declared location.
     2. Examine the old keys that they replaced, and then the matches of the patterns.
     3. Move the receipts of the keys that have moved, and remove the expired recovery requests.
-    4. Describe the keys, and the signing keys in the host's other files.
+    4. Describe the keys, the forms of their files, and the signing keys in the host's other files.
     """
     request = task.read_relay(protocol.FACTS)
     state_dir = receipt_files.choose_state_dir(task.params["state_dir"])
@@ -126,6 +132,9 @@ def _gather_facts(task: HostTask[protocol.Options]) -> FlowResult[protocol.Facts
         _remove_expired_requests(state_dir)
 
     relay = describe_evidence(declared.keys + old_keys + matches.keys)  # 4
+    forms = file_forms.describe_forms(file_forms.review_listed(declared.keys) + matches.files)
+    if forms:
+        relay["forms"] = forms
     if patterns:
         relay["patterns"] = matches.reports
     if request.get("other_files"):
@@ -205,7 +214,8 @@ def _examine_matches(
     declared_ids.update(request.get("reserved", {}).values(), declared.receipted.values())
     matched = matched_keys.drop_copies(all_copies[len(declared.keys) :], declared_ids)
     matched = mark_homes(matched, ())
-    return declared, _Matches(matched, _describe_patterns(found, matched), found.opened)
+    files = matched_keys.review_files(patterns, found, matched)
+    return declared, _Matches(matched, _describe_patterns(found, matched), found.opened, files)
 
 
 def _collect_key_ids(keys: Iterable[ExaminedKey]) -> set[str]:

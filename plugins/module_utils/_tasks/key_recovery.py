@@ -399,6 +399,7 @@ def _install(
             is_in_use=key_id in relay["in_use"],
             predecessors=tuple(relay.get("predecessors", {}).get(key_id, ())),
             presealing=relay.get("presealing"),
+            form=relay.get("forms", {}).get(key_id),
         )
         batches.setdefault((target.store, target.path), []).append(key)
 

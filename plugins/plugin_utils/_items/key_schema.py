@@ -220,10 +220,20 @@ class DeclaredKey(TypedDict, total=False):
     alias: Annotated[
         str,
         Option(
-            "With `format: pkcs12`, the name of the key in the keystore.",
+            "With `format: pkcs12`, the name of the key in a recovered keystore.",
             ["key_archive", "key_recovery"],
             "archive",
-            default="the file's name without its extension",
+            default="its former alias, or else the file's name without its extension",
+        ),
+    ]
+    profile: Annotated[
+        str,
+        Option(
+            "The [ciphers of a recovered keystore](usage.md#the-format-of-a-recovered-key): `modern`, `windows`, or "
+            "`legacy` for triple DES and SHA-1.",
+            ["key_archive", "key_recovery"],
+            "archive",
+            default="`windows`, or `modern` if the keystore had that",
         ),
     ]
     state: Annotated[str, Option("`absent` [removes the key](removal.md).", ["private_key"], "replacement")]

@@ -32,7 +32,7 @@ from ...module_utils._lifecycle.recovery.recovered_chains import describe_unread
 from ...module_utils._protocol import data_recovery
 from ...module_utils._protocol import key_recovery as protocol
 from ...module_utils._protocol.approvals import LAYER_KEY, LayerKeyRequest, RelayedKey
-from ...module_utils._protocol.common import ErrorRow, LogHead, Presealing, TaskResult
+from ...module_utils._protocol.common import ErrorRow, FileForm, LogHead, Presealing, TaskResult
 from ...module_utils._protocol.key_storage import UNKNOWN_FILE, KeyFileFacts
 from .._ansible import controller_paths
 from .._ansible.controller_task import ControllerTask
@@ -53,7 +53,7 @@ from .._custody.approvals.vault_contents import VaultContents
 from .._custody.archive import age_identities, presealing, recovered_locations, short_ids
 from .._lifecycle.declaration import unlisted_keys
 from .._state.ledger import delivered_certificates, records, released_disk_keys, standing
-from .._state.ledger.entries import observed_keys
+from .._state.ledger.entries import file_form_notes, observed_keys
 from .._state.ledger.history_requests import Needed
 from .._state.log import event_log, known_heads, policy_notes
 from .._state.vault.predicted import PredictedVault
@@ -204,12 +204,27 @@ def _build_relay(task: ControllerTask[protocol.Options], keys: _RequestedKeys) -
         relay["declared"] = declared
     identities = [item for item in items if item["format"] == "age"]
     relay["predecessors"] = age_identities.find_predecessors(task.vault, task.host, identities)
+    forms = _read_file_forms(task, items, keys.contents)
+    if forms:
+        relay["forms"] = forms
     sealing = _plan_presealing(task, items, keys.contents)
     if sealing:
         relay["presealing"] = sealing
     if task.policy is not None:
         relay["describe_files"] = True
     return relay
+
+
+def _read_file_forms(
+    task: ControllerTask[protocol.Options], items: Sequence[protocol.KeyItem], contents: VaultContents
+) -> dict[str, FileForm]:
+    """Return how each key's file was encoded on this host, or else on the host that has archived the key last."""
+    hosts_by_key = {}
+    for item in items:
+        if KeyLocation.of_item(item).file:
+            latest = records.list_valid(contents.revisions[item["key_id"]])[-1:]
+            hosts_by_key[item["key_id"]] = [task.host, *(revision.host for revision in latest)]
+    return file_form_notes.read(task.vault, hosts_by_key)
 
 
 def _close_request(task: ControllerTask[protocol.Options], keys: _RequestedKeys, reply: _Reply) -> None:

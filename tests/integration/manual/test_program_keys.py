@@ -222,7 +222,7 @@ def test_java_decrypts_with_its_recovered_keystore(site: Site, monkeypatch, stat
     keystore = Path(item["key"], "enc-2026.p12")
     password = secrets.token_hex(12)
     monkeypatch.setenv("KEYSTORE_PASSWORD", password)
-    entry = ["-keystore", keystore, "-storepass:env", "KEYSTORE_PASSWORD", "-alias", item["alias"]]
+    entry = ["-keystore", keystore, "-storepass:env", "KEYSTORE_PASSWORD", "-alias", "enc"]
     extension = ["-ext", "KeyUsage=keyEncipherment"] if states_usage else []
     run("keytool", "-genkeypair", "-keyalg", "RSA", "-dname", "CN=Invoices", *entry, *extension)
     certificate = run("keytool", "-exportcert", "-rfc", *entry)

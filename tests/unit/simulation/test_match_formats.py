@@ -6,18 +6,21 @@
 
 from __future__ import annotations
 
+import json
 import shutil
 
 import pytest
 from cryptography import x509
-from cryptography.hazmat.primitives import serialization
+from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import x25519
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat, pkcs12
 from plays import story
+from rotation.scheduling import read_objects
 from simulation.applications import HOST, Application
 from simulation.services import PASSPHRASE
 from simulation.steps import agents
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.pkcs12 import service_keystores
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys import file as key_file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys.containers import age
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._workflows.incidents import ending_keys
@@ -75,10 +78,9 @@ def generate_identity() -> bytes:
 @pytest.mark.parametrize("declared", ["first", "before the loss", "after the loss"])
 def test_restore_host_returns_a_matched_keystore_whenever_its_format_was_declared(app, pair, declared):
     path = write_keystore(app, "enc-1.p12", pair)
-    options = {"format": "pkcs12", "alias": "enc"}
     if declared != "first":
-        assert "Set format: pkcs12 in the item. Set alias: 'enc'" in app.run("archive", keyops_strict=True).screen
-    app.item.update(options)
+        assert "Set format: pkcs12 in the item" in app.run("archive", succeeds=False).output
+    app.item["format"] = "pkcs12"
     if declared != "after the loss":
         assert "recovery would" not in app.run("archive").screen
     path.unlink()
@@ -102,7 +104,7 @@ def test_a_listed_keystore_that_is_its_own_certificate_returns_as_a_keystore(app
 
     app.recover()
 
-    assert_is_keystore(path, pair, b"app")
+    assert_is_keystore(path, pair, b"enc")
     app.run("archive")
 
 
@@ -110,9 +112,8 @@ def test_a_listed_keystore_that_is_its_own_certificate_returns_as_a_keystore(app
 def test_a_match_returns_in_der_with_its_passphrase(app, pair):
     path = write(app, "enc-1", pair[0].private_bytes(Encoding.DER, PrivateFormat.PKCS8, ENCRYPTION))
     app.item["passphrase"] = PASSPHRASE
-    assert "Set format: der" in app.run("archive").screen
+    app.run("archive")
     path.unlink()
-    app.item["format"] = "der"
 
     app.recover(keyops_request_places=str(path))
 
@@ -121,11 +122,92 @@ def test_a_match_returns_in_der_with_its_passphrase(app, pair):
 
 
 @pytest.mark.system
+@pytest.mark.parametrize("is_listed", [True, False])
+def test_sec1_in_der_returns_as_it_was(app, pair, is_listed):
+    content = pair[0].private_bytes(Encoding.DER, PrivateFormat.TraditionalOpenSSL, NoEncryption())
+    path = write(app, "enc-1", content)
+    if is_listed:
+        del app.item["match"]
+        app.item["key"] = str(path)
+    app.run("archive")
+    app.run("archive")
+    assert len(read_objects(app.simulation.world.vault_path, "places/form")) == 1
+    path.unlink()
+
+    app.recover(keyops_request_places=str(path))
+
+    assert path.read_bytes() == content
+    app.run("archive")
+
+
+@pytest.mark.system
+def test_a_note_of_sec1_never_removes_the_items_passphrase(app, pair):
+    path = write(app, "enc-1", pair[0].private_bytes(Encoding.DER, PrivateFormat.TraditionalOpenSSL, NoEncryption()))
+    app.item["passphrase"] = PASSPHRASE
+    assert "recovery-encrypts-file" in app.run("archive", succeeds=False).output
+    path.unlink()
+
+    app.recover(keyops_request_places=str(path))
+
+    assert key_file.is_encrypted(path.read_bytes())
+    app.run("archive")
+
+
+@pytest.mark.system
+def test_a_legacy_keystore_needs_its_profile_and_returns_with_it(app, pair):
+    builder = PrivateFormat.PKCS12.encryption_builder().hmac_hash(hashes.SHA1())
+    encryption = builder.key_cert_algorithm(pkcs12.PBES.PBESv1SHA1And3KeyTripleDESCBC).build(PASSPHRASE.encode())
+    path = write(app, "enc-1.p12", pkcs12.serialize_key_and_certificates(b"enc", *pair, None, encryption))
+    app.item.update(format="pkcs12", passphrase=PASSPHRASE, alias="other")
+    output = app.run("archive", succeeds=False).output
+    assert "Set profile: legacy in the item" in output and "Remove alias" in output
+    app.item["profile"] = "legacy"
+    del app.item["alias"]
+    app.run("archive")
+    path.unlink()
+
+    app.recover(keyops_request_places=str(path))
+
+    assert_is_keystore(path, pair, b"enc")
+    assert service_keystores.read(path.read_bytes(), PASSPHRASE).profile == "legacy"
+
+
+def test_a_listed_file_with_its_certificate_must_declare_it(app, pair):
+    content = pair[0].private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
+    path = write(app, "enc.pem", content + pair[1].public_bytes(Encoding.PEM))
+    app.item = {"key": str(path), "usage": "key_agreement"}
+    assert f"Set certificate: {path} in the item" in app.run("archive", succeeds=False).output
+
+    app.item["certificate"] = str(path)
+    app.run("archive")
+
+
+@pytest.mark.system
+def test_an_age_identity_is_not_recovered_with_a_passphrase(app):
+    write(app, "enc-1.txt", generate_identity())
+    app.item["format"] = "age"
+    app.run("archive")
+    (record,) = read_objects(app.simulation.world.vault_path, "records")
+    copy = app.directory / "copy"
+    destination = {"key_id": json.loads(record)["key_id"], "key": str(copy)}
+    app.run("request", **HOST, keyops_reason="a test", keyops_request_keys=[destination])
+    agents.exchange_letters(app.simulation, rounds=1)
+    destination["passphrase"] = PASSPHRASE
+
+    assert "age cannot read" in app.run("recover", succeeds=False, **HOST, keyops_recover_keys=[destination]).output
+    assert not copy.exists()
+
+    app.run("recover", **HOST, keyops_recover_keys=[{**destination, "format": "der"}])
+    assert key_file.is_encrypted(copy.read_bytes())
+
+
+@pytest.mark.system
 def test_a_match_returns_with_its_certificate(app, pair):
     certificate = pair[1].public_bytes(Encoding.PEM)
     path = write(app, "enc-1", pair[0].private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption()) + certificate)
+    assert "Set format: combined in the item" in app.run("archive", succeeds=False).output
     app.item["format"] = "combined"
-    assert "recovery would" not in app.run("archive").screen
+    app.run("archive")
     path.unlink()
 
     app.recover(keyops_request_places=str(path))
@@ -160,7 +242,7 @@ def test_a_key_ends_with_its_host_only_if_its_keystore_is_its_home(app, pair, ha
     write_keystore(app, "enc-1.p12", pair)
     if has_format:
         app.item.update(format="PKCS12", alias="enc")
-    app.run("archive")
+    app.run("archive", succeeds=has_format)
     (app.directory / "enc-1.p12").unlink()
     classify = ending_keys.classify
     classified = []
@@ -186,7 +268,7 @@ def test_a_host_is_retired_after_its_keystore_is_moved_away(app, pair, declared_
     if declared_by == "certificate":
         del app.item["match"]
         app.item.update(key=str(path), certificate=str(path))
-    app.run("archive")
+    app.run("archive", succeeds=declared_by != "match")
 
     refused = app.run("retire_host", succeeds=False, **HOST, keyops_reason="a test")
     assert str(path) in refused.message and "move the file away" in refused.message
@@ -217,7 +299,7 @@ def test_a_keystore_that_cannot_be_rebuilt_is_refused_only_with_its_format(app, 
     assert app.list_archived() == []
 
     del app.item["format"]
-    assert "Before you can set format: pkcs12" in app.run("archive").screen
+    assert "Before you can set format: pkcs12" in app.run("archive", succeeds=False).output
     assert app.list_archived() == ["enc-1.p12"]
 
 
@@ -226,6 +308,7 @@ def test_a_keystore_that_cannot_be_rebuilt_is_refused_only_with_its_format(app, 
     [
         ({"format": "der", "match": None}, "der applies only with match"),
         ({"format": "der", "alias": "enc"}, "only with format: pkcs12"),
+        ({"format": "der", "profile": "legacy"}, "only to a keystore"),
         ({"format": "pkcs12", "alias": "a\nb"}, "printable text"),
         ({"format": "age", "passphrase": PASSPHRASE}, "encrypted identity file is not supported"),
     ],

@@ -201,7 +201,7 @@ def test_a_keystore_is_requested_only_with_a_format(simulation, directory):
     story.openssl("pkcs12", "-export", "-inkey", key, "-in", certificate, "-passout", "pass:changeit", "-out", keystore)
     key.unlink()
     item = {"key": str(directory), "match": "enc-*.p12", "usage": "key_transport", "passphrase": "changeit"}
-    assert play(simulation, "archive", {}, [item]).succeeded
+    assert "recovery-changes-format" in play(simulation, "archive", {}, [item]).output
     keystore.unlink()
     selection = {**REQUEST, "keyops_request_places": str(keystore)}
 

@@ -3,8 +3,10 @@
 
 """The values of the option ``format`` that state how an application stores its key, and how recovery writes it.
 
-The format comes only from the inventory: the vault stores none. An age identity file is a store of its own
-(age_locations.py), and without a format a key is recovered as PKCS#8 in PEM.
+The item's options come first. The vault's note of a file's form fills in what they leave open. It is not signed, so it
+chooses only an encoding: it never removes a passphrase, and never selects weaker ciphers than the default.
+
+An age identity file is a store of its own (age_locations.py).
 """
 
 from __future__ import annotations
@@ -12,6 +14,7 @@ from __future__ import annotations
 import posixpath
 from collections.abc import Mapping
 
+from ..._protocol.common import FileForm
 from ..errors import OptionError
 from ..remedies import offer
 
@@ -22,6 +25,10 @@ PKCS12 = "pkcs12"
 FOR_MATCHES = (DER, COMBINED, PKCS12)
 #: The formats whose files also have the key's certificate.
 WITH_CERTIFICATE = (COMBINED, PKCS12)
+#: In a ``FileForm``, the encoding PKCS#1 or SEC1 in DER. The others are DER, for PKCS#8, and PKCS12.
+TRADITIONAL_DER = "traditional-der"
+#: The profile with triple DES and SHA-1 (_lifecycle/pkcs12/export_profiles.py).
+LEGACY = "legacy"
 
 
 def read(item: Mapping[str, object]) -> str:
@@ -30,15 +37,18 @@ def read(item: Mapping[str, object]) -> str:
 
 
 def check_declared(item: Mapping[str, object]) -> None:
-    """Raise OptionError if an item that declares keys has a ``format`` or an ``alias`` that does not apply to it."""
+    """Raise OptionError if a declared item has a ``format``, ``alias`` or ``profile`` that does not apply to it."""
     if read(item) in FOR_MATCHES and item.get("match") is None:
         remedy = offer("give the directory as key, and the file's name as match", "correct")
         raise OptionError(f"format: {item['format']} applies only with match", remedy)
-    check_alias(item)
+    check_keystore_options(item)
 
 
-def check_alias(item: Mapping[str, object]) -> None:
-    """Raise OptionError if an item has an ``alias`` that cannot be written."""
+def check_keystore_options(item: Mapping[str, object]) -> None:
+    """Raise OptionError if an item has a ``profile`` without a keystore, or an ``alias`` that cannot be written."""
+    if item.get("profile") is not None and read(item) != PKCS12 and not _is_own_certificate(item):
+        remedy = offer("set format: pkcs12, or leave it out", "correct")
+        raise OptionError("profile: it applies only to a keystore", remedy)
     if item.get("alias") is None:
         return
     if read(item) != PKCS12:
@@ -48,6 +58,16 @@ def check_alias(item: Mapping[str, object]) -> None:
         raise OptionError("alias: it must be printable text", offer("copy it from keytool -list", "correct"))
 
 
-def choose_alias(path: str, declared: str | None) -> str:
-    """Return the alias of the key in a new keystore: the declared one, or else the file's name without extension."""
-    return declared or posixpath.splitext(posixpath.basename(path))[0]
+def _is_own_certificate(item: Mapping[str, object]) -> bool:
+    return posixpath.normpath(str(item.get("certificate"))) == posixpath.normpath(str(item.get("key")))
+
+
+def choose_alias(path: str, declared: str | None, form: FileForm | None = None) -> str:
+    """Return the key's alias in a new keystore: the declared one, its former one, or the file's name without suffix."""
+    former = form["alias"] if form and form["alias"].isprintable() else ""
+    return declared or former or posixpath.splitext(posixpath.basename(path))[0]
+
+
+def choose_profile(declared: str | None, form: FileForm | None) -> str:
+    """Return the profile of a recovered keystore. Its former one counts only if that is stronger than the default."""
+    return declared or ("modern" if form and form["profile"] == "modern" else "windows")

@@ -90,6 +90,11 @@ def key_holder(key_id: str, number: int) -> str:
     return f"places/holder/{key_id}/{number}"
 
 
+def file_form(digest: str, number: int) -> str:
+    """Return the vault path of a note on how one host's file encodes one archived key."""
+    return f"places/form/{digest}/{number}"
+
+
 def indexed_hosts(number: int) -> str:
     """Return the vault path of a list of hosts for whose keys all notes of ``key_holder`` exist."""
     return f"places/indexed/{number}"

@@ -20,7 +20,7 @@ from ..._base.receipt_files import normalize_location
 from ..._pki.keys import key_patterns
 from ..._pki.keys.key_patterns import KeyPattern
 from ..._protocol.key_archive import KeyItem, Options
-from . import matched_formats
+from . import file_forms
 from .examined_keys import ExaminedKey, examine_existing_keys
 from .store import OpenStores, StoreOpener, open_stores
 
@@ -33,14 +33,14 @@ class Matches:
         paths: All files that may have a private key.
         others: The links, directories and devices, and the files with only public data.
         errors: By the path of a file, or by the pattern itself, why it cannot be read.
-        formats: How each readable key file stores its key.
+        files: How each readable key file stores its key.
         deeper: An example of a pattern with a slash, if this one may have missed keys in subdirectories.
     """
 
     paths: list[str] = field(default_factory=list)
     others: list[str] = field(default_factory=list)
     errors: dict[str, KeyopsError] = field(default_factory=dict)
-    formats: list[matched_formats.MatchedFile] = field(default_factory=list)
+    files: list[file_forms.KeyFile] = field(default_factory=list)
     deeper: str | None = None
 
 
@@ -81,16 +81,20 @@ def examine(
         found.keys, unexamined = examine_existing_keys(subtask, stores, existing)
         found.opened = stores.collect_certificates().opened
     messages.report(*unexamined)
-    _report_formats(patterns, found)
     return found
 
 
-def _report_formats(patterns: Sequence[KeyItem], found: MatchedKeys) -> None:
-    """Report the matches that would not be recovered as they are. The format of a refused key does not matter."""
-    archivable = {key.item["key"] for key in found.keys if not key.refusal}
+def review_files(
+    patterns: Sequence[KeyItem], found: MatchedKeys, keys: Iterable[ExaminedKey]
+) -> list[file_forms.KeyFile]:
+    """Report how recovery would change the files of these matches, and return the files. Refused keys are skipped."""
+    archivable = {key.item["key"] for key in keys if not key.refusal}
+    reviewed = []
     for item, pattern, matches in zip(patterns, key_patterns.list_patterns(patterns), found.by_pattern):
-        files = [file for file in matches.formats if file.path in archivable]
-        messages.report(*matched_formats.list_differences(pattern.text, item, files))
+        files = [file for file in matches.files if file.path in archivable]
+        messages.report(*file_forms.list_differences(pattern.text, item, files))
+        reviewed += files
+    return reviewed
 
 
 def drop_copies(keys: Iterable[ExaminedKey], declared_ids: Collection[str]) -> list[ExaminedKey]:
@@ -124,7 +128,7 @@ def _read_keys(item: KeyItem, stores: OpenStores, matches: Matches) -> list[tupl
         items += [{**item, "key": location} for location in further.locations]
         keys = [(each, facts) for each in items if (facts := store.examine_key(each, True))]
         if keys and not KeyLocation.of_item(item).capabilities.holds_key_history:
-            matches.formats.append(matched_formats.inspect(item))
+            matches.files.append(file_forms.inspect(item, keys[0][1]))
     except FileMissing:
         return []
     except KeyopsError as error:

@@ -16,9 +16,10 @@ from dataclasses import replace
 from typing import Any
 
 from ..._base.errors import KeyUnreadable
+from ..._base.formats import key_file_formats
 from ..._base.model import KeyFacts, PrivateKey
 from ..._pki.keys import file as key_file
-from ..._pki.keys import pem
+from ..._pki.keys import pem, reference
 
 #: The endings of the names with which a new file for a key and its certificate is a keystore.
 KEYSTORE_SUFFIXES = (".p12", ".pfx", ".pkcs12", ".jks", ".keystore")
@@ -38,6 +39,17 @@ def is_requested(item: Mapping[str, object]) -> bool:
 def declares_format(item: Mapping[str, object]) -> bool:
     """Return whether an item states how its key file is rebuilt. A keystore is then more than a copy of its key."""
     return bool(item.get("format")) or is_requested(item)
+
+
+def choose_format(item: Mapping[str, Any]) -> str | None:
+    """Return the format in which an item has its key recovered, or None if it asks for the key alone."""
+    if item["format"] or not is_requested(item):
+        return item["format"]
+    # A keystore has a password. Without one, only a name in .p12 or .pfx rules out a PEM file.
+    has_keystore_name = item["key"].lower().endswith(KEYSTORE_SUFFIXES)
+    if reference.is_pkcs12(item["key"]) or (has_keystore_name and item["passphrase"]):
+        return key_file_formats.PKCS12
+    return key_file_formats.COMBINED
 
 
 def is_keystore(content: bytes) -> bool:

@@ -25,6 +25,7 @@ def check_options(item: KeyItem) -> None:
         "group": capabilities.has_permissions,
         "format": capabilities.has_permissions,
         "alias": capabilities.has_permissions,
+        "profile": capabilities.has_permissions,
         "pin": capabilities.unlocked_by == "pin",
         "extractable": capabilities.wraps_keys,
         "unwrap": capabilities.enforces_key_attributes,

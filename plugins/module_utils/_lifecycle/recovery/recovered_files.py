@@ -26,26 +26,15 @@ def read_path(item: KeyItem) -> str:
     return path
 
 
-def choose_format(item: KeyItem) -> str | None:
-    """Return the format in which a key is written, or None for a PEM file with the key alone."""
-    if item["format"] or not key_bundles.is_requested(item):
-        return item["format"]
-    # A keystore has a password. Without one, only a name in .p12 or .pfx rules out a PEM file.
-    has_keystore_name = item["key"].lower().endswith(key_bundles.KEYSTORE_SUFFIXES)
-    if reference.is_pkcs12(item["key"]) or (has_keystore_name and item["passphrase"]):
-        return key_file_formats.PKCS12
-    return key_file_formats.COMBINED
-
-
 def includes_certificate(item: KeyItem) -> bool:
     """Return whether a key's certificate is written into the key's own file."""
-    return choose_format(item) in key_file_formats.WITH_CERTIFICATE
+    return key_bundles.choose_format(item) in key_file_formats.WITH_CERTIFICATE
 
 
 def _check_format(item: KeyItem, path: str) -> None:
     """Raise OptionError unless a key can be written to this file in its item's format."""
-    file_format = choose_format(item)
-    key_file_formats.check_alias(item)
+    file_format = key_bundles.choose_format(item)
+    key_file_formats.check_keystore_options(item)
     if reference.is_pkcs12(item["key"]) and reference.parse_path_and_name(item["key"])[1]:
         remedy = offer("give the path of a file for this key alone", "correct")
         raise OptionError(f"keys: {item['key']}: a key cannot be added to a keystore", remedy)

@@ -14,7 +14,7 @@ from ..._custody.release.approved_keys import RecoveredKey
 from ..._custody.release.pending_requests import PendingRecovery
 from ..._pki.statements.request_statement import RecoveryRequest
 from ..._protocol.approvals import KeysRequest
-from ..._protocol.common import Presealing
+from ..._protocol.common import FileForm, Presealing
 from ..._protocol.key_recovery import KeyItem
 from ..certification.store import WantedCertificate
 from . import in_memory_recovery
@@ -29,6 +29,7 @@ class KeyToInstall:
         is_in_use: Whether it must become the key in use, in a store with several keys for each item.
         predecessors: The IDs of the keys that it has succeeded. In such a store, it takes over from any of them.
         presealing: How to seal it again, if the store will not release it later. The store may already have the key.
+        form: How its former file was encoded, if the vault has a note of that.
     """
 
     item: KeyItem = field(repr=False)
@@ -37,6 +38,7 @@ class KeyToInstall:
     is_in_use: bool
     predecessors: tuple[str, ...] = ()
     presealing: Presealing | None = field(default=None, repr=False)
+    form: FileForm | None = None
 
     @property
     def plaintext(self) -> PrivateKey:

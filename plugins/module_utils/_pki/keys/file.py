@@ -9,7 +9,7 @@ Invariants:
   escapes, and no file content appears in a message.
 - For speed, facts come from the public key in the file, without loading the private key, so they are only the file's
   claim. Before a key is sealed, recovered or used to sign, ``validate_and_load`` proves that the two keys match.
-- A key is held and written in one form, PKCS#8 version 0, with the usage attribute that it came with.
+- A key is held in one form, PKCS#8 version 0, with the usage attribute that it came with.
 """
 
 from __future__ import annotations
@@ -120,6 +120,13 @@ def serialize_pkcs8(pkcs8_key: bytes, passphrase: str | None = None) -> bytes:
     from .containers import pbes2
 
     return pem.write("ENCRYPTED PRIVATE KEY", pbes2.encrypt(pkcs8_key, passphrase))
+
+
+def serialize_traditional_der(key: PrivateKey) -> bytes:
+    """Return an RSA key as PKCS#1, or an EC key as SEC1, in DER. Neither has encryption or a usage attribute."""
+    return to_cryptography(key).private_bytes(
+        serialization.Encoding.DER, serialization.PrivateFormat.TraditionalOpenSSL, serialization.NoEncryption()
+    )
 
 
 def bind_usage(key: PrivateKey, usage: str) -> PrivateKey:

@@ -1,16 +1,21 @@
 # Copyright: keyops.lifecycle contributors
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Recover keys into new files in the formats of their items, with their usage embedded. No file is overwritten."""
+"""Recover keys into new files in the formats of their items. No file is overwritten.
+
+A key gets its usage mark, unless it returns as PKCS#1 or SEC1, which cannot hold one.
+"""
 
 from __future__ import annotations
 
+import os
 from collections.abc import Sequence
 
 from ..._base import messages, mistaken_secrets
 from ..._base.errors import AlgorithmUnavailable, KeyExists, KeyUnreadable, WrongPassphrase
 from ..._base.formats import key_file_formats
 from ..._base.fs import safe_files
+from ..._base.locations.location import KeyLocation
 from ..._base.messages import Message
 from ..._base.model import KeyFacts
 from ..._base.remedies import offer
@@ -62,12 +67,15 @@ def _build_file(key: KeyToInstall) -> safe_files.NewFile:
 def _encode(key: KeyToInstall) -> bytes:
     """Return the content of a key's file, encrypted with its item's passphrase."""
     item = key.item
-    file_format = recovered_files.choose_format(item)
+    file_format = _choose_format(key)
     marked = key_file.bind_usage(key.plaintext, key.recovered.record.usage)
     if file_format == key_file_formats.PKCS12:
         keystores = key_bundles.import_keystores()
-        alias = key_file_formats.choose_alias(item["key"], item.get("alias"))
-        return keystores.write(keystores.Keystore(marked, alias), key.certificates, item["passphrase"])
+        alias = key_file_formats.choose_alias(item["key"], item.get("alias"), key.form)
+        profile = key_file_formats.choose_profile(item.get("profile"), key.form)
+        return keystores.write(keystores.Keystore(marked, alias, profile=profile), key.certificates, item["passphrase"])
+    if file_format == key_file_formats.DER and _is_written_traditional(key):
+        return key_file.serialize_traditional_der(key.plaintext)
 
     content = key_file.serialize(marked, item["passphrase"])
     if file_format == key_file_formats.DER:
@@ -75,6 +83,24 @@ def _encode(key: KeyToInstall) -> bytes:
     if file_format == key_file_formats.COMBINED:
         return key_bundles.replace_contents(content, content, key.certificates, item["passphrase"])
     return content
+
+
+def _choose_format(key: KeyToInstall) -> str | None:
+    """Return the item's format. Without one, a key that was in DER at this path, or is its old key, is so again."""
+    declared = key_bundles.choose_format(key.item)
+    form = key.form
+    if declared or form is None or form["encoding"] not in (key_file_formats.DER, key_file_formats.TRADITIONAL_DER):
+        return declared
+    destination = KeyLocation.of_item(key.item)
+    paths = {os.path.normpath(destination.text), os.path.normpath(destination.without_rotation_suffix)}
+    return key_file_formats.DER if os.path.normpath(form["place"]) in paths else None
+
+
+def _is_written_traditional(key: KeyToInstall) -> bool:
+    """Return whether a key in DER is PKCS#1 or SEC1. These cannot be encrypted, so a passphrase overrules the note."""
+    was_traditional = key.form is not None and key.form["encoding"] == key_file_formats.TRADITIONAL_DER
+    has_that_form = key.plaintext.facts.algorithm.startswith(("rsa-", "ec-"))
+    return was_traditional and has_that_form and not key.item["passphrase"]
 
 
 def _validate_existing_key(path: str, passphrase: str | None) -> KeyFacts | None:

@@ -11,9 +11,11 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
 
+from ....module_utils._base.errors import OptionError
 from ....module_utils._base.formats import age_locations
 from ....module_utils._base.formats.record import Record
 from ....module_utils._base.locations.location import AGE, KeyLocation
+from ....module_utils._base.remedies import offer
 from ....module_utils._pki.keys.containers import age
 from ....module_utils._protocol.key_recovery import KeyItem
 from ..._state.ledger import location_notes, records, standing
@@ -63,15 +65,24 @@ def find_recipient(revisions: Iterable[Record]) -> str | None:
 
 
 def choose_format(item: KeyItem, revisions: Sequence[Record]) -> str | None:
-    """Return the item's format, or ``age`` for a key that was an identity. A successor waits in a PEM file."""
+    """Return the item's format, or ``age`` for a key that was an identity. A successor waits in a PEM file.
+
+    Raises:
+        OptionError: An identity would be encrypted, which age cannot read, and its item asks for no other format.
+    """
     location = KeyLocation.of_item(item)
     if location.kind is AGE:
         return "age"
     if item["format"]:
         return item["format"]
-    if item["passphrase"] or location.file is None or location.is_successor:
+    was_identity = any(age_locations.is_identity(record.place) for record in revisions)
+    if not was_identity or location.file is None or location.is_successor:
         return None
-    return "age" if any(age_locations.is_identity(record.place) for record in revisions) else None
+    if item["passphrase"]:
+        cause = f"passphrase: {item['key']} would get an age identity, and age cannot read it if it is encrypted"
+        remedy = offer("Leave out the passphrase, or give this key format: der for encrypted PKCS#8", "correct")
+        raise OptionError(cause, remedy)
+    return "age"
 
 
 def is_in_use(vault: Vault, host: str, item: KeyItem, revisions: Sequence[Record]) -> bool:

@@ -50,10 +50,10 @@ _MODULES: dict[str, ArgumentSpec] = {
 MODULES = (*_MODULES, "key_certificate")
 #: An item with one of these options has a service to reload or a file to maintain.
 _SERVICE_OPTIONS = {"leaf", "chain", "fullchain", "ca_file", "crl_file", "reload", "restart", "verify"}
-#: The options of an item with ``match``. The last six also apply to a recovered key.
+#: The options of an item with ``match``. The last seven also apply to a recovered key.
 _PATTERN_OPTIONS = {
     *("key", "match", "usage", "accept_declared_usage", "certificates", "key_owner", "former_owner"),
-    *("passphrase", "owner", "group", "mode", "format", "alias"),
+    *("passphrase", "owner", "group", "mode", "format", "alias", "profile"),
 }
 #: The modules that a recovery runs with the items of all keys.
 _RECOVERY_MODULES = ("lost_key_info", "key_recovery", "key_services")

@@ -130,7 +130,8 @@ def select_protection(item: Mapping[str, Any]) -> dict[str, Any]:
 
 def select_match_options(item: Mapping[str, Any]) -> dict[str, Any]:
     """Return those options of a pattern's item with which a match is recovered: its protection and its format."""
-    return {**select_protection(item), **{name: item[name] for name in ("format", "alias") if name in item}}
+    form = {name: item[name] for name in ("format", "alias", "profile") if name in item}
+    return {**select_protection(item), **form}
 
 
 def _find_by_base_path(path: str, items: Iterable[Mapping[str, Any]]) -> Mapping[str, Any]:

@@ -24,6 +24,7 @@ from ....module_utils._base.formats.record import Record
 from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._base.messages import Message
 from ....module_utils._custody.release import archived_certificates
+from ....module_utils._lifecycle.key_access import key_bundles
 from ....module_utils._lifecycle.recovery import destinations, recovered_files
 from ....module_utils._pki.keys import reference
 from ....module_utils._protocol.common import ErrorRow
@@ -117,7 +118,7 @@ def _build_item(key_id: str, location: str, options: Mapping[str, Any]) -> KeyIt
 
 def _is_undeclared_keystore(item: KeyItem) -> bool:
     """Return whether a destination has the name of a keystore, although its item does not ask for one."""
-    return reference.is_pkcs12(item["key"]) and recovered_files.choose_format(item) is None
+    return reference.is_pkcs12(item["key"]) and key_bundles.choose_format(item) is None
 
 
 def _refuse_keystore(item: KeyItem) -> None:

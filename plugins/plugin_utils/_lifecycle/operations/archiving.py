@@ -24,7 +24,7 @@ Write (steps 3 to 6 run in batches; a key that only has a new certificate gets j
 5. Check the signing register again. Registering a signing key also writes first and checks afterwards, so at least one
    of the two detects the other. A conflict freezes the key and raises an alarm.
 6. Log one event for these keys. The host stores the receipts, with the head of the log.
-7. Record in the vault which archived key is expected at which location, and on which hosts (key_holders.py).
+7. Record in the vault which archived key is expected at which location, in which form, and on which hosts.
 8. A key that is expected on the host and is missing is lost. The other keys are archived, and then the task fails
    (lost_keys.py).
 """
@@ -92,7 +92,7 @@ from ..._custody.owners import former_owners
 from ..._items.typed_values import refuse_surrounding_whitespace
 from ..._state.ledger import destroyed_archives, prefetching, records, signing_conflicts, standing, stored_shares
 from ..._state.ledger.decisions import find_approved_for_destruction
-from ..._state.ledger.entries import ca_chains, key_holders, token_users
+from ..._state.ledger.entries import ca_chains, file_form_notes, key_holders, token_users
 from ..._state.log import event_log
 from . import former_names, replaced_hosts
 
@@ -432,11 +432,13 @@ def _write(job: Archiving, facts: _Facts, plan: TaskPlan, event_detail: str) -> 
         matches = [unrecorded.pop(index) for index in indexes if index in unrecorded]
         key_ids = {new_archives.get_location(decision.row): decision.key_id for decision in matches}
         lost_keys.record_locations(host.required_vault, host.name, key_ids, facts.expected)
+        _record_forms(host, batch, facts.reply)
 
     _store_chains(job, facts, plan)
     written = _store_archives(job, facts.agents, plan.to_seal, event_detail, opened, record_matches)  # 3 to 6
     located = list(unrecorded.values())
     _record_locations(host, located, facts.in_vault, facts.expected)  # 7
+    _record_forms(host, plan.decisions, facts.reply)
     return written
 
 
@@ -448,6 +450,14 @@ def _store_chains(job: Archiving, facts: _Facts, plan: TaskPlan) -> None:
         certificates = [certificate for decision in decisions for certificate in decision.certificates]
         decoded = map(canonical.decode_base64, ca_certificates)
         ca_chains.add_from(job.host.required_vault, job.host.name, certificates, decoded)
+
+
+def _record_forms(host: ManagedHost, decisions: Iterable[ArchiveDecision], reply: _Reply) -> None:
+    """Note how the DER files and keystores of these keys are encoded, except for the keys that are not archived."""
+    reported = reply.relay.get("forms", {})
+    archived_ids = [decision.key_id for decision in decisions if decision.state in ("seal", "archived")]
+    forms = {key_id: reported[key_id] for key_id in archived_ids if key_id in reported}
+    file_form_notes.record(host.required_vault, host.name, forms)
 
 
 def _add_age_recipients(

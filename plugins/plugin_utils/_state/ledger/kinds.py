@@ -545,6 +545,16 @@ KINDS = (
         risks.DESCRIPTION,
     ),
     Kind(
+        "file_form",
+        "form of a key's file",
+        "places/form/<id>/<n>",
+        "keyops-file-form",
+        _ARCHIVERS,
+        Damage.IGNORED,
+        Merge.LATEST,
+        risks.FILE_FORM,
+    ),
+    Kind(
         "token_user",
         "user of a key on a token",
         "signing/user/<id32><n12>",

@@ -115,6 +115,10 @@ DESCRIPTION = Risk(
     "Names, issuer, path, owner and passphrase come only from an item, and a command's limit and variables from the "
     "run",
 )
+FILE_FORM = Risk(
+    "A key is recovered in an encoding, or with an alias, that its application cannot read",
+    "Only an item removes a passphrase or selects weaker ciphers",
+)
 SHARED_KEY = Risk(
     "A key stays on a shared token; a host seems to have given up a key that it still uses; a successor from "
     "before a theft is activated",

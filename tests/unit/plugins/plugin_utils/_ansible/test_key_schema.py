@@ -56,7 +56,7 @@ def select(item, module):
 @pytest.mark.parametrize(("name", "module"), OPTIONS_AND_CONSUMERS)
 def test_every_option_reaches_each_of_its_consumers(name, module):
     base = DIRECTORY_ITEM if name == "match" else ITEM
-    if name == "alias":
+    if name in ("alias", "profile"):
         base = {**DIRECTORY_ITEM, "match": "enc-*.p12", "format": "pkcs12"}
         module = "key_archive"  # a pattern reaches key_recovery through its matches (test_match_formats.py)
     option = {name: VALUES.get(name, "other")}
