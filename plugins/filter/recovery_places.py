@@ -15,7 +15,7 @@ description:
     that, the location from which the host last archived the key, if O(keys) still lists it.
   - A key that was archived from a PKCS#12 file is written back to it only if its item declares it as a keystore.
   - A key's successor and predecessors get its passphrase, PIN, mode, owner, group and token attributes.
-  - A predecessor in a file also gets a file for its archived certificate.
+  - In a file, they also get a file for their archived certificate if the item has C(certificate).
 author: keyops.lifecycle maintainers (@keyops)
 positional: keys, host, other_keys
 options:

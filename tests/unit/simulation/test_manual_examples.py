@@ -159,7 +159,7 @@ def test_one_run_creates_a_ca_and_certifies_the_fleet(reader):
     assert not reader.run("provision").changed
 
 
-def test_a_restored_host_is_told_to_add_the_chain_of_a_ca_on_another_host(reader):
+def test_a_restored_host_gets_the_chain_of_a_ca_on_another_host(reader):
     office = reader.world.office
     reader.shared["keyops_recovery_groups"] = office.build_groups()
     reader.declare_ca()
@@ -176,10 +176,9 @@ def test_a_restored_host_is_told_to_add_the_chain_of_a_ca_on_another_host(reader
         office.answer(agent, letter)
     screen = reader.run("restore_host", keyops_host="mail1").screen
 
-    assert f"{certificate}: the certificate is restored without a chain" in screen
-    assert "CN=Example Issuing CA" in screen
-    completed = certificate.read_text() + (reader.etc / "keyops/ca/issuing.pem").read_text()
-    certificate.write_text(completed)
+    assert "without a chain" not in screen
+    completed = certificate.read_text()
+    assert completed.count("BEGIN CERTIFICATE") == 2
     assert "WARNING" not in reader.run("provision").screen
     assert certificate.read_text() == completed
     trust = ["-no_check_time", "-CAfile", reader.etc / "keyops/ca/root.pem", "-untrusted", certificate]

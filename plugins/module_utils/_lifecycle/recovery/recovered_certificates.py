@@ -7,7 +7,7 @@
   already has. If it contains anything but certificates of its key, it is refused before anything is written.
 - ``certificate`` is the file that services read. Unless it exists, it gets the newest certificate and its chain
   (recovered_chains.py). If it is the key's own file, its store writes key and certificates at once. No service
-  reads a predecessor's certificate, so a predecessor is written, with a warning, even if that file cannot be.
+  reads that of a predecessor or successor, so such a key is written, with a warning, even if that file cannot be.
 - A key file with neither option gets ``KEY.crt`` with all certificates and their chains, unless its directory still
   has them. That file replaces no other, and the key is written, with a warning, even if that file cannot be.
 """
@@ -215,7 +215,8 @@ def _plan_separate_files(
         chain = chains.complete(archived[0])
         files.append(_build_certificate_file(item, certificate_path, chain, None, new_directory))
     except FileError as error:
-        if not KeyLocation.parse(item["key"]).is_predecessor(item["key_id"]):
+        location = KeyLocation.parse(item["key"])
+        if not (location.is_successor or location.is_predecessor(item["key_id"])):
             raise
         return replace(plan, omission=_describe_omission(item, error))
     return CertificatePlan(archived, tuple(files), restored_path=certificate_path)

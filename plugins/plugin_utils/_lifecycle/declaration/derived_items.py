@@ -77,23 +77,23 @@ def find_recovery_options(location: str, items: Mapping[str, Mapping[str, Any]])
     """Return the options for recovering a key to a location; ``items`` has the host's items by key reference.
 
     A successor or predecessor has no item, and is protected like its key. Otherwise it would be written unencrypted.
-    A predecessor also gets a file for its certificate, without which some applications cannot decrypt.
+    Its certificate, without which some applications cannot decrypt, returns to where a rotation keeps it.
     """
     item = find_item(location, items)
     if _get_declared_location(location, items) in items:
         return item
     options = select_protection(item)
-    if certificate := _locate_old_certificate(location, item):
+    if certificate := _locate_rotated_certificate(location, item):
         options["certificate"] = certificate
     return options
 
 
-def _locate_old_certificate(location: str, item: Mapping[str, Any]) -> str | None:
-    """Return where a rotation keeps the certificate of an item's predecessor; None unless that is a file with one."""
-    old = KeyLocation.parse(location)
-    if not item.get("certificate") or old.file is None or old.is_successor:
+def _locate_rotated_certificate(location: str, item: Mapping[str, Any]) -> str | None:
+    """Return where a rotation keeps the certificate of an item's successor or predecessor, if that is a file."""
+    rotated = KeyLocation.parse(location)
+    if not item.get("certificate") or rotated.file is None:
         return None
-    base = old.without_rotation_suffix
+    base = rotated.without_rotation_suffix
     rotation_dir = None if base == os.path.normpath(item["key"]) else os.path.dirname(base)
     files = RotationPaths(key=item["key"], certificate=item["certificate"], request=None, rotation_dir=rotation_dir)
     return build_base_path(files, "certificate") + location.removeprefix(base)

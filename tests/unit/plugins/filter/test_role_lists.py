@@ -92,8 +92,8 @@ def test_what_is_decrypted_lies_below_the_folder() -> None:
 @pytest.mark.parametrize(
     ("location", "files"),
     [
-        ("/keys/mail.key.next", {}),
-        ("/old/keys_mail.key.next", {}),
+        ("/keys/mail.key.next", {"certificate": "/keys/mail.pem.next"}),
+        ("/old/keys_mail.key.next", {"certificate": "/old/keys_mail.pem.next"}),
         ("/keys/mail.key.0123456789abcdef", {"certificate": "/keys/mail.pem.0123456789abcdef"}),
         ("/old/keys_mail.key.0123456789abcdef", {"certificate": "/old/keys_mail.pem.0123456789abcdef"}),
     ],
