@@ -40,13 +40,13 @@ class Findings:
     """What a call knows about its keys.
 
     Attributes:
-        with_passphrase: The option ``key`` of each item that has a passphrase, with its pattern if it has one.
-        encrypted_files: By the same, whether the key's file is encrypted, if the host has reported that.
+        with_passphrase: The ``coverage`` of each item that has a passphrase.
+        encrypted_files: By key reference, whether the key's file is encrypted, if the host has reported that.
     """
 
     items: Sequence[PublicItem]
     with_passphrase: Collection[key_managers.Coverage] = ()
-    encrypted_files: Mapping[key_managers.Coverage, bool | None] = field(default_factory=dict)
+    encrypted_files: Mapping[str, bool | None] = field(default_factory=dict)
 
     @classmethod
     def of(cls, declared: Iterable[Declaration], is_complete: bool = True) -> Findings:
@@ -94,7 +94,7 @@ def _choose_playbook(stored: Description | None, running: str) -> str:
 def _is_encrypted(item: Declaration, stored: Description | None, findings: Findings) -> bool:
     if item.coverage in findings.with_passphrase:
         return True
-    is_file_encrypted = findings.encrypted_files.get(item.coverage)
+    is_file_encrypted = findings.encrypted_files.get(item.key)
     if is_file_encrypted is None:
         return stored is not None and stored.is_encrypted
     return is_file_encrypted
