@@ -91,6 +91,7 @@ ALLOWED = {
     "module_utils/_pki/usage/eligibility.py": "the error class SigningAttributeRefused",
     "plugin_utils/_oversight/audit/key_findings.py": "findings and their remedies depend on the file format",
     "plugin_utils/_oversight/audit/location_findings.py": "a finding for each identity that is missing from its file",
+    "plugin_utils/_workflows/incidents/stolen_copies.py": "of a file's further keys, a play only removes identities",
     "plugin_utils/_workflows/incidents/retiring_keys.py": "the results name an identity, and no undeclared keystore",
     "plugin_utils/_oversight/report/report_page.html.j2": "the report's column Protection",
     "plugin_utils/_lifecycle/operations/archiving.py": "the result recipients",

@@ -31,7 +31,14 @@ class Options(IncidentOptions, StateDirOptions):
 FIRST_STEP = "check"
 
 
-class OldKeyRow(TypedDict):
+class FileDetails(TypedDict, total=False):
+    """The member that only a combined file without an item has."""
+
+    #: The file also has the key's certificate, which is removed with it.
+    _is_combined: bool
+
+
+class OldKeyRow(FileDetails):
     """A key to remove."""
 
     key: str

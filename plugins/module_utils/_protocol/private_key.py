@@ -115,9 +115,11 @@ class ProvisionRequest(TypedDict, total=False):
 
     #: The key references at which a missing key is lost. With it, the reply has ``certificates``.
     belongs: list[str]
+    #: The references whose missing keys are not lost, because they are banned.
+    banned: list[str]
     #: The locations on tokens that the host declares in addition to the task's, if the task has only some of its keys.
     others: list[str]
-    #: Allow the reply ``unlocated``.
+    #: Allow the replies ``unlocated`` and ``missing``.
     locate: bool
     #: Allow the reply ``namesakes``.
     find_namesakes: bool
@@ -142,12 +144,14 @@ class ProvisionRequest(TypedDict, total=False):
 
 
 class ProvisionReply(TypedDict, total=False):
-    """The relay from the host. With any of the first four members, nothing was changed."""
+    """The relay from the host. With any of the first five members, nothing was changed."""
 
     #: The undeclared locations that the task's keys would have on other attached tokens with the same label.
     namesakes: list[str]
     #: By key ID, the usage of each receipt without a location that may belong to a missing key.
     unlocated: dict[str, str]
+    #: The references whose keys are lost unless they are banned. With it, the reply has ``receipted``.
+    missing: list[str]
     #: The keys that are removed only if the controller confirms their archives.
     unconfirmed: list[UnconfirmedRemoval]
     #: By key reference, the ID of each key on a token that is destroyed only if it is ``unshared``.

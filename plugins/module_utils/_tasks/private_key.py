@@ -93,7 +93,7 @@ def _provision(
     found = replace(found, keys=[_ask_archive_rules(task, spec, key, stores, request) for spec, key in found.keys])
     decisions = _decide(found, stores, request, state_dir)  # 3
 
-    question = questions.ask_for_locations(decisions, found.receipts, found.namesakes, request)  # 4
+    question = questions.ask_for_locations(decisions, found.receipts, found.receipted, found.namesakes, request)  # 4
     if question is not None:
         return FlowResult(False, [key_report.report_unchanged(decision) for decision in decisions], relay=question)
     _require_secret_sharing(decisions, set(request.get("to_split", ())))
@@ -121,6 +121,8 @@ def _provision(
 
 def _complete_specs(specs: Sequence[KeySpec], stores: _Stores, request: protocol.ProvisionRequest) -> list[KeySpec]:
     """Return the specs of all keys that the items stand for, with what the controller adds about their archiving."""
+    if "banned" in request:
+        specs = [replace(spec, banned=frozenset(request["banned"])) for spec in specs]
     specs = _expand_specs(specs, stores, set(request.get("belongs", ())))
     if "to_archive" in request:
         specs = [replace(spec, is_archived_next=spec.key in request["to_archive"]) for spec in specs]

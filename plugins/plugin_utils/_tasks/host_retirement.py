@@ -50,6 +50,7 @@ from .._state.ledger import (
     certificate_standing,
     holders,
     holdings,
+    key_managers,
     key_movements,
     member_crls,
     obligations,
@@ -62,6 +63,7 @@ from .._state.ledger.certificate_chains import Leaf
 from .._state.ledger.entries import host_states, key_notes
 from .._state.ledger.history_index import HistoryIndex
 from .._state.ledger.key_evidence import KeyEvidence
+from .._state.ledger.key_managers import KeyManagers
 from .._state.ledger.obligations import Kind, Obligation
 from .._state.ledger.unexpired_certificates import Certificate
 from .._state.log import event_log, known_heads
@@ -319,7 +321,9 @@ def _list_after_finish(
         known.history.read_movements,
     )
     crl_files = member_crls.find_affected(vault, task.hosts, revoked.ca_ids, revoked.newly_revoked)
-    return [*recorded_obligations.list_for_retirement(recorded, found), *stale_crl_files.list_for_retirement(crl_files)]
+    outdated = stale_crl_files.find_outdated(vault, crl_files, task.list_key_locations)
+    of_members = stale_crl_files.list_for_retirement(outdated, task.inventory)
+    return [*recorded_obligations.list_for_retirement(recorded, found), *of_members]
 
 
 def _list_compromised(vault: Vault, certificates: Sequence[Certificate]) -> list[str]:
@@ -426,7 +430,8 @@ def _plan_removal(
     survey = known.survey
     proven = known.proven[host]
     is_searched = params["found"] is not None
-    selection = _select_keys(search, proven, declared, params["expendable"])  # 1
+    managers = key_managers.read(task.vault if is_searched else None, host, task.list_key_locations(host) or ())
+    selection = _select_keys(search, proven, declared, params["expendable"], managers)  # 1
     sharing = _read_token_sharing(task, states, host, declared, selection.to_remove, known.on_shared_hsms[host])  # 2
     keys = _divide_keys(selection, sharing, proven, declared, task.is_issuer)
     keys = keys.keep_files(ownership.find_kept_files(keys.to_remove))  # 3
@@ -435,12 +440,13 @@ def _plan_removal(
     if is_searched:
         # Once the retirement is recorded, the keys that were removed have passed this check, or were waived.
         blocking = [] if states[host].is_retired else unrecoverable
+        obstacles = [*selection.obstacles, *blocking]
         retiring_keys.require_recoverable(
-            task.vault, params["recovery_groups"], keys.to_remove, [*selection.obstacles, *blocking], task.inventory
+            task.vault, params["recovery_groups"], keys.to_remove, obstacles, task.inventory, managers
         )
 
     _add_keys(plan, keys, ownership)  # 5
-    plan.missing += [key.path for key in search.absent]
+    plan.missing += [key.path for key in search.absent] + retiring_keys.list_unfound(search, managers)
     plan.omissions += selection.omissions
     plan.unrecoverable += unrecoverable
     plan.volumes += retiring_keys.describe_volumes(survey, host)
@@ -453,11 +459,15 @@ def _plan_removal(
 
 
 def _select_keys(
-    search: HostSurvey, proven: frozenset[str], declared: Sequence[Declaration], waived: Collection[str]
+    search: HostSurvey,
+    proven: frozenset[str],
+    declared: Sequence[Declaration],
+    waived: Collection[str],
+    managers: KeyManagers,
 ) -> retiring_keys.Selection:
     """Sort the locations of a retiring host. The predecessors of an item with ``old_keys: keep`` stay."""
     kept = retiring_keys.list_items_that_keep(declared)
-    selection = retiring_keys.select(search, proven, waived)
+    selection = retiring_keys.select(search, proven, waived, managers)
     predecessors = [item.key.path for item in selection.to_remove if item.is_kept_predecessor(kept)]
     to_remove = [item for item in selection.to_remove if not item.is_kept_predecessor(kept)]
     return replace(selection, to_remove=to_remove, staying=[*selection.staying, *predecessors])

@@ -50,6 +50,7 @@ from .._state.ledger import (
     ca_notes,
     holders,
     holdings,
+    key_managers,
     known_keys,
     member_crls,
     obligations,
@@ -144,7 +145,8 @@ def _run_theft(task: ControllerTask[protocol.Options], history: HistoryIndex, me
     key_ids = (named_key_ids - unknown) | host_key_ids
     changed |= _ban_keys(task, key_ids, host_key_ids)
 
-    copies = {host: stolen_copies.find(search, key_ids) for host, search in searches.items()}
+    managers = key_managers.read_all(task.vault, {host: task.list_key_locations(host) or () for host in fleet})
+    copies = {host: stolen_copies.find(search, key_ids, managers[host]) for host, search in searches.items()}
     _excuse_offline_cas(task, history, key_ids | unknown, copies)
     certificates = list(given_certificates)
     for search in searches.values():
@@ -156,7 +158,7 @@ def _run_theft(task: ControllerTask[protocol.Options], history: HistoryIndex, me
     revoked = _record_revocations(task, history, survey, key_ids, copies)  # 4
     archived = KeyEvidence(task.vault, key_ids & survey.archives.keys(), survey.archives)
     files = recorded_copies.find_files(archived, fleet)
-    file_steps = recorded_copies.list_steps(files, searches, copies)
+    file_steps = recorded_copies.list_steps(files, searches, copies, managers)
     crl_files = _find_crl_files(task, revoked)
     disks = stolen_disk_keys.evaluate(task.vault, survey, key_ids, searches)
 
@@ -164,6 +166,8 @@ def _run_theft(task: ControllerTask[protocol.Options], history: HistoryIndex, me
     still_open += _list_for_hosts(task, survey, key_ids, unknown, copies)
     still_open += _list_for_agents_and_rebuilding(task, survey, key_ids)
     still_open += file_steps.obligations
+    evidence = KeyEvidence(task.vault, key_ids, survey.archives)
+    still_open += recorded_copies.list_for_plays(evidence, files, searches, copies, managers, task.inventory)
     still_open += revoked.list_obligations(Kind.REVOKE_STOLEN_KEY)
     still_open += lost_records.list_obligations()
     still_open += _list_for_crl_files(task, crl_files, members)  # 5
@@ -184,7 +188,7 @@ def _run_theft(task: ControllerTask[protocol.Options], history: HistoryIndex, me
         "affected_hosts": _list_affected_hosts(task, key_ids, copies, devices),
         "devices": devices,
         "volumes": stolen_disk_keys.list_devices_to_search(survey, key_ids),
-        "_files": {host: [file.path for file in recorded] for host, recorded in files.items()},
+        "_files": recorded_copies.list_files_to_search(files, managers),
         "to_revoke": revoked.to_revoke,
         "to_confirm": revoked.to_confirm,
         "revocation_reason": "keyCompromise",
@@ -332,7 +336,8 @@ def _list_for_crl_files(
     task: ControllerTask[protocol.Options], files: Sequence[member_crls.CrlFile], members: Members
 ) -> list[Obligation]:
     """Return what must still be done so that the members reject the revoked certificates."""
-    blocked = stale_crl_files.list_blocked(files, task.list_key_locations, members)
+    outdated = stale_crl_files.find_outdated(task.vault, files, task.list_key_locations)
+    blocked = stale_crl_files.list_blocked(outdated, members, task.inventory)
     if task.params.get("_playbook_step") != protocol.LAST_STEP:
         return blocked
     listed = {(obligation.host, obligation.location) for obligation in blocked}
@@ -636,13 +641,15 @@ def _record_revocations(
     """Record the certificates that the options report as revoked; return the stolen keys' certificates by status.
 
     The status is whether a certificate is revoked or still to be revoked. Revocation is postponed while the key is in
-    use, except with the option ``revoke_first`` or in check mode. ``survey`` describes their archives, and
-    ``copies`` has the stolen keys on each host. What a stolen CA key has certified counts as revoked at once.
+    use, except with the option ``revoke_first``. Check mode presumes that the run replaces the keys of its own items.
+    ``survey`` describes their archives, and ``copies`` has the stolen keys on each host. What a stolen CA key has
+    certified counts as revoked at once.
     """
     params = task.params
     keys_in_use = set()
-    if not params["revoke_first"] and not task.check_mode:
-        keys_in_use = {key.key_id for key in stolen_copies.list_in_use(copies)}
+    if not params["revoke_first"]:
+        in_use = stolen_copies.list_in_use_by_plays(copies) if task.check_mode else stolen_copies.list_in_use(copies)
+        keys_in_use = {key.key_id for key in in_use}
 
     certificates = revocations.read_certificates(task.vault, survey, key_ids, ())
     encoded = [certificate.der for certificate in certificates]
@@ -691,7 +698,8 @@ def _list_for_hosts(
     """
     awaited = _read_awaited_requests(task, copies)
     left_out = _find_left_out(task, copies)
-    steps = list(compromise_steps.list_for_hosts(copies, left_out, _find_only_copies(survey, copies), awaited))
+    only_copies = _find_only_copies(survey, copies)
+    steps = list(compromise_steps.list_for_hosts(copies, left_out, only_copies, awaited, task.inventory))
     steps += compromise_steps.list_for_approvals(awaited)
     failed = [name for name in _read_failures(task, copies) if name not in awaited]
     steps += compromise_steps.list_for_failures(failed)
@@ -760,7 +768,9 @@ def _write_report(
     """Return the lines of the report on a key compromise, and write them to the file ``dest``, except in check mode."""
     host = task.params["host"]
     check_mode = task.check_mode
-    copies_in_use = compromise_report.describe_copies(stolen_copies.list_in_use(copies))
+    of_plays = stolen_copies.list_in_use_by_plays(copies)
+    of_items = [key for key in stolen_copies.list_in_use(copies) if key not in of_plays]
+    copies_in_use = compromise_report.describe_copies(of_items)
     failure_by_host = _read_failures(task, copies)
     replaced = []
     unconfirmed = []
@@ -795,6 +805,7 @@ def _write_report(
     sections += [
         ("Replaced", replaced + disks.replaced),
         ("Would be replaced" if check_mode else "NOT replaced", copies_in_use + disks.in_use),
+        ("In use until your own play replaces them", compromise_report.describe_copies(of_plays)),
         ("Disk keys that this run does NOT replace", disks.others),
         ("Switched, but a service may still use the stolen key", unconfirmed),
         (compromise_report.FAILURES, failures),

@@ -29,7 +29,7 @@ from .._certificates.key_facts import Criteria
 from .._custody.archive import lost_keys, short_ids
 from .._lifecycle.rotation import kept_predecessors, planned_keys, rotation_rows
 from .._lifecycle.rotation.planned_keys import InspectedKey, PlannedKey
-from .._state.ledger import known_keys, location_notes, standing
+from .._state.ledger import differences, known_keys, location_notes, standing
 from .._state.ledger.commands import format_command
 from .._state.vault.contract import Vault
 from .._state.vault.open import EmptyVault, explain_missing
@@ -125,7 +125,7 @@ def find_lost(task: _Task, reply: _InspectionReply, planned: Sequence[PlannedKey
     for key in planned:
         if KeyLocation.of_item(key.inspected.item).capabilities.holds_key_history:
             lost.update(_find_lost_identities(task, key, receipted))
-    return lost
+    return differences.select_lost(task.vault, lost)
 
 
 def _find_lost_identities(task: _Task, key: PlannedKey, receipted: dict[str, str]) -> dict[str, str]:

@@ -39,7 +39,7 @@ from .._custody.approvals import disk_requests, lost_key_requests
 from .._custody.archive import key_history, lost_keys
 from .._items.list_advice import DECLARE_OTHER_ROLE, DECLARE_ROLE, RECOVER_IN_PLAY
 from .._lifecycle.declaration import derived_items, own_requests, requested_keys, unlisted_keys
-from .._state.ledger import former_copies, location_notes, records
+from .._state.ledger import differences, former_copies, location_notes, records
 from .._state.vault.contract import Vault
 from .._state.vault.suggestion import suggest
 
@@ -93,6 +93,8 @@ def _compare(task: ControllerTask[protocol.Options]) -> TaskResult:
     matches = _declare_matches(task, own_items)
     items_by_location = {**own_items, **matches}
     expected, inspected, reply = _inspect_host(task, items_by_location)  # 1, 2
+    if not has_requested_locations:
+        inspected = _omit_deleted_banned(task.vault, expected, inspected)
     locations = list(inspected)
     _require_no_mistyped_item(items_by_location, expected, task.params["unlisted_destinations"])
 
@@ -362,6 +364,16 @@ def _build_rows(
             }
         )
     return rows
+
+
+def _omit_deleted_banned(
+    vault: Vault, expected: Mapping[str, str], inspected: Mapping[str, protocol.InspectRow]
+) -> dict[str, protocol.InspectRow]:
+    """Return the inspected locations without those whose missing key is not lost."""
+    absent = [location for location, row in inspected.items() if not row["exists"]]
+    missing = {location: expected.get(location_notes.normalize(location), "") for location in absent}
+    lost = differences.select_lost(vault, missing)
+    return {location: row for location, row in inspected.items() if location not in missing or location in lost}
 
 
 def _inspect_host(

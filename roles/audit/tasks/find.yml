@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
 # For the playbooks compromise and retire_host: the audit's search, with the directories and passphrases of the declared keys.
-# compromise adds the files in which the vault expects a stolen key.
+# compromise adds the files in which the vault expects a stolen key, and the key files of teams' own plays.
 - name: Search the host
   keyops.lifecycle.private_key_info:
     keys: "{{ __keyops_keys | keyops.lifecycle.key_options('private_key_info') }}"

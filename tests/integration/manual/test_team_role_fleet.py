@@ -232,10 +232,11 @@ def _replace_stolen_key(website: Website) -> None:
     (website.fleet.folder / "stolen.pem").write_bytes(stolen.public_bytes(serialization.Encoding.PEM))
     report = ("keyops.lifecycle.compromise", "-e", "keyops_compromised_certificate=stolen.pem keyops_reason=leak")
 
-    assert "run that play" in website.fleet.play(*report, code=2)
-    assert stolen.serial_number in website.list_revoked()
+    assert "only your own play can replace it" in website.fleet.play(*report, code=2)
+    assert stolen.serial_number not in website.list_revoked()
     website.deploy(*FIRST_HOST, "--tags", "keys")
     website.fleet.play(*report)
+    assert stolen.serial_number in website.list_revoked()
 
     replacement = website.fetch_served()
     assert replacement.public_key() != stolen.public_key()

@@ -160,11 +160,13 @@ def test_the_play_replaces_a_key_that_compromise_has_banned(team, name):
     stolen = shutil.copy(certificate, team.project.directory / "stolen.pem")
     incident = ("-e", f"keyops_compromised_certificate={stolen}", "-e", "keyops_reason=stolen")
 
-    assert "run that play, which replaces the key" in team.project.run("compromise", *incident).require_failure()
+    output = team.project.run("compromise", *incident).require_failure()
+    assert "only your own play can" in output and "--limit web1" in output
     team.play().require_success()
 
     assert read_certificate(certificate).public_key() != read_certificate(stolen).public_key()
     team.project.run("compromise", *incident).require_success()
+    assert not list(team.key("shop").parent.glob("data.key.*"))
 
 
 def test_the_playbook_recovers_a_key_of_the_inventory_and_needs_the_restorers_login(team):

@@ -277,6 +277,36 @@ def test_a_stolen_identity_is_removed(fleet, index):
     assert not fleet.run("provision").changed
 
 
+def ban_without_item(fleet):
+    """Ban the identity in use while the inventory lacks its item, as with a team's own play."""
+    fleet.host.variables["keyops_keys"] = []
+    assert not fleet.play("compromise", keyops_compromised_keys=fleet.key_ids[:1], keyops_reason="stolen").succeeded
+    fleet.host.variables["keyops_keys"] = [fleet.item]
+
+
+def test_apply_replaces_and_removes_a_banned_identity(fleet):
+    stolen, other = fleet.adopt(2)
+    ban_without_item(fleet)
+    fleet.change("apply")
+    assert list_secrets(fleet.path)[1:] == [other] and stolen not in list_secrets(fleet.path)
+
+
+@pytest.mark.parametrize("count", [1, 2])
+def test_a_banned_identity_that_was_deleted_is_not_lost(fleet, count):
+    stolen, *others = fleet.adopt(count)
+    ban_without_item(fleet)
+    fleet.lose(stolen)
+
+    fleet.run("archive")
+    fleet.run("rotate")
+    assert not [row for row in fleet.audit() if "lost" in row["title"]]
+    assert "Request ID" not in fleet.play("request", **HOST).screen
+    fleet.run("apply", check_mode=True)
+    fleet.run("apply")
+    assert len(list_secrets(fleet.path)) == 1 and set(others) <= set(list_secrets(fleet.path))
+    assert not fleet.run("provision").changed
+
+
 def test_a_stolen_identity_that_cannot_be_recovered_is_named_by_the_start_of_its_recipient(fleet):
     fleet.adopt(1)
     [recipient] = fleet.recipients

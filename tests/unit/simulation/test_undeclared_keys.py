@@ -279,7 +279,7 @@ def test_compromise_fails_for_a_crl_file_that_it_cannot_update(fleet: Fleet, rem
     for _attempt in range(2):
         outcome = fleet.steal(client, succeeds=False)
         assert f"The crl_file of host0:{member['key']}" in outcome.screen.partition("Left to do")[2]
-        assert LINE in outcome.message
+        assert "Add it to keyops_keys" in outcome.message
 
     fleet.items.append(member)
     if remedy == "run its play":

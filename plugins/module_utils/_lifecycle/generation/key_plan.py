@@ -9,7 +9,7 @@ Invariants:
 
 - A file that cannot be read as a key is an error, whatever the options are; so is a wrong passphrase.
 - An existing key is destroyed only if ``regenerate`` or ``state: absent`` requires it, and key_removal.py permits it.
-- No key is generated to replace a lost one, unless ``lost`` or ``regenerate`` requires it.
+- No key is generated to replace a lost one, unless ``lost`` or ``regenerate`` requires it. A banned key is never lost.
 """
 
 from __future__ import annotations
@@ -141,7 +141,7 @@ def decide(spec: KeySpec, existing: ExistingKey | None, store: GeneratingStore, 
     if spec.state == "absent":
         return PlannedAction(spec, existing, "remove" if existing else "none")
     if existing is None:
-        may_replace_lost = spec.lost == "replace" or spec.regenerate == "always"
+        may_replace_lost = spec.lost == "replace" or spec.regenerate == "always" or spec.key in spec.banned
         if (is_expected or spec.has_lost_key) and not may_replace_lost:
             return PlannedAction(spec, None, "lose")
         return PlannedAction(spec, None, "create")

@@ -19,20 +19,27 @@ from .store import PlannedAction
 def ask_for_locations(
     decisions: Sequence[PlannedAction],
     receipts: Sequence[Receipt],
+    receipted: dict[str, str],
     namesakes: list[str],
     request: protocol.ProvisionRequest,
 ) -> protocol.ProvisionReply | None:
     """Return a question about where keys are expected, or None if it is needless or the request does not allow it.
 
     Args:
+        receipted: By location, the ID of each missing key that the host itself expects.
         namesakes: The undeclared locations that the task's keys would have on other attached tokens.
     """
     keeps_all = all(decision.action in ("keep", "adjust") for decision in decisions)
     if namesakes and request.get("find_namesakes") and not keeps_all:
         return protocol.ProvisionReply(namesakes=namesakes)
-    if request.get("locate"):
-        return _ask_about_old_receipts(decisions, receipts)
-    return None
+    if not request.get("locate"):
+        return None
+    question = _ask_about_old_receipts(decisions, receipts) or protocol.ProvisionReply()
+    missing = [decision.spec.key for decision in decisions if decision.action == "lose"]
+    if missing:
+        question["missing"] = missing
+        question["receipted"] = receipted
+    return question or None
 
 
 def _ask_about_old_receipts(

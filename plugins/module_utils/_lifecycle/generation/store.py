@@ -32,6 +32,7 @@ class KeySpec:
         certificates: The paths of further certificates and CSRs, which are usage evidence if the key is removed.
         path: Set by a store that keeps the key in a file. Certificates in that directory are usage evidence too.
         has_lost_key: Set by a store that knows that an archived key is missing at this location.
+        banned: The task's locations whose missing keys are banned, and therefore not lost.
         details: Set by a store whose result rows have further members: their values for a new key.
         store_options: Set by a store for its own use.
         presealing: How to seal a new key that the store will not release later.
@@ -55,6 +56,7 @@ class KeySpec:
     certificates: tuple[str, ...] = ()
     path: str = ""
     has_lost_key: bool = False
+    banned: frozenset[str] = frozenset()
     details: StoreDetails = field(default_factory=StoreDetails, compare=False)
     store_options: object = field(default=None, repr=False, compare=False)
     presealing: Presealing | None = field(default=None, repr=False, compare=False)

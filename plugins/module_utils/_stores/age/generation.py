@@ -84,9 +84,11 @@ class AgeStorage(FileStorage):
             )
             raise OptionError(f"{first}: it is the identity in use", remedy)
         file.report_unusable_lines()
-        state = "absent" if spec.lost == "replace" else "present"
-        further = [replace(spec, key=key, path=key, state=state) for key in missing]
-        return [replace(spec, has_lost_key=bool(missing)), *further]
+        given_up = missing if spec.lost == "replace" else spec.banned
+        further = [
+            replace(spec, key=key, path=key, state="absent" if key in given_up else "present") for key in missing
+        ]
+        return [replace(spec, has_lost_key=not spec.banned.issuperset(missing)), *further]
 
     @staticmethod
     def _check_whole_removal(file: age_files.IdentityFile) -> None:

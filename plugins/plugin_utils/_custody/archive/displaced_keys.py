@@ -28,7 +28,7 @@ from ....module_utils._base.messages import Message
 from ....module_utils._base.playbook_names import PROVISION, ROTATE
 from ....module_utils._base.remedies import Remedy, offer
 from ..._ansible.managed_host import ManagedHost
-from ..._state.ledger import holdings, location_notes, records
+from ..._state.ledger import differences, holdings, location_notes, records
 from ..._state.ledger.commands import format_rotation_option
 from ..._state.log import event_log
 from ..._state.vault.contract import Vault
@@ -125,7 +125,7 @@ def find(host: ManagedHost, found: Sequence[FoundKey], recorded: Mapping[str, st
         lost_id = recorded.get(key.location.text)
         if not lost_id or lost_id == key.key_id:
             lost_id = holdings.follow_rotations(vault, host.name, key.key_id)
-        if lost_id in present_ids:
+        if lost_id in present_ids or not differences.select_lost(vault, {key.location.text: lost_id}):
             continue
         revisions = records.read_valid(vault, [lost_id])[lost_id]
         if revisions and lost_id not in location_notes.find_expected(vault, host.name).values():

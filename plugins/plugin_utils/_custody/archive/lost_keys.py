@@ -4,7 +4,8 @@
 
 """Detect and report lost keys: keys that were archived from a location on this host, and are missing there.
 
-Either the vault (location_notes.py) or a receipt on the host is enough to show that a key is lost.
+Either the vault (location_notes.py) or a receipt on the host is enough to show that a key is lost. A banned key
+is never lost (``differences.select_lost``).
 
 No module replaces a lost key unless the user asks for that. The other keys are processed first. Then the task fails
 with ``KeyLost``, and names each lost key and the command that requests its recovery.
@@ -31,7 +32,7 @@ from ..._ansible.failures import Failure
 from ..._ansible.host_reply import AnyHostReply, explain_malformed_reply
 from ..._ansible.managed_host import ManagedHost
 from ..._ansible.outcomes import OutcomeT
-from ..._state.ledger import holdings, location_notes, records, standing
+from ..._state.ledger import differences, holdings, location_notes, records, standing
 from ..._state.ledger.commands import format_command, format_variable, format_variables
 from ..._state.ledger.records import ValidRevisions
 from ..._state.log import known_heads
@@ -76,11 +77,13 @@ class ExpectedKeys:
         in_task: The key IDs at the task's own locations, by key reference as the task spells it. An age identity
             file stands for the locations of all its identities.
         noted_at: By the task's key reference, its spelling in ``on_host``.
+        banned: The locations of ``in_task`` whose keys are missing, but not lost, because they are banned.
     """
 
     on_host: Mapping[str, str] = field(repr=False)
     in_task: Mapping[str, str]
     noted_at: Mapping[str, str] = field(default_factory=dict, repr=False)
+    banned: frozenset[str] = frozenset()
 
     def merge_receipts(self, expected_by_receipts: Mapping[str, str]) -> ExpectedKeys:
         """Return a copy that also expects the keys which the host's own archive receipts name but the vault does not.
@@ -88,6 +91,11 @@ class ExpectedKeys:
         ``expected_by_receipts`` has their key IDs by path or PKCS#11 URI.
         """
         return replace(self, in_task={**expected_by_receipts, **self.in_task})
+
+    def mark_banned(self, vault: Vault | None, missing_locations: Iterable[str]) -> ExpectedKeys:
+        """Return a copy with ``banned`` set, given the locations at which the host misses a key."""
+        missing = {location: self.in_task[location] for location in missing_locations if location in self.in_task}
+        return replace(self, banned=frozenset(missing.keys() - differences.select_lost(vault, missing).keys()))
 
     def find_lost(self, rows: Iterable[_StateRow | _ActionRow]) -> dict[str, str]:
         """Return, by path or PKCS#11 URI, the IDs of the archived keys that a module's ``results`` report as lost."""

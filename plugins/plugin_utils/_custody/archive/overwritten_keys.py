@@ -20,7 +20,7 @@ from ....module_utils._base.messages import Message
 from ....module_utils._base.playbook_names import PROVISION
 from ....module_utils._base.remedies import Remedy
 from ..._ansible.managed_host import ManagedHost
-from ..._state.ledger import overwrites, records
+from ..._state.ledger import differences, overwrites, records
 from ..._state.ledger.overwrites import Overwrite
 from ..._state.log import event_log
 from . import lost_keys
@@ -33,7 +33,8 @@ def report(host: ManagedHost, found: Mapping[str, str], gone: Mapping[str, str])
         found: By declared location, the IDs of the host's keys.
         gone: By declared location, the IDs of the keys that the vault expects and that the host lacks.
     """
-    former_ids = {gone[key] for key in gone if key in found and not KeyLocation.parse(key).is_successor}
+    replaced = {key: gone[key] for key in gone if key in found and not KeyLocation.parse(key).is_successor}
+    former_ids = set(differences.select_lost(host.vault, replaced).values())
     if not former_ids:
         return
 

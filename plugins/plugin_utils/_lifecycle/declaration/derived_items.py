@@ -155,7 +155,7 @@ def build_removal_item(old: Mapping[str, Any], item: Mapping[str, Any]) -> dict[
     is_predecessor = "replaced" in old  # the rows of successors and of a host's retirement lack it
     if old.get("expendable") or (is_predecessor and item.get("old_keys") == "expendable"):
         removed["destroy_unarchived"] = True
-    if item.get("certificate") == item["key"]:
+    if item.get("certificate") == item["key"] or old.get("_is_combined"):
         removed["certificate"] = old["key"]
     if certificates := _list_evidence(old, item):
         removed["certificates"] = certificates

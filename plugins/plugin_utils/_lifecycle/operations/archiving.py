@@ -90,7 +90,15 @@ from ..._custody.archive.sealer import Sealer
 from ..._custody.membership import absence_recording, allowed_groups, new_agents
 from ..._custody.owners import former_owners
 from ..._items.typed_values import refuse_surrounding_whitespace
-from ..._state.ledger import destroyed_archives, prefetching, records, signing_conflicts, standing, stored_shares
+from ..._state.ledger import (
+    destroyed_archives,
+    location_notes,
+    prefetching,
+    records,
+    signing_conflicts,
+    standing,
+    stored_shares,
+)
 from ..._state.ledger.decisions import find_approved_for_destruction
 from ..._state.ledger.entries import ca_chains, file_form_notes, key_holders, token_users
 from ..._state.log import event_log
@@ -237,6 +245,9 @@ def _archive(job: Archiving, facts: _Reply | None, reported: Sequence[Message]) 
     with host.log.refusals_recorded("archive", []):
         reply = _ask_host(job, agents, expected, facts)  # 1
         messages.report(*reply.messages)
+        job, deleted = _omit_deleted_banned(job, reply, expected)
+        if deleted:
+            return _archive_without(job, deleted)
         reply = replace(reply, results=archive_plans.presume_new_keys(job.items, reply.results, job.new_keys))
         violations = _check_reported_keys(job, agents, reply.results)
     messages.report(*agents.missing_layers, *violations)
@@ -545,6 +556,33 @@ def _find_being_destroyed(
     except vault.tolerated_refusal:
         # An archiver cannot read whether a hold has stopped the destruction, and a held key must stay recoverable.
         return frozenset()
+
+
+def _omit_deleted_banned(job: Archiving, reply: _Reply, expected: lost_keys.ExpectedKeys) -> tuple[Archiving, set[str]]:
+    """Return the job without the banned identities that are gone, and the items that only miss banned keys."""
+    further = [entry["row"] for entry in (*reply.relay.get("identities", ()), *reply.relay.get("predecessors", ()))]
+    missing = [row["key"] for row in (*reply.results, *further) if row["lost"]]
+    if not missing:
+        return job, set()
+    expected = expected.merge_receipts(lost_keys.read_expected_by_receipts(reply))
+    banned = expected.mark_banned(job.host.vault, missing).banned
+    emptied = {_locate_file(location) for location in banned}
+    emptied -= {_locate_file(location) for location in expected.in_task.keys() & set(missing) - banned}
+
+    deleted = {row["key"] for row in reply.results if row["lost"] and _locate_file(row["key"]) in emptied}
+    return replace(job, absent={*job.absent, *banned}), deleted.difference(job.new_keys)
+
+
+def _locate_file(location: str) -> str:
+    return location_notes.normalize(KeyLocation.parse(location).declared_key)
+
+
+def _archive_without(job: Archiving, deleted: Collection[str]) -> Archived:
+    """Report the items whose banned keys are gone, and archive the other keys."""
+    for key in sorted(deleted):
+        messages.report(Message("banned-key-deleted", f"{key}: its banned key is gone", place=key))
+    items = [item for item in job.items if item["key"] not in deleted]
+    return archive(replace(job, items=items)) if items or job.patterns else Archived()
 
 
 def _compare_locations(

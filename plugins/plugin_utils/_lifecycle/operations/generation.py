@@ -456,7 +456,7 @@ def _call_host(
 ) -> tuple[_Reply, lost_keys.ExpectedKeys]:
     """Have the host generate, keep, replace or remove its keys, with ``relay`` as additional input.
 
-    The call is repeated if the host first asks for the paths of keys that it has archived.
+    The call is repeated if the host first asks for the paths of keys that it has archived, or about missing keys.
 
     Returns:
         The host's last reply, and ``expected`` (the archived keys that should be on the host) with those keys added.
@@ -485,12 +485,29 @@ def _call_host(
     reply = _provision(job, request)
     if "find_namesakes" in request and "namesakes" in _get_relay(reply):
         raise _NamesakesFound(_read_namesakes(reply))
-    if "unlocated" in _get_relay(reply):
-        located = lost_keys.locate_v1_receipts(host.vault, host.name, job.items, reply)
-        expected = expected.merge_receipts(located)
+    if "unlocated" in _get_relay(reply) or "missing" in _get_relay(reply):
+        expected = _complete_expected(job, reply, expected)
         request = {**relay, "belongs": sorted(expected.in_task)}
+        if expected.banned:
+            request["banned"] = sorted(expected.banned)
         reply = _provision(job, request)
     return reply, expected
+
+
+def _complete_expected(job: Generation, reply: _Reply, expected: lost_keys.ExpectedKeys) -> lost_keys.ExpectedKeys:
+    """Answer the host's question: add the keys that its receipts expect, and mark the missing ones that are banned.
+
+    A key on a shared HSM is not marked, because each of its hosts would generate a key of its own.
+    """
+    host = job.host
+    missing = _get_relay(reply).get("missing", [])
+    with explain_malformed_reply("its keys"):
+        if not isinstance(missing, list) or not all(isinstance(location, str) for location in missing):
+            raise FormatError("missing is not a list of strings")
+    located = lost_keys.locate_v1_receipts(host.required_vault, host.name, job.items, reply)
+    expected = expected.merge_receipts({**located, **lost_keys.read_expected_by_receipts(reply)})
+    shared = {item["key"] for item in job.items if item["shared_hsm"]}
+    return expected.mark_banned(host.vault, {*missing, *located} - shared)
 
 
 def _provision(job: Generation, request: protocol.ProvisionRequest | None) -> _Reply:
@@ -541,6 +558,8 @@ def _confirm_removals(
         request = protocol.ProvisionRequest(
             belongs=sorted(expected.in_task), confirmed=removal_evidence.encode(archives)
         )
+        if expected.banned:
+            request["banned"] = sorted(expected.banned)
         if shared_files:
             request["shared_files"] = sorted(shared_files)
         if job.derived is not None:
@@ -668,7 +687,7 @@ def _describe_change(row: protocol.Row, expected: lost_keys.ExpectedKeys) -> str
     """
     description = f"{row['action']}: {row['key']}"
     lost_key_id = expected.in_task.get(row["key"])
-    if row["action"] == "created" and lost_key_id:
+    if row["action"] == "created" and lost_key_id and row["key"] not in expected.banned:
         description += f" in place of the lost key {lost_key_id}"
     return description
 

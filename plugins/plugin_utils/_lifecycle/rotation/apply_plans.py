@@ -13,7 +13,11 @@ from __future__ import annotations
 import enum
 from typing import TypedDict
 
+from ....module_utils._base.locations import spellings
 from ..._certificates.due_reasons import Check
+from ..._custody.archive import lost_keys
+from ..._state.ledger import standing
+from ..._state.ledger.key_evidence import KeyEvidence
 from ..._state.vault.open import EmptyVault
 from . import unknown_keys
 from .key_plans import KeyPlan, NextStep
@@ -92,8 +96,22 @@ def _treat(state: RotationState, key: str) -> Treatment:
     if planned.inspected.is_delivered:
         return Treatment.EVERYTHING
     replaces_lost = state.items.get_declaration(key).options.get("lost") == "replace"
+    if planned.row["key_id"] is None and planned.plan.problem and not planned.inspected.item["shared_hsm"]:
+        replaces_lost = replaces_lost or _was_banned(state, key)
     # The CSR of a staged key is that of the new key, and no trace of a former one.
     return choose_treatment(planned.plan, planned.row["key_id"] is not None, replaces_lost or planned.row["is_staged"])
+
+
+def _was_banned(state: RotationState, key: str) -> bool:
+    """Return whether the key that the vault last knew at a location is banned, and so must not be restored."""
+    host = state.host
+    if host.vault is None:
+        return False
+    key_id = lost_keys.find_expected_keys(host.vault, host.name, [key], state.expected).in_task.get(key)
+    if key_id is None:
+        certified = KeyEvidence(host.vault, ()).read_observed([host.name])[host.name]
+        key_id = certified.get(spellings.choose(key, certified) or key)
+    return bool(standing.find_banned(host.vault, [key_id]))
 
 
 def _is_idle(state: RotationState) -> bool:

@@ -14,6 +14,7 @@ from ....module_utils._base.algorithms import SIGNING
 from ....module_utils._base.messages import Message
 from ....module_utils._lifecycle.key_access.key_removal import Removal
 from ..._ansible.managed_host import ReadGroups
+from ..._state.ledger import standing
 from ..._state.vault.contract import Vault
 from .planned_keys import PlannedKey
 from .predecessor_plans import is_expendable
@@ -58,7 +59,8 @@ def keep_unrecoverable(
     # Not at the top: few runs remove a key, and it would add about 100 ms to each.
     from ..removal import removal_check
 
-    refusals = removal_check.find_refusals(vault, recovery_groups, read_inventory_groups, removals, stolen, inventory)
+    banned = {*stolen, *standing.find_banned(vault, [removal.key_id for removal in removals])}
+    refusals = removal_check.find_refusals(vault, recovery_groups, read_inventory_groups, removals, banned, inventory)
     for location, refusal in refusals.items():
         due[location]["retire"] = False
         messages.report(Message("unrecoverable-old-key-kept", refusal.cause, refusal.remedy, place=location))

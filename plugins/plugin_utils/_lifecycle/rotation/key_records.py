@@ -41,7 +41,9 @@ class KeyRecords:
     archive_defects: Mapping[str, ArchiveDefect] = field(default_factory=dict)
 
 
-def read(vault: Vault | None, host: str, sealed_keys: Mapping[str, str | None]) -> KeyRecords:
+def read(
+    vault: Vault | None, host: str, sealed_keys: Mapping[str, str | None], old_ids: Collection[str] = ()
+) -> KeyRecords:
     """Return the vault's facts about keys of a host.
 
     A key's age comes from the archive record that this host's receipt names, or from the signing register. Other
@@ -49,11 +51,12 @@ def read(vault: Vault | None, host: str, sealed_keys: Mapping[str, str | None]) 
 
     Args:
         sealed_keys: By key ID, the digest of the sealed key in the host's receipt, or None without a receipt.
+        old_ids: The IDs of the predecessors. Unless they are in ``sealed_keys``, only their bans are read.
     """
     if vault is None or not sealed_keys:
         return KeyRecords()
 
-    prefetching.fetch_plans(vault, sealed_keys)
+    prefetching.fetch_plans(vault, sealed_keys, old_ids)
     first_revisions = records.read_first_revisions(vault, sealed_keys)
     generation_times = _find_archived_times(
         {key_id: [first] for key_id, first in first_revisions.items()}, host, sealed_keys
@@ -68,7 +71,7 @@ def read(vault: Vault | None, host: str, sealed_keys: Mapping[str, str | None]) 
         if registered_time:
             generation_times[key_id] = registered_time
 
-    ban_times = standing.read_ban_times(vault, sealed_keys)
+    ban_times = standing.read_ban_times(vault, {*sealed_keys, *old_ids})
     return KeyRecords(generation_times, frozenset(first_revisions), ban_times, registered=frozenset(claimed_times))
 
 

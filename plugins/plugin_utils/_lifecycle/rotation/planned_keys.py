@@ -206,7 +206,8 @@ def plan_all(
     has_fixed_crl_url: Callable[[str], bool] = lambda _key: False,
 ) -> list[PlannedKey]:
     """Read the vault's facts about a host's keys, and plan each key."""
-    records = key_records.read(vault, host, _list_sealed_keys(keys, criteria))
+    old_ids = [old["key_id"] for key in keys for old in key.row["old"]]
+    records = key_records.read(vault, host, _list_sealed_keys(keys, criteria), old_ids)
     records = _add_fresh_successors(records, keys, vault)
     records = _add_departed_successors(records, keys, vault)
     keys = [replace(key, sharers=_omit_declared(key, key.sharers, read_shared_keys)) for key in keys]

@@ -43,6 +43,7 @@ def plan_predecessors(row: InspectionRow, item: KeyItem, records: KeyRecords, cr
     planned = []
     for old in row["old"]:
         signs = only_signs(old, records.archived)
+        is_stolen = old["key_id"] in criteria.compromised or old["key_id"] in records.ban_times
         if item["old_keys"] == "keep":
             is_unwanted = False
         elif old["key_id"] in criteria.compromised:
@@ -51,9 +52,9 @@ def plan_predecessors(row: InspectionRow, item: KeyItem, records: KeyRecords, cr
             is_unwanted = False
         else:
             # An old signing key is destroyed once its services have the new key, or the operator keeps it on purpose.
-            is_unwanted = not signs and _has_retention_expired(old, row, item, records, criteria)
+            is_unwanted = not signs and (is_stolen or _has_retention_expired(old, row, item, records, criteria))
         # Any file can be named like a predecessor, but every key of a declared history belongs to its item.
-        is_own_stolen_key = old["key_id"] in criteria.compromised and holds_key_history
+        is_own_stolen_key = is_stolen and holds_key_history
         retire = is_unwanted and (_is_fully_replaced(old, row) or (is_own_stolen_key and row["state"] == "current"))
         planned.append(
             OldKeyRow(key=old["key"], key_id=old["key_id"], replaced=old["replaced"], signs=signs, retire=retire)

@@ -124,6 +124,12 @@ ENTRIES = (
         "Rename the file",
     ),
     Entry(
+        "banned-key-deleted",
+        Kind.ADVICE,
+        "An item has no key to archive, because its key was banned and has been deleted",
+        "Run the playbook or the play that provisions the item, which generates a new key",
+    ),
+    Entry(
         "matched-keys-are-gone",
         Kind.ADVICE,
         "Archived keys that a pattern had matched are no longer on the host",

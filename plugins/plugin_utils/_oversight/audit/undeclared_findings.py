@@ -39,7 +39,7 @@ def add(
         if not keys or standing.read_host(vault, host.name).is_out_of_service:
             continue
         remaining = [key for key in keys if host.noted_files.get(key.location) is not False]
-        findings += _find_lost(host, keys, existing_ids)
+        findings += _find_lost(host, keys, existing_ids | observed.banned)  # a banned key is never lost
         findings += _find_expired(host, remaining)
         for location, detail in undeclared_keys.describe_due_crls(vault, remaining).items():
             findings.append(Finding(finding_kinds.UNDECLARED_CRL_DUE, host.name, location, detail=detail))

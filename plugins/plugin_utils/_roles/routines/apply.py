@@ -11,7 +11,8 @@
    do, and step 3 has changed nothing, the plan's result is that of the first pass.
 5. Write ``ca_file`` and ``crl_file``, and notify the services that the rotation has not notified.
 
-No operator needs to watch: a key is replaced only by a rotation, and a vanished one only with ``lost: replace``.
+No operator needs to watch: a key is replaced only by a rotation, and a vanished one only with ``lost: replace``
+or after its ban.
 """
 
 from __future__ import annotations

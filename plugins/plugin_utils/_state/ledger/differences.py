@@ -66,6 +66,14 @@ class Presence:
     identity_files: Mapping[str, Collection[str]] = field(default_factory=dict)
 
 
+def select_lost(vault: Vault | None, missing: Mapping[str, str]) -> dict[str, str]:
+    """Return those of the missing keys, by location, that are lost. A banned key is not: it must leave its host."""
+    if not missing:
+        return {}
+    banned = standing.find_banned(vault, missing.values())
+    return {location: key_id for location, key_id in missing.items() if key_id not in banned}
+
+
 def list_last_found(keys: observed_keys.ObservedKeys) -> dict[str, str]:
     """Return the IDs of the keys that runs last found at the locations that have had a certificate."""
     uncertified = {location: key.seen_key for location, key in keys.items() if key.seen_key}
@@ -88,7 +96,8 @@ def compare(
         declared = [*presence.found, *presence.absent]
         expected = archived.get(host, {})
         missing = find_missing_archived(presence, expected)
-        differences += [Difference(Cause.MISSING, host, key, key_id, is_noted=True) for key, key_id in missing.items()]
+        lost = select_lost(vault, missing)
+        differences += [Difference(Cause.MISSING, host, key, key_id, is_noted=True) for key, key_id in lost.items()]
 
         recorded = _select(observed_keys.list_last_certified(observed[host]), declared) | _select(expected, declared)
         differences += _find_displaced(vault, host, presence, recorded)
@@ -117,7 +126,9 @@ def _find_displaced(vault: Vault, host: str, presence: Presence, recorded: Mappi
         recorded_id = recorded.get(location, key_id)
         if not key_id or recorded_id in found_ids or location in presence.identity_files:
             continue
-        if holdings.follow_rotations(vault, host, key_id) == recorded_id:
+        if holdings.follow_rotations(vault, host, key_id) == recorded_id and select_lost(
+            vault, {location: recorded_id}
+        ):
             yield Difference(Cause.DISPLACED, host, location, recorded_id)
 
 

@@ -40,6 +40,7 @@ class Kind(enum.Enum):
     SEARCH_HOST = "search host"
     READ_KEY = "read key"
     DECLARE_KEY_FILE = "declare key file"
+    RUN_OWN_PLAY = "run own play"
     FINISH_REPLACEMENT = "finish replacement"
     REMOVE_COPY = "remove copy"
     RESTORE_CA_RECORDS = "restore CA records"
@@ -57,7 +58,7 @@ class Kind(enum.Enum):
     @property
     def is_for_own_plays(self) -> bool:
         """Whether a later play of the user can close it, such as the one that declares the key."""
-        return self in (Kind.DECLARE_KEY_FILE, Kind.DECLARE_CRL_FILE, Kind.UPDATE_CRL_FILE)
+        return self in (Kind.RUN_OWN_PLAY, Kind.DECLARE_KEY_FILE, Kind.DECLARE_CRL_FILE, Kind.UPDATE_CRL_FILE)
 
 
 @dataclass(frozen=True)

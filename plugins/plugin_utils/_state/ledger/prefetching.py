@@ -35,10 +35,10 @@ def fetch_archives(vault: Vault, key_ids: Collection[str]) -> None:
     vault.prefetch(map(paths.signing_key, key_ids), series)
 
 
-def fetch_plans(vault: Vault, key_ids: Collection[str]) -> None:
-    """Fetch the keys' first records and their bans, from which a rotation plans."""
+def fetch_plans(vault: Vault, key_ids: Collection[str], old_ids: Collection[str] = ()) -> None:
+    """Fetch the keys' first records and their bans, and the bans of their predecessors, from which a rotation plans."""
     first_records = [paths.record(key_id, 1) for key_id in key_ids]
-    vault.prefetch([*first_records, *map(paths.ban, key_ids)])
+    vault.prefetch([*first_records, *map(paths.ban, dict.fromkeys([*key_ids, *old_ids]))])
 
 
 def fetch_refusals(vault: Vault, key_ids: Collection[str]) -> None:

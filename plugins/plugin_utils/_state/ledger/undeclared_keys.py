@@ -70,6 +70,9 @@ def read(
     keys = select(declared, expected, observed)
     if keys and standing.read_host(vault, host).is_out_of_service:
         return []
+    banned = standing.find_banned(vault, [key_id for key in keys for key_id in key.archived_ids]) if keys else ()
+    for key in keys:  # the incident reports a banned key, which is never lost
+        key.archived_ids = [key_id for key_id in key.archived_ids if key_id not in banned]
     return keys
 
 

@@ -13,8 +13,8 @@ from ....module_utils._base.algorithms import is_post_quantum
 from ....module_utils._base.formats.names import join_first
 from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._base.remedies import Remedy, offer, offer_each
-from ..._items.list_advice import REPLACE_IN_PLAY
 from ..._oversight.host_survey.survey import IdentifiedKey, NotSearched, UnreadableKey
+from ..._state.ledger.key_managers import Manager
 from ..._state.ledger.obligations import Kind, Obligation
 from . import host_keys, stolen_copies
 from .compromise_report import describe_copies
@@ -45,7 +45,11 @@ def list_for_key_ids(unknown: Collection[str], undecided: Sequence[str]) -> Iter
 
 
 def list_for_hosts(
-    fleet: FleetCopies, left_out: Collection[str], only_copies: Collection[str], waiting: Collection[str] = ()
+    fleet: FleetCopies,
+    left_out: Collection[str],
+    only_copies: Collection[str],
+    waiting: Collection[str] = (),
+    inventory: Sequence[str] = (),
 ) -> Iterator[Obligation]:
     """Yield the obligations for the hosts that were left out or not reached, or that still have a stolen key.
 
@@ -53,6 +57,7 @@ def list_for_hosts(
         left_out: The hosts that the run did not try to search.
         only_copies: The stolen keys that may be needed to decrypt data, and that the agents cannot recover.
         waiting: The hosts whose rotation only waits for a CA's approval.
+        inventory: The inventory sources, for the commands in remedies.
     """
     if left_out:
         listed = join_first(sorted(left_out), _MAX_NAMED_HOSTS)
@@ -78,13 +83,22 @@ def list_for_hosts(
         remedy = offer_each(text, "reach_host", [{"host": name} for name in unreached])
         yield from _build_for_hosts(Kind.SEARCH_HOST, unreached, remedy)
 
-    in_use = [key for key in stolen_copies.list_in_use(fleet) if key.host not in waiting]
+    of_plays = stolen_copies.list_in_use_by_plays(fleet)
+    for key in of_plays:
+        yield _build_for_play(key, fleet, inventory, "is in use, and only your own play can replace it")
+
+    in_use = [key for key in stolen_copies.list_in_use(fleet) if key.host not in waiting and key not in of_plays]
     if in_use:
         remedy = offer(f"Fix what prevented the rotation of {_join(in_use)}, and run this again.", "repeat")
         yield from _build_for_copies(Kind.REPLACE_STOLEN_KEY, in_use, remedy)
 
     others = [key for key in stolen_copies.list_others(fleet) if key.host not in partly_known]
-    yield from _list_for_removal([key for key in others if key.key_id not in only_copies])
+    removable = [key for key in others if key.key_id not in only_copies]
+    yield from _list_for_removal([key for key in removable if key.location not in fleet[key.host].plays])
+    for key in removable:
+        if key.location in fleet[key.host].plays:
+            statement = "is not in use, and your own play deletes it unless its item has old_keys: keep"
+            yield _build_for_play(key, fleet, inventory, statement)
 
     needed = [key for key in others if key.key_id in only_copies]
     if needed:
@@ -96,6 +110,19 @@ def list_for_hosts(
             "this may be the only usable copy. "
         ) + (decrypt + ", or " + archive + f". Then {removal}, and run this again.")
         yield from _build_for_copies(Kind.REMOVE_COPY, needed, remedy)
+
+
+def _build_for_play(key: IdentifiedKey, fleet: FleetCopies, inventory: Sequence[str], statement: str) -> Obligation:
+    """Return the obligation for a stolen key of a team's play. Its cause names the key, and then has ``statement``."""
+    remedy = offer_play(fleet[key.host].plays[key.location], inventory)
+    cause = f"{_join([key])} {statement}"
+    return Obligation(Kind.RUN_OWN_PLAY, key.host, key.key_id, key.path, cause=cause, remedy=remedy)
+
+
+def offer_play(manager: Manager, inventory: Sequence[str]) -> Remedy:
+    """Return the remedy that has a team's play replace or remove a stolen key."""
+    gone = "If that play no longer declares the key, delete the key yourself."
+    return manager.offer_play(inventory) + f" and then run this again. {gone}"
 
 
 def _build_for_hosts(kind: Kind, hosts: Iterable[str], remedy: Remedy) -> list[Obligation]:
@@ -186,8 +213,7 @@ def _list_for_removal(keys: Sequence[IdentifiedKey]) -> Iterator[Obligation]:
         remove = _offer_for_copies(f"Remove {_join(whole_files)}", "remove_file", whole_files)
         remedy = remove + ", and run this again."
         if not all(KeyLocation.parse(key.path).is_predecessor(key.key_id) for key in whole_files):
-            in_use = f"{REPLACE_IN_PLAY}. Add any other key that is in use to keyops_keys"
-            remedy = remove + f" if it is not in use. {in_use}. Then run this again."
+            remedy = remove + " if it is not in use, or else add it to keyops_keys. Then run this again."
         yield from _build_for_copies(Kind.REMOVE_COPY, whole_files, remedy)
 
     for key in keys:

@@ -5,21 +5,24 @@
 """Account for the files in which the vault expects a stolen key, even if they have no item.
 
 A file that cannot be read keeps the incident open only if it has not changed since the key was archived. Otherwise it
-may hold a replacement, which no run can verify without its passphrase.
+may hold a replacement, which no run can verify without its passphrase. A team's play records its replacements, so its
+file keeps the incident open for as long as the vault shows a stolen key there.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from ....module_utils._base.formats.names import escape_controls
+from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._base.remedies import Remedy, offer
-from ..._items.list_advice import DECLARE_OTHER_ROLE, REPLACE_IN_PLAY
 from ..._oversight.host_survey.survey import HostSurvey, UnreadableKey
 from ..._state.ledger import undeclared_keys
 from ..._state.ledger.key_evidence import KeyEvidence
+from ..._state.ledger.key_managers import KeyManagers
 from ..._state.ledger.obligations import Kind, Obligation
+from .compromise_steps import offer_play
 from .stolen_copies import FleetCopies, HostCopies
 
 
@@ -51,6 +54,52 @@ def find_files(evidence: KeyEvidence, hosts: Collection[str]) -> dict[str, list[
     return files
 
 
+def list_files_to_search(
+    files: Mapping[str, Collection[RecordedFile]], managers: Mapping[str, KeyManagers]
+) -> dict[str, list[str]]:
+    """Return, by host, the files that the search must read even if they are outside its directories."""
+    paths = {host: [file.path for file in recorded] for host, recorded in files.items()}
+    for host, of_host in managers.items():
+        if described := list_files_of_plays(of_host):
+            paths[host] = sorted({*paths.get(host, ()), *described})
+    return paths
+
+
+def list_files_of_plays(managers: KeyManagers) -> list[str]:
+    """Return the key files that a team's plays declare on a host. Any of them may have a stolen key."""
+    descriptions = [manager.description for manager in managers.list_plays() if manager.description]
+    files = [KeyLocation.parse(description.key).file for description in descriptions if not description.match]
+    return [file for file in files if file]
+
+
+def list_for_plays(
+    evidence: KeyEvidence,
+    files: Mapping[str, Collection[RecordedFile]],
+    searches: Mapping[str, HostSurvey],
+    fleet: FleetCopies,
+    managers: Mapping[str, KeyManagers],
+    inventory: Sequence[str],
+) -> Iterator[Obligation]:
+    """Yield an obligation for each unreadable file of a team's play in which the vault shows a stolen key."""
+    unreadable: dict[str, list[str]] = {}
+    for host, copies in fleet.items():
+        real_paths = {key.path for key in _list_unreadable_without_item(copies)}
+        for path in list_files_of_plays(managers[host]):
+            if searches[host].real_paths.get(path) in real_paths:
+                unreadable.setdefault(host, []).append(path)
+    if not unreadable:
+        return
+
+    observed = evidence.read_observed(unreadable)
+    for host, paths in unreadable.items():
+        stolen = {path for path, key_id in observed.get(host, {}).items() if key_id in evidence.key_ids}
+        stolen.update(file.path for file in files.get(host, ()))
+        for path in sorted(stolen.intersection(paths)):
+            cause = f"{host} had a stolen key in {path}, which only your own play can read and replace"
+            remedy = offer_play(managers[host].find(path), inventory)
+            yield Obligation(Kind.RUN_OWN_PLAY, host, location=path, cause=cause, remedy=remedy)
+
+
 def _find_last_archiving(evidence: KeyEvidence, key_ids: Collection[str]) -> str:
     """Return the time of these keys' latest archive record, or an empty string if all are damaged."""
     times: list[str] = []
@@ -60,7 +109,10 @@ def _find_last_archiving(evidence: KeyEvidence, key_ids: Collection[str]) -> str
 
 
 def list_steps(
-    files: Mapping[str, Collection[RecordedFile]], searches: Mapping[str, HostSurvey], fleet: FleetCopies
+    files: Mapping[str, Collection[RecordedFile]],
+    searches: Mapping[str, HostSurvey],
+    fleet: FleetCopies,
+    managers: Mapping[str, KeyManagers],
 ) -> Steps:
     """Return a step for each of these files that has no item, and that its host cannot read."""
     steps = Steps()
@@ -70,7 +122,7 @@ def list_steps(
         by_real_path = {searches[host].real_paths.get(file.path): file for file in files.get(host, ())}
         for key in _list_unreadable_without_item(copies):
             file = by_real_path.get(key.path)
-            if file is None:
+            if file is None or managers[host].find(file.path).is_play:
                 continue
             if key.modified and key.modified > file.archived:
                 steps.manual.append(_explain_changed(host, file))
@@ -90,8 +142,8 @@ def _list_unreadable_without_item(copies: HostCopies) -> Iterator[UnreadableKey]
 
 def _explain_unchanged(host: str, file: RecordedFile) -> Remedy:
     problem = escape_controls(f"{host} had a stolen key in {file.path}, and cannot read that file")
-    add = offer("Otherwise add it to keyops_keys with its usage and passphrase", "add_item", host=host, key=file.path)
-    return f"{problem}. {REPLACE_IN_PLAY}. " + add + f". Then run this again. {DECLARE_OTHER_ROLE}."
+    add = offer("Add it to keyops_keys with its usage and passphrase", "add_item", host=host, key=file.path)
+    return f"{problem}. " + add + ". Then run this again."
 
 
 def _explain_changed(host: str, file: RecordedFile) -> str:

@@ -54,6 +54,7 @@ def _concerns_keys(obligation: Obligation) -> bool:
         Kind.SEARCH_HOST,
         Kind.READ_KEY,
         Kind.DECLARE_KEY_FILE,
+        Kind.RUN_OWN_PLAY,
         Kind.REPLACE_STOLEN_KEY,
         Kind.FINISH_REPLACEMENT,
         Kind.REMOVE_COPY,

@@ -33,6 +33,7 @@ from ..._oversight.host_survey.survey import (
     reject_unknown,
 )
 from ..._state.ledger import holdings, slot_notes, standing
+from ..._state.ledger.key_managers import KeyManagers, Manager
 from ..._state.vault.contract import Vault
 from . import host_keys
 
@@ -45,12 +46,14 @@ class KeyToRemove:
         declared: The key of keyops_keys whose options apply to it, or the key itself if there is none.
         is_waived: Whether ``destroy_unarchived`` allows its removal even if it cannot be recovered.
         other_holders: The hosts in service that hold the key too, and do not need this copy.
+        is_combined: A team's play keeps the key and its certificate in this one file.
     """
 
     key: ObservedKey
     declared: ObservedKey
     is_waived: bool
     other_holders: tuple[str, ...] = ()
+    is_combined: bool = False
 
     @property
     def is_part_of_item(self) -> bool:
@@ -86,6 +89,8 @@ class KeyToRemove:
             expendable=self.is_waived,
             _other_holders=list(self.other_holders),
         )
+        if self.is_combined:
+            old["_is_combined"] = True
         return {"key": self.declared.path, "old": [old]}
 
 
@@ -113,12 +118,15 @@ class Selection:
     omissions: list[str] = field(default_factory=list)
 
 
-def select(found: HostSurvey, host_key_ids: Collection[str], waived: Collection[str]) -> Selection:
+def select(
+    found: HostSurvey, host_key_ids: Collection[str], waived: Collection[str], managers: KeyManagers | None = None
+) -> Selection:
     """Sort the locations of a host that is taken out of service.
 
     Args:
         host_key_ids: The keys whose possession the host has proven.
         waived: The paths or URIs of the keys that the user allows to be removed even if they are not archived.
+        managers: They only tell the form of a file. Its key must be one of ``host_key_ids`` in any case.
     """
     declared_keys: list[ObservedKey] = [key for key in found.keys if key.is_named]
     # A waiver also covers the old keys of an item whose own file is gone.
@@ -130,12 +138,14 @@ def select(found: HostSurvey, host_key_ids: Collection[str], waived: Collection[
     for location in found.locations:
         if isinstance(location, IdentifiedKey):
             origin = _find_origin(location, declared_keys, host_key_ids)
-            if origin is None:
+            has_no_item = origin is location and not location.is_named
+            is_combined = has_no_item and managers is not None and _is_described_as_combined(location, managers)
+            if origin is None or (has_no_item and _has_certificate_inside(location) and not is_combined):
                 selection.staying.append(location.path)
                 continue
             if location.encrypted and not origin.is_named and location.belongs_to in items_without_keys:
                 origin = items_without_keys[location.belongs_to]  # it still has the passphrase
-            selection.to_remove.append(KeyToRemove(location, origin, origin.path in waived))
+            selection.to_remove.append(KeyToRemove(location, origin, origin.path in waived, is_combined=is_combined))
             # Unlike the search, private_key tries only the passphrase of the key's item.
             if location.encrypted and not origin.is_named:
                 selection.obstacles.append(_explain_missing_passphrase(location.path))
@@ -157,6 +167,19 @@ def select(found: HostSurvey, host_key_ids: Collection[str], waived: Collection[
         else:
             reject_unknown(location.extent)
     return selection
+
+
+def _is_described_as_combined(key: ObservedKey, managers: KeyManagers) -> bool:
+    """Return whether a team's play declares the key's file as that of its certificate too."""
+    manager = managers.find(key.path)
+    description = manager.description
+    if description is None or not manager.is_play or "certificate" not in description.files:
+        return False
+    return KeyLocation.parse(description.files["certificate"]).normal_form == description.key
+
+
+def _has_certificate_inside(key: ObservedKey) -> bool:
+    return key.is_in_file and any(certificate.is_stored_at(key.path) for certificate in key.certificates)
 
 
 def _find_origin(
@@ -280,6 +303,13 @@ def describe_unsearched_tokens(
     return lines
 
 
+def list_unfound(found: HostSurvey, managers: KeyManagers) -> list[str]:
+    """Return the locations at which a team's play declares a key, and the search has found none."""
+    with_keys = {managers.find(key.path).description for key in found.keys}
+    descriptions = [manager.description for manager in managers.list_plays()]
+    return [described.key for described in descriptions if described and described not in with_keys]
+
+
 def describe_volumes(survey: Survey, host: str) -> list[str]:
     """Return a line for each of a host's volumes that has a disk key."""
     lines = []
@@ -295,6 +325,7 @@ def require_recoverable(
     keys: Sequence[KeyToRemove],
     obstacles: Sequence[KeyopsError],
     inventory: Sequence[str],
+    managers: KeyManagers,
 ) -> None:
     """Raise NotArchivedRefused if removing these keys from a retiring host could lose one that is needed to decrypt.
 
@@ -307,10 +338,19 @@ def require_recoverable(
     removals = [_build_removal(item) for item in keys if isinstance(item.key, IdentifiedKey)]
     # The playbook passes the groups of the whole inventory.
     by_location = removal_check.find_refusals(vault, recovery_groups, lambda _is_required: [], removals, (), inventory)
-    refusals = [*by_location.values(), *obstacles]
+    refusals = [_add_play(refusal, managers.find(location), inventory) for location, refusal in by_location.items()]
+    refusals += obstacles
     if refusals:
         joined = removal_check.join_refusals(refusals)
         raise NotArchivedRefused(f"Nothing was changed. {joined.cause}", joined.remedy)
+
+
+def _add_play(refusal: KeyopsError, manager: Manager, inventory: Sequence[str]) -> KeyopsError:
+    """Return a refusal that ends with the command for the team's play, if that play has the key's item."""
+    if not manager.is_play:
+        return refusal
+    note = ". Only your own play has its item, and can archive it or remove it with state: absent. "
+    return type(refusal)(refusal.cause, refusal.remedy + note + manager.offer_play(inventory))
 
 
 def _build_removal(item: KeyToRemove) -> Removal:

@@ -10,16 +10,17 @@ evidence is the CRL's date, which the member records in the vault, and that it h
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
 from ....module_utils._base.formats.names import escape_controls, join_first
 from ....module_utils._base.remedies import Remedy, offer
 from ..._ansible.managed_host import ListLocations
-from ..._items.list_advice import DECLARE_ROLE
-from ..._state.ledger import undeclared_keys
+from ..._state.ledger import key_managers
+from ..._state.ledger.key_managers import Manager
 from ..._state.ledger.member_crls import CrlFile
 from ..._state.ledger.obligations import Kind, Obligation
+from ..._state.vault.contract import Vault
 
 _MAX_NAMED_FILES = 10
 
@@ -37,32 +38,58 @@ class Members:
     is_unfinished: Callable[[str], bool] = lambda _host: False
 
 
-def list_blocked(files: Sequence[CrlFile], list_locations: ListLocations, members: Members) -> list[Obligation]:
+def find_outdated(vault: Vault, files: Sequence[CrlFile], list_locations: ListLocations) -> dict[CrlFile, Manager]:
+    """Return the files that lack a revocation, each with the manager of its key.
+
+    If a host's items are unknown, they may have the key, so it counts as theirs.
+    """
+    outdated = [file for file in files if file.needs_update]
+    declared = {}
+    for host in {file.host for file in outdated}:
+        locations = list_locations(host)
+        declared[host] = [file.key for file in outdated if file.host == host] if locations is None else locations
+    managers = key_managers.read_all(vault, declared)
+    return {file: managers[file.host].find(file.key) for file in outdated}
+
+
+def list_blocked(outdated: Mapping[CrlFile, Manager], members: Members, inventory: Sequence[str]) -> list[Obligation]:
     """Return an obligation for each file that lacks a revocation, and that the playbook compromise cannot update."""
     obligations = []
-    for file in files:
-        obstacle = _explain_obstacle(file, list_locations, members.has_roots) if file.needs_update else None
+    for file, manager in outdated.items():
+        obstacle = _explain_obstacle(file, manager, members.has_roots, inventory)
         if obstacle:
             obligations.append(Obligation(Kind.DECLARE_CRL_FILE, file.host, location=file.key, remedy=obstacle))
     return obligations
 
 
-def list_for_retirement(files: Sequence[CrlFile]) -> list[Obligation]:
+def list_for_retirement(outdated: Mapping[CrlFile, Manager], inventory: Sequence[str]) -> list[Obligation]:
     """Return the open obligations for these files, which the playbook retire_host does not update."""
-    older = [file for file in files if file.needs_update]
+    statement = "may still accept a revoked certificate"
+    obligations = []
+    for file, manager in outdated.items():
+        if manager.is_play:
+            obligations += _build(
+                Kind.CHECK_CRL_FILE, [file], statement, manager.offer_play(inventory) + " to update it"
+            )
+
+    others = [file for file, manager in outdated.items() if not manager.is_play]
     text = "Once the inventory has no retired host, run the playbook rotate to update it"
     rotate = offer(text, "run", playbook="rotate")
-    return _build(Kind.CHECK_CRL_FILE, older, "may still accept a revoked certificate", rotate)
+    return obligations + _build(Kind.CHECK_CRL_FILE, others, statement, rotate)
 
 
-def _explain_obstacle(file: CrlFile, list_locations: ListLocations, has_roots: Callable[[str], bool]) -> Remedy | None:
+def _explain_obstacle(
+    file: CrlFile, manager: Manager, has_roots: Callable[[str], bool], inventory: Sequence[str]
+) -> Remedy | None:
     """Return why the playbook compromise cannot update a file, with the remedy, or None if it can."""
     problem = escape_controls(f"The crl_file of {file.host}:{file.key} still accepts a revoked certificate")
-    declared = list_locations(file.host)
-    if declared is not None and not undeclared_keys.is_declared(file.key, declared):
-        remedy = offer("Add it to keyops_keys, or run the play that declares it, and run this again", "add_item")
+    if manager.is_play:
+        remedy = manager.offer_play(inventory) + " and then run this again."
+        return f"{problem}, and only your own play can update it. " + remedy
+    if manager.is_unknown:
+        remedy = offer("Add it to keyops_keys, and run this again", "add_item")
         removal = "If its service is gone, provision an item for the key with state: absent"
-        return f"{problem}, because that key is not in keyops_keys. " + remedy + f". {removal}. {DECLARE_ROLE}"
+        return f"{problem}, because that key is not in keyops_keys. " + remedy + f". {removal}."
     if not has_roots(file.host):
         remedy = offer("Set it in the inventory, and run this again", "correct")
         return f"{problem}, because its host has no keyops_trusted_roots. " + remedy + "."

@@ -7,9 +7,11 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from ....module_utils._base.locations import spellings
+from ....module_utils._base.locations.location import KeyLocation
+from ....module_utils._protocol.private_key_info import AGE
 from ..._oversight.host_survey.survey import (
     AbsentKey,
     Extent,
@@ -19,6 +21,7 @@ from ..._oversight.host_survey.survey import (
     UnreadableKey,
     reject_unknown,
 )
+from ..._state.ledger.key_managers import KeyManagers, Manager
 
 
 @dataclass
@@ -26,8 +29,9 @@ class HostCopies:
     """The locations of one host that have, or may have, a stolen key.
 
     Attributes:
-        in_use: The stolen keys in ``keyops_keys``, which a rotation replaces.
+        in_use: The stolen keys that have an item, in ``keyops_keys`` or in a team's play. A rotation replaces them.
         others: Other copies, including successors, predecessors and matches of patterns, which must be removed.
+        plays: By location, the team's play that replaces or removes a key of these two lists.
         problem: Why the host must be searched again, or None.
         has_reached_limit: Whether that problem is only a limit of the search.
         has_unreadable_lists: Whether that problem is a list. Any of ``others`` may then be in use.
@@ -39,6 +43,7 @@ class HostCopies:
 
     in_use: list[IdentifiedKey] = field(default_factory=list)
     others: list[IdentifiedKey] = field(default_factory=list)
+    plays: dict[str, Manager] = field(default_factory=dict)
     problem: str | None = None
     has_reached_limit: bool = False
     has_unreadable_lists: bool = False
@@ -59,14 +64,15 @@ class HostCopies:
 FleetCopies = Mapping[str, HostCopies]
 
 
-def find(found: HostSurvey, key_ids: Collection[str]) -> HostCopies:
+def find(found: HostSurvey, key_ids: Collection[str], managers: KeyManagers | None = None) -> HostCopies:
     """Sort a host's locations by what the theft of these keys requires."""
     copies = HostCopies(has_reached_limit=found.has_reached_limit, has_unreadable_lists=bool(found.unreadable_lists))
+    described_paths = {real: path for path, real in found.real_paths.items()}
     for location in found.locations:
         if isinstance(location, IdentifiedKey):
             if location.key_id in key_ids:
-                is_rotated = location.is_named and not location.is_match
-                (copies.in_use if is_rotated else copies.others).append(location)
+                path = described_paths.get(location.path, location.path)
+                _add_key(copies, location, path, managers.find(path) if managers else Manager(found.name))
         elif isinstance(location, UnreadableKey):
             copies.unchecked.append(location)
             if location.needs_library:
@@ -87,8 +93,29 @@ def find(found: HostSurvey, key_ids: Collection[str]) -> HostCopies:
     return copies
 
 
+def _add_key(copies: HostCopies, key: IdentifiedKey, path: str, manager: Manager) -> None:
+    """Add a stolen key to its list. ``path`` is its location as an item would spell it."""
+    is_first = key.part in (None, 1)
+    if key.is_named or not manager.is_play:
+        is_in_use = key.is_named and not key.is_match
+    elif manager.description and manager.description.pattern:
+        key = replace(key, is_match=True)
+        is_in_use = False
+    else:
+        location = KeyLocation.parse(path)
+        is_in_use = is_first and not (location.is_successor or location.is_predecessor(key.key_id))
+        if is_first or key.container == AGE:
+            copies.plays[key.location] = manager
+    (copies.in_use if is_in_use else copies.others).append(key)
+
+
+def list_in_use_by_plays(fleet: FleetCopies) -> list[IdentifiedKey]:
+    """Return the stolen keys in use that only a team's own play can replace."""
+    return [key for key in list_in_use(fleet) if key.location in fleet[key.host].plays]
+
+
 def list_in_use(fleet: FleetCopies) -> list[IdentifiedKey]:
-    """Return the stolen keys that are in ``keyops_keys`` of any host."""
+    """Return the stolen keys that are in use on any host."""
     keys = []
     for copies in fleet.values():
         keys += copies.in_use

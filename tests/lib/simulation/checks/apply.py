@@ -43,7 +43,8 @@ def check_vanished_keys_are_not_replaced(step: Transition) -> Iterator[str]:
             continue
         key = step.after.find_key(item["key"])
         is_new = key is not None and all(copy.key is not key for copy in step.before.copies)
-        is_requested = item.get("lost") == "replace"
+        is_banned = step.before.vault.has(f"freezes/ban/{pki.compute_key_id(certificate.public_key())}")
+        is_requested = item.get("lost") == "replace" or is_banned
         require(is_requested or not is_new, "1: lost key replaced", f"{item['key']} on {host.name}")
         yield f"apply: a vanished key is {'replaced on request' if is_new else 'not replaced'}"
 

@@ -63,7 +63,7 @@ def build_removal(reason=None, is_ca=False):
     ],
 )
 def test_the_host_asks_where_keys_are_expected_only_if_it_matters(decisions, receipt, namesakes, allowed, question):
-    assert questions.ask_for_locations(decisions, [receipt], namesakes, allowed) == question
+    assert questions.ask_for_locations(decisions, [receipt], {}, namesakes, allowed) == question
 
 
 @pytest.mark.parametrize(

@@ -1,0 +1,15 @@
+---
+breaking_changes:
+  - >-
+    ``compromise`` does not revoke the certificate of a stolen key that your own play still uses, so the service keeps working. It fails with the command for
+    that play. Run that command and then ``compromise`` again, or set ``keyops_revoke_first`` to revoke at once.
+  - >-
+    ``rotate`` and ``apply`` remove a banned old decryption key or age identity if the agents can recover it, or if its item has ``old_keys: expendable``. So
+    your own play finishes an incident. To keep such a key on its host, set ``old_keys: keep`` in its item.
+bugfixes:
+  - >-
+    A banned key or age identity that you have deleted is not reported as lost. If its item has no key left, ``provision`` and ``apply`` generate a new one.
+  - >-
+    ``compromise`` searches the key files of your own plays, even outside ``keyops_audit_paths``.
+  - >-
+    ``retire_host`` removes a combined file that your own play declares, and keeps and lists one that no item declares. It failed for both.

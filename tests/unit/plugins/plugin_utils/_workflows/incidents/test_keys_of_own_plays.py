@@ -1,0 +1,126 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Incidents with a key that only a team's own play declares, and banned keys that the operator has deleted."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+from plays import story
+from rotation.removal_site import Site
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import NotArchivedRefused
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import item_descriptions
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries.item_descriptions import (
+    Description,
+)
+
+
+@pytest.fixture(name="site")
+def _site(tmp_path: Path) -> Site:
+    site = Site(tmp_path)
+    site.firm.controller.hosts = site.host.hosts
+    return site
+
+
+def add_certified_key(site: Site, usage: str = "signature", is_combined: bool = False) -> tuple[Path, str]:
+    """Return the file and the ID of a provisioned key."""
+    item = site.declare("app", usage)
+    key_id = site.generate()
+    key, certificate = Path(item["key"]), site.key_dir / "app.pem"
+    site.certify(item["key"], certificate, "digitalSignature" if usage == "signature" else "keyAgreement")
+    item["certificate"] = str(certificate)
+    site.provision()
+    if is_combined:
+        key.write_text(key.read_text() + certificate.read_text())
+        certificate.unlink()
+    return key, key_id
+
+
+def describe(site: Site, key: Path, **members: object) -> None:
+    """Take all items out of the inventory, and describe one."""
+    site.keys.clear()
+    with site.open_vault() as vault:
+        item_descriptions.record(vault, "mail1", [Description(str(key), **members)])
+
+
+def report(site: Site, key_id: str, **options: object) -> dict:
+    return site.compromise(key_ids=[key_id], fleet=["mail1"], found={"mail1": site.search()}, **options)
+
+
+def list_actions(result: dict) -> list[str]:
+    return [step["action"] for step in result["remedies"]]
+
+
+@pytest.mark.parametrize("is_combined", [False, True])
+def test_revocation_waits_for_the_play_that_uses_the_stolen_key(site, is_combined):
+    key, key_id = add_certified_key(site, is_combined=is_combined)
+    describe(site, key)
+
+    result = report(site, key_id)
+    assert result["to_revoke"] == [] and list_actions(result) == ["run_play"]
+    (step,) = result["left"]
+    assert "YOUR_PLAYBOOK" in step and "--limit mail1" in step
+    assert len(report(site, key_id, revoke_first=True)["to_revoke"]) == 1
+
+
+def test_revocation_does_not_wait_for_a_key_whose_item_was_deleted(site):
+    key, key_id = add_certified_key(site)
+    describe(site, key, is_in_inventory=True)
+
+    result = report(site, key_id)
+    assert len(result["to_revoke"]) == 1 and "run_play" not in list_actions(result)
+
+
+def test_revocation_does_not_wait_for_an_old_key_that_the_play_removes(site):
+    key, key_id = add_certified_key(site, "key_agreement")
+    site.rotate(key_id)
+    describe(site, key)
+
+    result = report(site, key_id)
+    assert len(result["to_revoke"]) == 1 and "run_play" in list_actions(result)
+
+
+@pytest.mark.parametrize("is_described", [False, True])
+def test_a_retirement_removes_a_combined_file_only_if_a_play_declares_it(site, is_described):
+    key, _key_id = add_certified_key(site, is_combined=True)
+    describe(site, key, files={"certificate": str(key)} if is_described else {})
+
+    lines = site.retire()["lines"]
+    assert key.exists() != is_described
+    assert len(site.revoked) == 1 and f"  {key}" in lines
+
+
+def test_a_description_does_not_get_another_key_removed(site):
+    key, _key_id = add_certified_key(site, is_combined=True)
+    story.openssl("req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=other", "-keyout", key, "-out", key)
+    describe(site, key, files={"certificate": str(key)})
+
+    site.retire()
+    assert key.exists()
+
+
+def test_a_refused_retirement_names_the_play_that_can_archive_the_key(site):
+    key = Path(site.declare()["key"])
+    site.provision()
+    describe(site, key)
+    site.replace_quorum()
+
+    with pytest.raises(NotArchivedRefused) as refusal:
+        site.retire()
+    assert "--limit mail1" in str(refusal.value) and key.exists()
+
+
+def test_a_deleted_banned_key_is_not_archived_and_gets_a_replacement(site):
+    key = Path(site.declare()["key"])
+    key_id = site.generate()
+    site.provision()
+    site.compromise(key_ids=[key_id])
+    key.unlink()
+
+    assert "its banned key is gone" in str(site.archive()["warnings"])
+    site.provision()
+    assert key.exists() and not site.has(key_id)
