@@ -11,7 +11,7 @@ from functools import partial
 from types import MappingProxyType
 from typing import Any
 
-from ..module_utils._protocol.common import TaskResult
+from ..module_utils._protocol.common import ErrorRow, TaskResult
 from ..modules.provisioned_keys import ARGUMENT_SPEC
 from ..plugin_utils._ansible import fact_names, guards, item_origins, run_files
 from ..plugin_utils._ansible.controller_task import ControllerTask
@@ -68,12 +68,23 @@ class ActionModule(LifecycleAction):
     def _run_entry_file(self, task: ControllerTask[Any]) -> TaskResult:
         cas = DeclaredCas(self._templar, self._variables, task.transport == "local", task.lockstep)
         read_origin = partial(item_origins.read, self._templar, self._variables)
-        result = run(task, self._declared, cas if self._declared else None, read_origin)
+        result = run(
+            task, self._declared, cas if self._declared else None, read_origin, self._find_undeclared_root(task)
+        )
         if any(item["format"] == "age" for item in task.params["generate"]):
             # Only age keys have this result. It is a fact, so that other hosts and later plays can read it
             # without a further task on every host.
             result["ansible_facts"] = {"keyops_age_recipients": self._add_earlier_recipients(task, result)}
         return result
+
+    def _find_undeclared_root(self, task: ControllerTask[Any]) -> ErrorRow | None:
+        scope = task.params["_trust_scope"]
+        if scope is None:
+            return None
+        # Not at the top: most hosts have no ca_file or crl_file.
+        from ..plugin_utils._lifecycle.trust import members
+
+        return members.find_undeclared_root(self._templar, self._variables, task.transport == "local", scope)
 
     def _add_earlier_recipients(self, task: ControllerTask[Any], result: TaskResult) -> dict[str, list[str]]:
         """Return the recipients of the task's age identities, and of the host's others from earlier in the run."""

@@ -53,6 +53,10 @@ options:
     description: Private. The role P(keyops.lifecycle.apply#role) sets it. It may change in any release.
     type: dict
     version_added: 1.7.0
+  _trust_scope:
+    description: Private. The roles set it. It may change in any release.
+    type: str
+    version_added: 2.0.0
 extends_documentation_fragment:
   - keyops.lifecycle.disks
   - keyops.lifecycle.options.policy
@@ -192,6 +196,7 @@ ARGUMENT_SPEC = {
     **option_specs.PROVISIONED_KEYS,
     **option_specs.DECLARED_KEYS,
     "_apply": {"type": "dict"},
+    "_trust_scope": {"type": "str"},
 }
 
 

@@ -411,7 +411,7 @@ PLAIN_READS = {
     "managed_keys.find_undeclared": {"rotation"},
     # The status and the audit show the sightings.
     "observed_cas.read_all": {"status"},
-    "observed_keys.read_all": {"audit", "status"},
+    "observed_keys.read_all": {"audit", "provisioning", "status"},
     # Agents see and sign the freezes as they are stored, and the audit must not add one twice.
     "freezes.read_contents": {"_tasks", "keyops_agent"},
     "freezes.read_evidence": {"_tasks"},

@@ -41,6 +41,8 @@ class Options(DiskOptions, key_archive.ArchiveSettings, StateDirOptions, PolicyO
     ahead: str
     #: None unless the role apply calls.
     _apply: ApplyOptions | None
+    #: Set by a role that is going to write ``ca_file`` or ``crl_file``, so that the trusted roots are checked first.
+    _trust_scope: str | None
 
 
 class NewKeyCheck(TypedDict):

@@ -7,6 +7,8 @@
 A call of apply has only its own items, and cannot know whether another call follows. A key that it finds due and
 undeclared may be renewed by the next role. No task of the role runs after the play's last call, and a handler would
 need a change. So the workers note these warnings, and Ansible's main process displays them when it exits.
+
+The closing summary repeats some advice, which the workers note here too.
 """
 
 from __future__ import annotations
@@ -22,6 +24,7 @@ from . import run_logins, run_notes, run_problems, task_messages
 
 _HOSTS = "hosts with late warnings"
 _UNLESS_NOTED = "late warnings of names"
+_SUMMARY = "advice for the summary"
 _LOST_NOTES = Message(
     "run-notes-lost",
     "the run could not keep its notes on the controller, so warnings of undeclared keys may be missing",
@@ -44,6 +47,18 @@ def report_unless_noted(topic: str, message: Message) -> None:
     """Report a message when the run ends, unless any task has added a note under this topic (run_notes.py)."""
     if not messages.is_accepted(message):
         run_notes.add(_UNLESS_NOTED, json.dumps([topic, message.dump()]))
+
+
+def report_in_summary(host: str, message: Message) -> None:
+    """Report advice, and have the playbook's closing summary repeat it."""
+    messages.report(message)
+    if not messages.is_accepted(message):
+        run_notes.add(_SUMMARY, f"{host}: {message.format()}")
+
+
+def list_for_summary() -> list[str]:
+    """Return a line for each advice that the summary repeats."""
+    return sorted(run_notes.read(_SUMMARY))
 
 
 def has_warnings(host: str) -> bool:

@@ -46,6 +46,7 @@ from .._oversight.audit import (
     overwrite_findings,
     past_recoveries,
     people_rows,
+    play_findings,
     renewal_plans,
     signing_response,
     undeclared_findings,
@@ -295,6 +296,11 @@ def _inspect_fleet(
     gathered = _read_mapping(task.params["gathered"], "gathered")
     evaluation = all_findings.evaluate_fleet(hosts, observed_vault, settings)
     evaluation = offline_findings.excuse(evaluation, gathered, task.vault, task.is_offline_host, task.is_offline)
+    if task.vault and observed_vault:
+        findings = play_findings.adapt(
+            task.vault, observed_vault, evaluation.findings, hosts, locations, task.inventory
+        )
+        evaluation = replace(evaluation, findings=tuple(findings))
     return _Inspection(observed_vault, stored_slot_notes, evaluation)
 
 

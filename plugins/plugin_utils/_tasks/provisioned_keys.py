@@ -71,12 +71,13 @@ def run(
     declared: Sequence[Declaration] = (),
     cas: DeclaredCas | None = None,
     read_origin: Callable[[], Origin] | None = None,
+    root_error: ErrorRow | None = None,
 ) -> TaskResult:
     """Generate, archive and certify the task's keys, and return the combined result of the operations.
 
     ``declared`` is the option ``keys``, which has the owners. The keys of owners who have left are skipped. ``cas`` has
     the CAs that the inventory declares, which are certified first (ca_order.py). The items are described in the vault
-    only with ``read_origin``.
+    only with ``read_origin``. With ``root_error``, no key with ``ca_file`` or ``crl_file`` is generated.
 
     Raises:
         KeysFailed: A step failed for some keys.
@@ -99,7 +100,7 @@ def run(
     if disks.items:
         disk_enrolment.validate(disks)
 
-    outcome, result = _run_for_keys(task, connection, declared, cas)
+    outcome, result = _run_for_keys(task, connection, declared, cas, root_error)
     is_complete = outcome.certified is not None  # otherwise the host, the vault or the inventory has a problem
     if is_complete and declared and read_origin:
         _describe_items(task, declared, outcome, read_origin)
@@ -112,7 +113,11 @@ def run(
 
 
 def _run_for_keys(
-    task: _Task, connection: ProvisioningConnection, declared: Sequence[Declaration], cas: DeclaredCas | None
+    task: _Task,
+    connection: ProvisioningConnection,
+    declared: Sequence[Declaration],
+    cas: DeclaredCas | None,
+    root_error: ErrorRow | None,
 ) -> tuple[PassOutcome, TaskResult]:
     ahead = due_dates.read_ahead(task.params["ahead"], times.now())
     owned = declared_owners.read(task.host, declared, task.params["key_owner"])
@@ -122,7 +127,7 @@ def _run_for_keys(
     if task.params["archive"]:
         archiving.require_usable(host, task.params)
     task = _without_keys(task, [item["key"] for item in patterns])
-    task, provisioned = _provision(task, connection, declared, owned, cas)  # 2
+    task, provisioned = _provision(task, connection, declared, owned, cas, root_error)  # 2
     outcome = provisioned.outcome
     if patterns and not outcome.fatal:
         _archive_matches(task, connection, patterns, outcome)
@@ -171,6 +176,7 @@ def _provision(
     declared: Sequence[Declaration],
     owned: Sequence[declared_owners.OwnedItem],
     cas: DeclaredCas | None,
+    root_error: ErrorRow | None,
 ) -> tuple[_Task, Provisioned]:
     """Change passphrases, and run the pass. Also return the task without the keys whose change has failed.
 
@@ -180,7 +186,10 @@ def _provision(
     passphrases = passphrase_changes.change(task.describe_host(connection), connection, declared, keys)
     task = _without_keys(task, list(passphrases.errors))
     unarchivable = _find_unarchivable(task, declared)
-    provisioned = first_pass.provision(_build_job(task, connection, declared, cas, unarchivable, owned))
+    job = _build_job(task, connection, declared, cas, unarchivable, owned)
+    if root_error:
+        job = replace(job, mistakes={item.key: root_error for item in declared if item.has_trust_files})
+    provisioned = first_pass.provision(job)
     for row in provisioned.outcome.generated.rows:
         if row["key"] in unarchivable and row["key_id"]:
             report = unarchivable_keys.report_existing if declared else unarchivable_keys.report_unlisted
@@ -405,12 +414,10 @@ def _record_observations(
     owned: Sequence[declared_owners.OwnedItem],
 ) -> None:
     """Record the keys' certificates for the status."""
-    if task.vault is None or task.check_mode:
-        return
     services = provisioned.services
     service_rows = {row["key"]: row for row in services.results} if services else {}
     observations = PassObservations(task.params, provisioned.outcome, certificates, service_rows)
-    observations.record(task.vault, task.host, task.playbook_dir, owned)
+    observations.record(task.describe_host(), owned)
 
 
 def build_clone_context(task: ControllerTask[object, Vault | None]) -> cloned_keys.Context:

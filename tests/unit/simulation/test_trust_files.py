@@ -43,6 +43,22 @@ def test_first_provision_writes_both_files(fleet):
     assert "crl_file.pem: updated" in screen and "No key was changed" not in screen
 
 
+def test_an_undeclared_root_stops_only_the_first_keys_of_members(fleet, tmp_path):
+    other = fleet.declare("web1", "other", "tls_client", build_issuer(fleet.issuing, "ca1"))
+    roots = [{"host": "safe", "certificate": "/etc/ca/undeclared.pem"}]
+
+    for check_mode in (True, False):
+        message = fleet.run(
+            "provision", "list the copy's path", check_mode=check_mode, keyops_trusted_roots=roots
+        ).message
+        assert fleet.members[0]["key"] in message
+    assert not any(Path(member["key"]).exists() for member in fleet.members)
+    assert Path(other["certificate"]).exists()
+
+    fleet.run("provision", keyops_trusted_roots=[str(shutil.copy(fleet.root["certificate"], tmp_path))])
+    assert fleet.verify() == "OK"
+
+
 @pytest.mark.full
 def test_a_departure_updates_the_members(fleet):
     item = fleet.add_member("web2", "alice", key_owner="alice@example.com", names=["alice@example.com"])

@@ -19,10 +19,12 @@ from simulation.clock import Clock
 from simulation.player.runs import Outcome, Run
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import item_descriptions
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
 pytestmark = pytest.mark.system
 
-LINE = "keyops_keys__ROLE: {role: ROLE}"
+PLAY = "site.yml"
 
 
 class Fleet(CountedFleet):
@@ -60,6 +62,19 @@ class Fleet(CountedFleet):
         self.items.remove(item)
         return item
 
+    def hand_to_play(self, *items: dict) -> None:
+        """Provision all items, and then leave these to a team's play."""
+        self.run("provision")
+        (self.directory / PLAY).touch()
+        with open_vault({"path": str(self.vault_path)}) as vault:
+            for item in items:
+                self.items.remove(item)
+                files = {"certificate": item["certificate"]} if "certificate" in item else {}
+                description = item_descriptions.Description(
+                    item["key"], is_encrypted="passphrase" in item, files=files, playbook=PLAY
+                )
+                item_descriptions.record(vault, "host0", [description])
+
     def replace_agents(self) -> None:
         (self.directory / "successors").mkdir()
         self.shared["keyops_recovery_groups"] = create_scene(self.directory / "successors", agents=2).groups()
@@ -69,9 +84,9 @@ class Fleet(CountedFleet):
         return json.loads((self.directory / "audit/audit.json").read_text())
 
     def list_findings(self) -> list[tuple[str, str, str]]:
-        """Return the ID, severity and location of the findings about undeclared keys, each of which shows the line."""
+        """Return the ID, severity and location of the findings about undeclared keys, which all ask for an item."""
         rows = [row for row in self.audit()["findings"] if row["slug"].startswith("undeclared-")]
-        assert all(LINE in row["remedy"] for row in rows)
+        assert all("to keyops_keys" in row["remedy"] for row in rows)
         return [(row["id"], row["severity"], row["place"]) for row in rows]
 
     def read_advice(self, succeeds: bool = True) -> tuple[set[str], str]:
@@ -104,7 +119,7 @@ def assert_warns(fleet: Fleet, item: dict, problem: str) -> None:
     for playbook in ("rotate", "archive"):
         screen = fleet.run(playbook).screen
         assert screen.count(f"{item['key']} is not in this run's keyops_keys") == 1, playbook
-        assert problem in screen and LINE in screen, playbook
+        assert problem in screen and "Add it to keyops_keys" in screen, playbook
 
 
 def assert_silent(fleet: Fleet) -> None:
@@ -149,7 +164,7 @@ def test_a_host_without_items_is_checked_but_need_not_answer(fleet: Fleet) -> No
     fleet.unreachable.add("host0")
     screen = fleet.run("rotate").screen
     assert f"was not checked ({item['key']})" in screen and "it is lost" not in screen
-    assert "so that this run can log in to the host" in screen and "If a role declares it" not in screen
+    assert "so that this run can log in to the host" in screen
 
 
 def test_archive_fails_no_host_that_has_nothing_to_archive(fleet: Fleet) -> None:
@@ -204,7 +219,7 @@ def test_a_key_that_is_beyond_recovery_is_reported_until_it_is_written_off(fleet
     assert "today's agents cannot recover it" in fleet.run("rotate").screen
 
     playbooks, text = fleet.read_advice(succeeds=False)
-    assert playbooks == set() and f"Add host0:{item['key']} to keyops_keys" in text and LINE in text
+    assert playbooks == set() and f"Add host0:{item['key']} to keyops_keys" in text
     fleet.items.append(item)
     assert fleet.read_advice(succeeds=False)[0] == {"archive"}
     fleet.items.remove(item)
@@ -224,7 +239,7 @@ def test_a_due_crl_is_reported_until_the_key_is_declared(fleet: Fleet) -> None:
     assert_warns(fleet, item, "its crl_file has a CRL that has expired")
     assert fleet.list_findings() == [("KL063", "medium", item["key"])]
     playbooks, text = fleet.read_advice()
-    assert playbooks == set() and item["key"] in text and LINE in text
+    assert playbooks == set() and f"{item['key']} to keyops_keys" in text
 
     fleet.items.append(item)
     assert fleet.read_advice()[0] == {"rotate"}
@@ -250,14 +265,14 @@ def test_an_expired_certificate_is_a_finding_and_counts_in_the_totals(fleet: Fle
     summary = fleet.audit()["summary"]
     assert summary["expired_certificates"] == 1
     playbooks, text = fleet.read_advice()
-    assert playbooks == set() and LINE in text
-    assert LINE in fleet.run("rotate").screen
+    assert playbooks == set() and "to keyops_keys" in text
+    assert "Add it to keyops_keys" in fleet.run("rotate").screen
 
     Path(item["key"]).unlink()
     assert fleet.audit()["summary"]["keys"] == summary["keys"] - 1
     assert fleet.list_findings() == []
     assert_silent(fleet)
-    assert LINE not in fleet.read_advice()[1]
+    assert "to keyops_keys" not in fleet.read_advice()[1]
 
 
 def test_status_advises_no_provisioning_for_a_missing_key_without_an_item(fleet: Fleet) -> None:
@@ -269,7 +284,68 @@ def test_status_advises_no_provisioning_for_a_missing_key_without_an_item(fleet:
 
     fleet.items.remove(item)
     screen = fleet.run("status").screen
-    assert "lifecycle.provision" not in screen and "keyops_keys__ROLE" in screen
+    assert "lifecycle.provision" not in screen and "to keyops_keys" in screen
+
+
+def assert_names_play(text: str, variable: str = "") -> None:
+    assert f"{PLAY} {variable}--limit host0," in text and "to keyops_keys" not in text, text
+
+
+def read_remedy(fleet: Fleet, finding_id: str) -> str:
+    fleet.shared["keyops_audit_fail_at"] = "never"
+    (remedy,) = [row["remedy"] for row in fleet.audit()["findings"] if row["id"] == finding_id]
+    return remedy
+
+
+def test_healthy_keys_of_a_play_cause_no_finding_and_no_advice(fleet: Fleet) -> None:
+    fleet.add_archived()
+    fleet.add_archived("locked", passphrase="a long secret")
+    fleet.add_tls(passphrase="a long secret")
+    fleet.add_tls("www")
+    fleet.hand_to_play(*fleet.items)
+
+    assert [row["detail"] for row in fleet.audit()["findings"] if row["host"] == "host0"] == []
+    assert_silent(fleet)
+    assert "keyops_keys" not in fleet.run("status").screen
+
+
+def test_the_play_is_named_for_its_expired_key(fleet: Fleet) -> None:
+    fleet.hand_to_play(fleet.add_tls(days=5))
+    fleet.clock.advance(days=6)
+
+    assert_names_play(read_remedy(fleet, "KL062"))
+    assert_names_play(fleet.run("status").screen)
+    assert_names_play(fleet.run("rotate").screen)
+
+
+def test_the_play_is_named_for_its_lost_key_and_for_the_request(fleet: Fleet) -> None:
+    item = fleet.add_archived()
+    fleet.hand_to_play(item)
+    Path(item["key"]).unlink()
+    recovers = "-e keyops_apply_recover=true "
+
+    assert_names_play(read_remedy(fleet, "KL061"), recovers)
+    assert_names_play(fleet.run("archive").screen, recovers)
+    fleet.run("request", keyops_host="host0", keyops_reason="lost", keyops_request_places=item["key"])
+    screen = fleet.run("status").screen
+    assert_names_play(screen, recovers)
+    assert "lifecycle.recover" not in screen
+
+
+def test_the_play_is_named_for_its_unarchived_key(fleet: Fleet) -> None:
+    fleet.hand_to_play(fleet.add_archived(archive=False, algorithm="x25519"))
+
+    assert_names_play(read_remedy(fleet, "KL010"))
+
+
+def test_the_play_is_named_for_its_banned_key(fleet: Fleet) -> None:
+    item = fleet.add_archived()
+    fleet.hand_to_play(item)
+    (key_id,) = [row["key_id"] for row in fleet.audit()["keys"] if row["place"] == item["key"]]
+    fleet.run("compromise", False, keyops_compromised_keys=key_id, keyops_reason="stolen")
+
+    assert_names_play(read_remedy(fleet, "KL043"))
+    assert_names_play(fleet.run("status").screen)
 
 
 @pytest.mark.parametrize("remedy", ["declare", "run its play"])

@@ -61,7 +61,7 @@ def test_request_and_recover_warn_of_a_key_without_an_item(simulation, has_item)
         assert ("keyops_keys__ROLE: {role: ROLE}" in outcome.screen) != has_item
         assert ("keyops_apply_recover=true" in outcome.screen) != has_item
     before_command, command, _rest = status.screen.partition("keyops.lifecycle.recover")
-    assert command and ("keyops_apply_recover=true" in before_command) != has_item
+    assert command and ("keyops_recover_keys" in before_command) != has_item
     assert "is approved" in agenda.screen
     assert ("keyops_apply_recover=true" in agenda.screen) != has_item
     assert ("old_passphrase: ''" in recovered.screen) != has_item
@@ -115,7 +115,7 @@ def test_apply_prints_a_request_for_its_own_lost_key_and_for_that_of_a_later_cal
     failed = play(simulation, "apply", {}, keyops_keys=[host.items["alice"]])
 
     assert "run this play with -e keyops_apply_recover=true" in failed.message
-    assert "a later call of apply" in failed.screen
+    assert "(which prints the next step)" in failed.screen
     printed = {variables["keyops_request_places"]: variables for variables in read_requests(failed.screen)}
     outcome = play(simulation, "request", printed[host.items["backup"]["key"]], keyops_keys=[])
     assert outcome.succeeded, outcome.message

@@ -24,8 +24,8 @@ from ..._ansible import late_warnings
 from ..._ansible.host_reply import explain_malformed_reply
 from ..._ansible.managed_host import ManagedHost
 from ..._custody.archive import lost_keys
-from ..._items.list_advice import RECOVER_IN_PLAY, advise_on_role
-from ..._state.ledger import undeclared_keys
+from ..._state.ledger import key_managers, undeclared_keys
+from ..._state.ledger.key_managers import Manager
 from ..._state.ledger.undeclared_keys import Coverage, UndeclaredKey
 from ..._state.vault.open import EmptyVault
 
@@ -91,7 +91,7 @@ def _examine(host: ManagedHost, keys: Sequence[UndeclaredKey], recovery_groups: 
             continue
 
         cause = escape_controls(f"{key.location} is not in this run's keyops_keys, and {', and '.join(problems)}")
-        remedy = Remedy(escape_controls(_advise(host, key, is_gone)))
+        remedy = _advise(host, key, is_gone)
         place = key.location.partition("?")[0]
         if is_gone and key.archived_ids:
             message = Message("lost-key-without-item", cause, remedy, place)
@@ -137,18 +137,30 @@ def _report_unchecked(host: str, files: Sequence[str], obstacle: str, remedy: Re
         messages.report(explain(join_first(files, _MAX_NAMED_FILES), files[0]))
 
 
-def _advise(host: ManagedHost, key: UndeclaredKey, is_gone: bool) -> str:
-    # Any archiver can store a location, and Ansible would evaluate a template in the printed command.
-    if is_apply() and is_gone and key.archived_ids and "{" not in key.location:
-        command = lost_keys.read_request_command(host, key.location, key.archived_ids[0])
-        return (
-            f"Request it with: {command} (a later call of apply, which has not run, may declare it). When "
-            f"the agents have approved, {RECOVER_IN_PLAY}. If no call declares it, add it to keyops_keys first. To "
-            "give it up, set state: absent in its item"
-        )
+def _advise(host: ManagedHost, key: UndeclaredKey, is_gone: bool) -> Remedy:
+    manager = key_managers.read(host.vault, host.name, ()).find(key.location)
+    if not is_gone:
+        return advise_on_declaring(manager, host.inventory)
 
-    remedy = "Add it to keyops_keys, and run this again"
-    if is_gone:
-        action = choose("provision", "add")
-        remedy += f", which prints how to recover it. To give it up, {action} an item for it with state: absent"
-    return f"{remedy}. {advise_on_role()}"
+    give_up = f". To give it up, {choose('provision', 'add')} an item for it with state: absent"
+    if manager.is_play:
+        give_up = ". To give it up, set state: absent in its item"
+    # The failure of one call of apply keeps a later call from reporting its own lost key.
+    # Any archiver can store a location, and Ansible would evaluate a template in the printed command.
+    if is_apply() and key.archived_ids and "{" not in key.location:
+        command = lost_keys.read_request_command(host, key.location, key.archived_ids[0])
+        return Remedy(escape_controls(f"Request it with: {command} (which prints the next step){give_up}"))
+    if manager.is_play:
+        return (
+            manager.offer_play(host.inventory, keyops_apply_recover="true")
+            + " (which prints how to request it)"
+            + give_up
+        )
+    return Remedy(f"Add it to keyops_keys, and run this again, which prints how to recover it{give_up}")
+
+
+def advise_on_declaring(manager: Manager, inventory: Sequence[str]) -> Remedy:
+    """Return the remedy for an existing key that needs a run with its item."""
+    if not manager.is_play:
+        return Remedy("Add it to keyops_keys, and run this again")
+    return manager.offer_play(inventory) + choose("", " with all its tasks. That play has last declared the key")

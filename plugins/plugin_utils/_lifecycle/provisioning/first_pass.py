@@ -32,12 +32,17 @@ from .provisioning_pass import PassSettings, ProvisioningPass, list_new_keys
 
 @dataclass(frozen=True)
 class Provisioning:
-    """The keys of provisioned_keys. ``connection`` is that of ``host``."""
+    """The keys of provisioned_keys. ``connection`` is that of ``host``.
+
+    Attributes:
+        mistakes: By location, a mistake outside a key's item because of which the key must not be generated.
+    """
 
     host: ManagedHost
     connection: ProvisioningConnection
     items: ItemsByModule = field(repr=False)
     settings: PassSettings
+    mistakes: Mapping[str, ErrorRow] = field(default_factory=dict)
 
     @property
     def unstaged_keys(self) -> list[str]:
@@ -72,7 +77,7 @@ def provision(job: Provisioning) -> Provisioned:
     """Run the pass for all keys that may proceed. Its first call also fetches their certificates."""
     host = job.host
     items = job.items
-    mistakes = item_mistakes.find(items, host.policy)
+    mistakes = item_mistakes.merge(item_mistakes.find(items, host.policy), job.mistakes)
     preparation = Preparation(certificates=list_certificate_paths(items["private_key"]))
     if host.check_mode:  # the certification finds the issuers' mistakes
         provisioned = _run_pass(job, job.start_pass({}), preparation)

@@ -10,15 +10,20 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from ....module_utils._base.locations.location import KeyLocation
+from ....module_utils._base.messages import Message
 from ....module_utils._protocol import key_services
 from ....module_utils._protocol.provisioned_keys import Options
+from ..._ansible import late_warnings
+from ..._ansible.managed_host import ManagedHost
 from ..._certificates import observed_certificates
 from ..._custody.owners import former_owners
 from ..._custody.owners.declared_owners import OwnedItem
+from ..._state.ledger import vanished_keys
 from ..._state.ledger.entries import observed_keys
 from ..._state.ledger.entries.observed_keys import ObservedKey, ObservedKeys
 from ..._state.ledger.held_request import HeldRequest
 from ..._state.vault.contract import Vault
+from ..._state.vault.open import EmptyVault
 from . import issuer_upkeep
 from .pass_results import PassOutcome
 
@@ -37,13 +42,34 @@ class PassObservations:
     certificates: Mapping[str, str]
     service_rows: Mapping[str, key_services.Row]
 
-    def record(self, vault: Vault | None, host: str, playbook_dir: str, owned: Sequence[OwnedItem]) -> None:
-        """Record the keys, and the CAs that have just certified one."""
+    def record(self, host: ManagedHost, owned: Sequence[OwnedItem]) -> None:
+        """Record the keys, except in check mode. If one replaces a vanished key, name the former certificates."""
+        vault = host.vault
+        if vault is None or (host.check_mode and isinstance(vault, EmptyVault)):
+            return
+        keys: ObservedKeys = {}
+        if not host.check_mode:
+            keys = self._record(vault, host.name, host.playbook_dir, owned)
+        elif self._list_generated():
+            keys = observed_keys.read_all(vault, [host.name])[host.name]
+            self._apply(keys)
+        if not any(keys[key].vanished_keys for key in self._list_generated() if key in keys):
+            return
+        former = vanished_keys.find_certificates(vault, {host.name: keys})
+        if former:
+            command = vanished_keys.format_revocation(former, host.inventory)
+            remedy = vanished_keys.REMEDY + f": {command}"
+            message = Message("former-certificates-valid", vanished_keys.describe(former), remedy)
+            late_warnings.report_in_summary(host.name, message)
+
+    def _record(self, vault: Vault, host: str, playbook_dir: str, owned: Sequence[OwnedItem]) -> ObservedKeys:
+        """Record the keys, and the CAs that have just certified one. Return the entries, if they were read."""
+        recorded: ObservedKeys = {}
 
         def change(keys: ObservedKeys) -> None:
             self._apply(keys)
-            if vault is not None:
-                former_owners.mark_reassigned(vault, owned, keys)
+            recorded.update(keys)
+            former_owners.mark_reassigned(vault, owned, keys)
 
         certified = self._list_certified()
         if any(item["certificate"] for item in self.params["generate"]):
@@ -54,6 +80,12 @@ class PassObservations:
             observed_certificates.record_new_certificates(vault, host, in_use, self.outcome.certificate_rows)
         issuers = {str(item["key"]): item["issuer"] for item in self.params["certify"] if item["key"] in certified}
         issuer_upkeep.record_dates(issuers, vault, playbook_dir)
+        return recorded
+
+    def _list_generated(self) -> set[str]:
+        """Return the locations that had no key, and whose items have a certificate."""
+        created = {row["key"] for row in self.outcome.generated.rows if row["action"] == "created"}
+        return created.intersection(item["key"] for item in self.params["generate"] if item["certificate"])
 
     def _list_certified(self) -> set[str | None]:
         return {row["key"] for row in self.outcome.certificate_rows if row["changed"]}
@@ -63,6 +95,7 @@ class PassObservations:
         served = {item["key"] for item in self.params["serve"]}
         with_crls = {item["key"] for item in self.params["serve"] if item["crl_file"]}
         certified = self._list_certified()
+        generated = self._list_generated()
         requests = {row["key"]: row for row in self.outcome.certificate_rows if row["problem"]}
         observed_keys.respell(keys, [item["key"] for item in self.params["generate"]])
         for item in self.params["generate"]:
@@ -83,6 +116,8 @@ class PassObservations:
             if key not in key_ids:
                 continue
 
+            if key in generated:
+                observed.note_generated()
             observed.set_found(key_ids[key])
             previous = observed.certificate
             text = self.certificates.get(key, "") if key_ids[key] else ""

@@ -14,7 +14,7 @@ from ....module_utils._base.errors import OwnerRefused, RotationRefused
 from ....module_utils._base.formats import times
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.messages import Message
-from ....module_utils._base.playbook_names import choose, is_apply
+from ....module_utils._base.playbook_names import is_apply
 from ....module_utils._base.remedies import Remedy
 from ....module_utils._protocol import key_export_info, key_services
 from ....module_utils._protocol.rotated_keys import CERTIFICATES
@@ -22,10 +22,10 @@ from ..._ansible import late_warnings
 from ..._ansible.failures import Failure
 from ..._certificates import ca_lineages, due_dates
 from ..._custody.owners import declared_owners
-from ..._items.list_advice import advise_on_role
-from ..._state.ledger import certificate_standing, observed_standing, standing
+from ..._state.ledger import certificate_standing, key_managers, observed_standing, standing
 from ..._state.ledger.entries import managed_keys
 from ..._state.vault.open import EmptyVault
+from ..operations import undeclared_warnings
 from ..operations.batch_connection import Inspection
 from ..provisioning import issuer_upkeep
 from . import due_warnings, offline_cas, planned_keys, rotation_peers, unapplied_changes
@@ -256,9 +256,9 @@ def _warn_of_undeclared(
         if reasons == "":
             continue
         finding = reasons or f"{path} cannot be read as its certificate"
-        remedy = choose(" in the inventory, or run the role rotate where it is declared", "")
         cause = escape_controls(f"{key} was provisioned but is not in keyops_keys, so it is not renewed, and {finding}")
-        advice = Remedy(f"Add it to keyops_keys{remedy}. {advise_on_role()}")
+        manager = key_managers.read(state.host.vault, state.host.name, ()).find(key)
+        advice = undeclared_warnings.advise_on_declaring(manager, state.host.inventory)
         message = Message("undeclared-key-not-renewed", cause, advice, place=key.partition("?")[0])
         late_warnings.report_undeclared(state.host.name, key, "due", message)
 

@@ -16,12 +16,13 @@ from dataclasses import asdict, dataclass
 from typing import Any, TypedDict
 
 from ....module_utils._base import messages
+from ....module_utils._base.errors import KeyopsError, OptionError
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.messages import Message
 from ....module_utils._base.remedies import Remedy
 from ....module_utils._pki.ca import trusted_cas
 from ....module_utils._protocol import key_services as protocol
-from ....module_utils._protocol.common import TaskResult
+from ....module_utils._protocol.common import ErrorRow, TaskResult
 from ..._ansible import ca_inventory
 from ..._ansible.ca_inventory import CaInventory, InventoryCa
 from ..._ansible.failures import Failure
@@ -198,6 +199,26 @@ def is_member(host: ManagedHost, items: Sequence[protocol.KeyItem]) -> bool:
     if not any(item["ca_file"] or item["crl_file"] for item in items):
         return False
     return not (host.vault and standing.find_out_of_service(host.vault, [host.name]))
+
+
+def find_undeclared_root(templar: Any, variables: Mapping[str, Any], is_local: bool, scope: str) -> ErrorRow | None:
+    """Return the error with which a member's files would fail, if a trusted root names a CA that is not declared.
+
+    ``scope`` is that of the later ``Membership``, so that the inventory is searched only once.
+    """
+    try:
+        ca_inventory.refuse_facts(variables, (trust_lists.ROOTS,))
+        roots = VariableScope(templar, variables).evaluate_fully(variables.get(trust_lists.ROOTS), trust_lists.ROOTS)
+        if not any(isinstance(entry, Mapping) for entry in trust_lists.to_list(roots)):
+            return None
+        cas = CaInventory(templar, variables, is_local).list_all(scope)
+    except KeyopsError:  # ``Member`` reports it
+        return None
+    try:
+        trust_lists.require_declared_roots(roots, cas)
+    except OptionError as error:
+        return error.build_row()
+    return None
 
 
 def _report_banned_roots(request: protocol.TrustRequest) -> None:

@@ -14,6 +14,7 @@ from typing import Any
 from ....module_utils._base.errors import FormatError, KeyopsError, OptionError
 from ....module_utils._base.formats import x509_loading
 from ....module_utils._base.fs import safe_files
+from ....module_utils._base.remedies import offer
 from ....module_utils._pki.ca import ca_replies, crl_dates, crl_sets, trusted_cas
 from ....module_utils._pki.keys import pem
 from ....module_utils._protocol.key_services import SourcedCrl
@@ -48,6 +49,7 @@ def read(roots: object, crls: object, cas: Sequence[InventoryCa]) -> TrustLists:
     """Return the content of both variables, or raise an error that names the invalid entry."""
     if not roots:
         raise OptionError(f"{ROOTS}: ca_file and crl_file need it. List each root as {_FORMS}")
+    require_declared_roots(roots, cas)
     lists = TrustLists()
     for index, entry in enumerate(to_list(roots)):
         try:
@@ -60,6 +62,22 @@ def read(roots: object, crls: object, cas: Sequence[InventoryCa]) -> TrustLists:
         except KeyopsError as error:
             raise type(error)(f"{CRLS}[{index}]: {error}. Give a file with complete CRLs in PEM or DER") from error
     return lists
+
+
+def require_declared_roots(roots: object, cas: Sequence[InventoryCa]) -> None:
+    """Raise OptionError if an entry names a CA that is not among ``cas``. No run could supply that root."""
+    for index, entry in enumerate(to_list(roots)):
+        if isinstance(entry, Mapping) and "certificate" in entry and _search_declared(entry, cas) is None:
+            host = entry.get("host") or "the controller"
+            cause = (
+                f"{ROOTS}[{index}]: in the inventory, no item with purpose ca and no issuer has the certificate "
+                f"{entry['certificate']} on {host}"
+            )
+            remedy = (
+                "Copy that certificate to the controller, and list the copy's path instead. Or declare the CA in the "
+                "inventory, in a list keyops_keys__NAME that your role passes on"
+            )
+            raise OptionError(cause, offer(remedy, "correct"))
 
 
 def add_single_cas(lists: TrustLists, items: Iterable[Mapping[str, Any]], cas: Sequence[InventoryCa]) -> None:

@@ -76,6 +76,12 @@ ENTRIES: tuple[Entry, ...] = (
     ),
     Entry("unreadable-key-lists", Kind.ADVICE, "A search cannot read all of its host's lists of keys"),
     Entry(
+        "former-certificates-valid",
+        Kind.ADVICE,
+        "A signing key has vanished and was generated anew, and the former key's certificates are still valid",
+        "Unless the former key is destroyed, run the printed `compromise` command",
+    ),
+    Entry(
         "untrusted-own-root",
         Kind.ADVICE,
         "The root of a member's certificate is not in `keyops_trusted_roots`",

@@ -15,7 +15,6 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 
 from ....module_utils._protocol.common import RemedyRow
-from ..._items.list_advice import DECLARE_ROLE
 from . import finding_steps as steps
 
 #: In ascending order.
@@ -621,7 +620,7 @@ UNDECLARED_KEY_LOST = Kind(
     title="Archived key that is lost, and is not in keyops_keys",
     remedy=(
         "Add it to keyops_keys, and run the playbook archive, which prints how to recover it. To give it up, "
-        f"provision an item for it with state: absent. {DECLARE_ROLE}"
+        "provision an item for it with state: absent."
     ),
 )
 UNDECLARED_CERTIFICATE_EXPIRED = Kind(
@@ -629,7 +628,7 @@ UNDECLARED_CERTIFICATE_EXPIRED = Kind(
     slug="undeclared-certificate-expired",
     severity="medium",
     title="Expired certificate of a key that is not in keyops_keys",
-    remedy=f"Add the key to keyops_keys and run the playbook rotate, or accept this finding. {DECLARE_ROLE}",
+    remedy="Add the key to keyops_keys and run the playbook rotate, or accept this finding.",
     offers_acceptance=True,
 )
 UNDECLARED_CRL_DUE = Kind(
@@ -637,7 +636,7 @@ UNDECLARED_CRL_DUE = Kind(
     slug="undeclared-crl-due",
     severity="medium",
     title="Outdated CRL for a key that is not in keyops_keys",
-    remedy=f"Add the key to keyops_keys and run the playbook rotate, or accept this finding. {DECLARE_ROLE}",
+    remedy="Add the key to keyops_keys and run the playbook rotate, or accept this finding.",
     offers_acceptance=True,
 )
 KEY_OVERWRITTEN = Kind(

@@ -29,7 +29,7 @@ from typing import Any, NamedTuple
 
 from ....module_utils._base import remedies
 from ....module_utils._base.algorithms import SIGNING
-from ....module_utils._base.errors import AlgorithmUnavailable
+from ....module_utils._base.errors import AlgorithmUnavailable, KeyopsError, WrongPassphrase
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.locations.location import KeyLocation, build_predecessor_name
 from ....module_utils._pki.keys import key_patterns, token_facts
@@ -457,7 +457,11 @@ def _read_key(
     attributes = _read_token_attributes(row.get("token"))
     build_key: Callable[..., IdentifiedKey | UnreadableKey] = IdentifiedKey
     if key_id is None:
-        build_key = functools.partial(UnreadableKey, needs_library=_needs_library(row.get("error")))
+        build_key = functools.partial(
+            UnreadableKey,
+            needs_library=_is_of_class(row.get("error"), AlgorithmUnavailable),
+            needs_passphrase=bool(encrypted) and (not row.get("error") or _is_of_class(row["error"], WrongPassphrase)),
+        )
     return build_key(
         host=host,
         location=location,
@@ -489,9 +493,9 @@ def _read_key(
     )
 
 
-def _needs_library(error: object) -> bool:
-    """Return whether a host's error is that its library does not support the key's algorithm."""
-    return isinstance(error, Mapping) and error.get("class") == AlgorithmUnavailable.__name__
+def _is_of_class(error: object, error_class: type[KeyopsError]) -> bool:
+    """Return whether a host's error is of this class."""
+    return isinstance(error, Mapping) and error.get("class") == error_class.__name__
 
 
 def _read_nearby_certificates(host: str, key_id: str, algorithm: object, rows: object) -> list[ObservedCertificate]:

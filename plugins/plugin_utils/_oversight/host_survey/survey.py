@@ -228,9 +228,11 @@ class UnreadableKey(ObservedKey):
 
     Attributes:
         needs_library: Whether the cause is the host's old library or FIPS mode, and not the key.
+        needs_passphrase: Whether the cause is that no known passphrase decrypts it.
     """
 
     needs_library: bool = False
+    needs_passphrase: bool = False
 
     @property
     def problem(self) -> str:

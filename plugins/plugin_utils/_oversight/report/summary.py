@@ -15,7 +15,7 @@ from dataclasses import replace
 
 from ....module_utils._base.errors import KeyLost, QuorumNotReached
 from ....module_utils._base.formats.names import escape_controls, join_first
-from ..._ansible import run_problems
+from ..._ansible import late_warnings, run_problems
 from ..._ansible.failures import Failure
 from . import archive_totals, causes, failure_lines, unreachable_hosts, verdict
 from .key_outcomes import KeyOutcome, Subject, read_outcomes
@@ -60,6 +60,10 @@ def format_summary(
         lines.append(describe_postponed(postponed))
     if unreachable:
         lines.append(unreachable_hosts.format_line(unreachable))
+    advice = late_warnings.list_for_summary()
+    lines += map(escape_controls, advice[:_SHOWN])
+    if len(advice) > _SHOWN:
+        lines.append(f"and {len(advice) - _SHOWN} more, as in the warnings above")
     problems = run_problems.read()
     if problems:
         hosts_with_problems = join_first(sorted({problem.host for problem in problems}), _MAX_NAMED_ALIKE)

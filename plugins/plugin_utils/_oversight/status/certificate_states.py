@@ -9,7 +9,7 @@ from __future__ import annotations
 import datetime
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from ....module_utils._base.formats import times
 from ....module_utils._pki.statements.event_statement import Event
@@ -17,15 +17,16 @@ from ....module_utils._protocol.archive_status import CaRow, CertificateSummary,
 from ....module_utils._protocol.revoked_certificates import CaDates
 from ..._certificates import absent_cas, due_dates, due_reasons, engine_dates
 from ..._certificates.key_facts import Criteria, InstalledCertificate, KeyFacts
-from ..._state.ledger import certificates_in_use, known_cas, member_crls, standing
+from ..._state.ledger import certificates_in_use, known_cas, member_crls, standing, vanished_keys
 from ..._state.ledger.certificates_in_use import CertificateInUse
 from ..._state.ledger.entries import ca_copies, observed_cas, observed_keys
 from ..._state.ledger.entries.observed_keys import Certificate, ObservedKey
 from ..._state.ledger.held_request import HeldRequest
 from ..._state.ledger.observed_standing import WITHDRAWN, NotedStates
+from ..._state.ledger.vanished_keys import FormerCertificate
 from ..._state.vault.contract import Vault
 from . import key_sightings
-from .undeclared_items import InventoryItems
+from .undeclared_items import InventoryItems, ManagedKey
 
 #: The states of certificates, grouped as the summary lists them.
 IN_TIME = ("valid", "due")
@@ -44,14 +45,16 @@ class CertificateReport:
 
     Attributes:
         rows: All of them, in the order of their expiry.
-        undeclared: Those that need attention, and whose keys no item declares.
+        undeclared: Those that need attention, and whose keys no item declares, each with its key's manager.
         actionable: The summary without these, and without the CRLs that only they need. Playbooks can act on it.
+        former: The certificates of vanished keys that are still valid.
     """
 
     rows: list[InstalledRow]
     summary: CertificateSummary
-    undeclared: list[InstalledRow]
+    undeclared: list[tuple[InstalledRow, ManagedKey]]
     actionable: CertificateSummary
+    former: Sequence[FormerCertificate] = ()
 
 
 @dataclass
@@ -86,6 +89,7 @@ def read_report(
     1. Read the hosts' keys, and evaluate each.
     2. Read the requests that CAs hold, and the dates of the CAs.
     3. Summarize them twice: in full, and without the keys that no item declares.
+    4. Add the valid certificates of the keys that have vanished.
 
     Args:
         events: At least the log's recoveries.
@@ -99,7 +103,9 @@ def read_report(
     keys = _read_keys(vault, keys_by_host, noted, events, items, now)  # 1
     held = _describe_requests(vault, keys.requests)  # 2
     cas = describe_cas(vault, [*certificates_in_use.list_on_hosts(keys_by_host, noted), *delivered])
-    return _build_report(keys, held, cas, delivered, items)  # 3
+    report = _build_report(vault, keys, held, cas, delivered, items)  # 3
+    in_service = {host: observed for host, observed in keys_by_host.items() if host not in noted.out_of_service}
+    return replace(report, former=vanished_keys.find_certificates(vault, in_service))  # 4
 
 
 def _read_keys(
@@ -150,6 +156,7 @@ def _choose_state(observed: ObservedKey, noted_state: str | None, now: datetime.
 
 
 def _build_report(
+    vault: Vault,
     keys: _RecordedKeys,
     held: list[HeldRequestRow],
     cas: list[CaRow],
@@ -174,7 +181,8 @@ def _build_report(
         unrecorded=keys.unrecorded,
     )
     renewed_cas = [ca for ca in cas if ca["name"] not in unrenewed_cas]
-    return CertificateReport(keys.rows, summary, list(undeclared.values()), _summarize(declared, renewed_cas, held))
+    managed = list(zip(undeclared.values(), items.find_managers(vault, undeclared)))
+    return CertificateReport(keys.rows, summary, managed, _summarize(declared, renewed_cas, held))
 
 
 def _name(row: InstalledRow) -> tuple[str, str]:

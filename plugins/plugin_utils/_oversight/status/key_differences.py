@@ -9,12 +9,11 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 
 from ....module_utils._base.locations import spellings
-from ....module_utils._base.remedies import Remedy
+from ....module_utils._base.remedies import Remedy, offer
 from ....module_utils._pki.statements.event_statement import Event
 from ....module_utils._protocol.archive_status import DifferenceRow
 from ..._custody.archive import difference_texts
 from ..._custody.recoverability.survey import Survey
-from ..._items.list_advice import DECLARE_ROLE
 from ..._state.ledger import differences, holdings, standing
 from ..._state.ledger.differences import Difference, Presence
 from ..._state.ledger.entries import observed_keys
@@ -76,13 +75,18 @@ def describe(
 ) -> list[tuple[DifferenceRow, Remedy]]:
     """Return the status report's entry for each difference, with its remedy."""
     departed = standing.find_departed_keys(vault, [difference.key_id for difference in found])
+    keys = items.find_managers(vault, [(difference.host, difference.location) for difference in found])
     rows = []
-    for difference in found:
+    for difference, (_location, manager) in zip(found, keys):
         text = explain(difference, survey, departed, inventory)
         is_archived = difference.is_noted or difference.key_id in survey.archives
         needs_item = difference.cause is differences.Cause.DISPLACED or not is_archived  # a request needs none
-        if needs_item and not items.declares(difference.host, difference.location):
-            text = text._replace(advice=Remedy(f"Add it to keyops_keys. {DECLARE_ROLE}"), command=None)
+        if manager.is_play and (needs_item or difference.is_noted):
+            variables = {} if needs_item else {"keyops_apply_recover": "true"}
+            run = offer("Run its play, which prints how to go on", "run_play", host=manager.host, **variables)
+            text = text._replace(advice=run, command=manager.format_command(inventory, **variables))
+        elif needs_item and manager.is_unknown:
+            text = text._replace(advice=Remedy("Add it to keyops_keys"), command=None)
         row = DifferenceRow(
             cause=difference.cause.value,
             host=difference.host,

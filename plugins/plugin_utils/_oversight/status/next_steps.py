@@ -17,26 +17,28 @@ from ....module_utils._lifecycle.certification.held_requests import DENIED, PEND
 from ....module_utils._protocol.archive_status import CertificateSummary, OpenRow, Status
 from ..._custody.recoverability import explanations
 from ..._custody.recoverability.survey import Survey
-from ..._items.list_advice import DECLARE_ROLE, RECOVER_IN_PLAY
+from ..._state.ledger import vanished_keys
 from ..._state.ledger.commands import format_command, format_variable
 from ..._state.ledger.held_request import UNWANTED
+from ..._state.ledger.key_managers import Manager
 from . import certificate_states, volume_states
 from .recommendation import Recommendation
+from .undeclared_items import ManagedKey
 
 #: How long before an agent's certificate expires its renewal is due.
 _RENEWAL_PERIOD = datetime.timedelta(days=30)
 _MAX_NAMED_KEYS = 3
-_UNRENEWED = (
-    "gets no new certificate or CRL. If you have renewed or deleted it yourself, the daily rotation records that."
-)
+_UNRENEWED = "needs a new certificate or CRL"
+_RECOVER = {"keyops_apply_recover": "true"}
 
 
 class _Step(NamedTuple):
-    """A recommended action, with the playbook and extra variables of its command if it has one."""
+    """A recommended action, with the playbook and extra variables of its command, or else with a whole command."""
 
     text: Remedy | str
     playbook: str | None = None
     variables: tuple[str, ...] = ()
+    command: str | None = None
 
 
 def list_steps(
@@ -48,9 +50,9 @@ def list_steps(
     for_owners: Sequence[Recommendation],
     history_requests: Collection[str],
     data_requests: Collection[str],
-    requests_without_item: Collection[str],
+    requests_without_item: Mapping[str, Sequence[ManagedKey]],
     certificates: certificate_states.CertificateReport,
-    undeclared: Mapping[str, tuple[str, str]],
+    undeclared: Mapping[str, ManagedKey],
 ) -> list[Recommendation]:
     """Return the actions that the operator of the key archive should take next, each with its text and any command.
 
@@ -65,31 +67,35 @@ def list_steps(
         for_owners: The steps that deliver keys.
         history_requests: The IDs of the recovery requests that those steps complete.
         data_requests: The IDs of those that the playbook recover_data has probably created.
-        requests_without_item: The IDs of those that restore a key to a file that has no item.
-        undeclared: By key ID, the host and location of each unrecoverable key that no item declares.
+        requests_without_item: By ID, the keys of those that restore a key without an item.
+        undeclared: By key ID, each unrecoverable key that no item declares.
     """
     if status["stale"]:  # any other advice would rest on data that may be incomplete
         return [
             Recommendation(Remedy("Bring the vault up to date as described above, and run the status again."), None)
         ]
 
-    steps = list(_recommend_declaring(list(undeclared.values()), "is not archived again."))
+    steps = list(_recommend_declaring(undeclared.values(), "must be archived again", inventory))
     steps += _recommend_for_keys(survey, undeclared)
     steps += _recommend_for_volumes(status["disks"]["counts"])
     steps += _recommend_for_alarms(status)
     steps += _recommend_for_offline_cas(status)
     steps += _recommend_for_held_requests(status)
     steps += _recommend_for_certificates(certificates.actionable)
-    unrenewed = [(row["host"], row["key"]) for row in certificates.undeclared]
-    steps += _recommend_declaring(unrenewed, _UNRENEWED)
+    steps += _recommend_declaring([key for _row, key in certificates.undeclared], _UNRENEWED, inventory)
+    for row, key in certificates.undeclared:
+        if row["state"] == "replaced" and key.manager.is_play:  # such a key is not due
+            text = escape_controls(f"If the former key is back at {row['host']}:{row['key']}, replace it again.")
+            steps.append(_run_play(text, key.manager, inventory, keyops_rotate_key_ids=row["key_id"] or "KEY_ID"))
     urgent = _format_steps(steps, inventory)
 
     steps = list(_recommend_for_former_quorums(status, survey, waiting))
     steps += _recommend_for_lost_keys(status)
-    steps += _recommend_for_requests(status, history_requests, data_requests, requests_without_item)
+    steps += _recommend_for_requests(status, history_requests, data_requests, requests_without_item, inventory)
     steps += _recommend_for_decisions(status)
     steps += _recommend_for_agents(status)
     steps += _recommend_for_deposits(status)
+    steps += _recommend_revoking(certificates.former, inventory)
     if status["counts"]["recoverable"] and not status["drill"] and not any(row["drill"] for row in status["requests"]):
         steps.append(_Step("Test a complete recovery with the real agents.", "drill", ("keyops_host=HOST",)))
 
@@ -100,7 +106,7 @@ def list_steps(
 def _format_steps(steps: Iterable[_Step], inventory: Sequence[str]) -> list[Recommendation]:
     rows: list[Recommendation] = []
     for step in dict.fromkeys(steps):  # without duplicates, in order
-        command = None
+        command = step.command
         if step.playbook:
             command = format_command(inventory, step.playbook, *step.variables)
         rows.append(Recommendation(Remedy() + step.text, command))
@@ -112,12 +118,49 @@ def _ask_agents(text: str) -> _Step:
     return _Step(offer(text, "collect_replies"), "agents")
 
 
-def _recommend_declaring(keys: Sequence[tuple[str, str]], consequence: str) -> Iterator[_Step]:
-    """Yield one step for these undeclared keys, each given by its host and location. No playbook would act on them."""
-    if keys:
-        names = escape_controls(join_first(sorted({f"{host}:{key}" for host, key in keys}), _MAX_NAMED_KEYS))
-        add = offer(f"Add {names} to keyops_keys", "add_item")
-        yield _Step(add + f": without an item, a key {consequence} {DECLARE_ROLE}")
+def recommend_declaring(keys: Iterable[ManagedKey], need: str, inventory: Sequence[str]) -> list[Recommendation]:
+    """Return the steps for keys that no playbook would act on. ``need`` completes a sentence about one of them."""
+    return _format_steps(_recommend_declaring(keys, need, inventory), inventory)
+
+
+def _recommend_declaring(keys: Iterable[ManagedKey], need: str, inventory: Sequence[str]) -> Iterator[_Step]:
+    of_plays, unknown = _group_by_play(keys)
+    for group in of_plays:
+        text = f"Run the play that declares {_name_keys(group)}: such a key {need}."
+        yield _run_play(text, group[0].manager, inventory)
+    if unknown:
+        yield _Step(offer(f"Add {_name_keys(unknown)} to keyops_keys", "add_item") + f": such a key {need}.")
+
+
+def _group_by_play(keys: Iterable[ManagedKey]) -> tuple[list[list[ManagedKey]], list[ManagedKey]]:
+    """Return the keys of each playbook on each host, and those whose manager is unknown."""
+    of_plays: dict[tuple[str, str], list[ManagedKey]] = {}
+    unknown = []
+    for key in keys:
+        if key.manager.is_play:
+            of_plays.setdefault((key.manager.host, key.manager.playbook), []).append(key)
+        elif key.manager.is_unknown:
+            unknown.append(key)
+    return list(of_plays.values()), unknown
+
+
+def _name_keys(keys: Iterable[ManagedKey]) -> str:
+    names = sorted({f"{key.manager.host}:{key.location}" for key in keys})
+    return escape_controls(join_first(names, _MAX_NAMED_KEYS))
+
+
+def _run_play(text: str, manager: Manager, inventory: Sequence[str], **variables: str) -> _Step:
+    """Return a step that runs a team's own play."""
+    remedy = offer(text, "run_play", host=manager.host, **variables)
+    return _Step(remedy, command=manager.format_command(inventory, **variables))
+
+
+def _recommend_revoking(former: Sequence[vanished_keys.FormerCertificate], inventory: Sequence[str]) -> Iterator[_Step]:
+    """Yield a step for each host whose vanished keys have valid certificates."""
+    for host in sorted({certificate.host for certificate in former}):
+        own = [certificate for certificate in former if certificate.host == host]
+        text = f"{escape_controls(host)}: {vanished_keys.describe(own)}. {vanished_keys.REMEDY}."
+        yield _Step(text, command=vanished_keys.format_revocation(own, inventory))
 
 
 def _recommend_for_keys(survey: Survey, undeclared: Collection[str]) -> Iterator[_Step]:
@@ -273,7 +316,11 @@ def _recommend_for_lost_keys(status: Status) -> Iterator[_Step]:
 
 
 def _recommend_for_requests(
-    status: Status, history_requests: Collection[str], data_requests: Collection[str], without_item: Collection[str]
+    status: Status,
+    history_requests: Collection[str],
+    data_requests: Collection[str],
+    without_item: Mapping[str, Sequence[ManagedKey]],
+    inventory: Sequence[str],
 ) -> Iterator[_Step]:
     """Recommend the next action for each open recovery request that can still be completed.
 
@@ -308,15 +355,26 @@ def _recommend_for_requests(
             )
             yield _Step(text, "recover_data", (host_variable, "@CASE_FILE"))
         elif row["id"] in without_item:
-            text = (
-                f"{lead} request {row['id'][:8]}, which has a key without an item in the inventory. If a play passes "
-                f"that key to the role apply, {RECOVER_IN_PLAY}. Only otherwise run recover, which writes that key "
-                "unencrypted."
-            )
-            yield _Step(text, "recover", (host_variable, request_variable))
+            lead = f"{lead} request {row['id'][:8]}"
+            recover = _Step(f"{lead}.", "recover", (host_variable, request_variable))
+            yield from _recommend_recovering(without_item[row["id"]], lead, recover, inventory)
         else:
             text = f"{lead} request {row['id'][:8]} (for data, run recover_data again)."
             yield _Step(text, "recover", (host_variable, request_variable))
+
+
+def _recommend_recovering(
+    keys: Sequence[ManagedKey], lead: str, recover: _Step, inventory: Sequence[str]
+) -> Iterator[_Step]:
+    """Yield a step for each manager of a request's keys. ``recover`` is the step for the inventory's items."""
+    of_plays, unknown = _group_by_play(keys)
+    for group in of_plays:
+        yield _run_play(f"{lead} for {_name_keys(group)}.", group[0].manager, inventory, **_RECOVER)
+    if unknown:
+        text = f"First add {_name_keys(unknown)} to keyops_keys, or name the destination with keyops_recover_keys."
+        yield recover._replace(text=f"{lead}. {text}")
+    elif any(key.manager.is_item for key in keys):
+        yield recover
 
 
 def _recommend_for_decisions(status: Status) -> Iterator[_Step]:

@@ -53,7 +53,7 @@ from . import (
 from .activity import Activity, read_activity
 from .deliveries import Deliveries
 from .recommendation import Recommendation
-from .undeclared_items import InventoryItems
+from .undeclared_items import InventoryItems, ManagedKey
 
 FORMAT = "keyops-status/1"
 #: The maximum number of keys that are named for each cause.
@@ -81,8 +81,9 @@ class _Facts:
         open_steps: What incidents still lack.
         history_requests: The IDs of the open recovery requests for people's own earlier keys.
         data_requests: The IDs of the open recovery requests for people's data.
-        requests_without_item: The IDs of those that restore a key to a file that has no item.
-        undeclared: By key ID, the host and location of each undeclared key that cannot be recovered.
+        requests_without_item: By ID, the keys of those that restore a key without an item.
+        undeclared: By key ID, each undeclared key that cannot be recovered.
+        stolen: By host and key ID, the stolen archived keys that are still in use, and that a team's play manages.
     """
 
     time: str
@@ -100,8 +101,9 @@ class _Facts:
     letters: list[LetterRow]
     history_requests: Collection[str]
     data_requests: Collection[str]
-    requests_without_item: Collection[str]
-    undeclared: Mapping[str, tuple[str, str]]
+    requests_without_item: Mapping[str, Sequence[ManagedKey]]
+    undeclared: Mapping[str, ManagedKey]
+    stolen: Mapping[tuple[str, str], ManagedKey]
 
 
 @dataclass(frozen=True)
@@ -203,7 +205,16 @@ def _read_facts(
         data_requests=delivery_steps.find_data_requests(vault, delivered.people, activity.requests),
         requests_without_item=items.find_requests_without_item(vault, activity.requests),
         undeclared=items.find_unrecoverable(vault, survey, hosts),
+        stolen=_find_stolen_keys_of_plays(vault, open_steps, items),
     )
+
+
+def _find_stolen_keys_of_plays(
+    vault: Vault, open_steps: Iterable[Obligation], items: InventoryItems
+) -> dict[tuple[str, str], ManagedKey]:
+    in_use = {(step.host, step.key_id) for step in open_steps if step.kind is Kind.REPLACE_STOLEN_KEY}
+    found = items.find_archived(vault, {host for host, _key_id in in_use}, {key_id for _host, key_id in in_use})
+    return {name: key for name, key in found.items() if name in in_use and key.manager.is_play}
 
 
 def _describe_status(facts: _Facts, survey: Survey, hosts: Collection[str]) -> Status:
@@ -250,12 +261,14 @@ def _recommend_steps(
     waiting_key_ids: set[str] = set()
     for retirement in _select_waiting(facts.retirements):
         waiting_key_ids.update(retirement.key_ids)
+    open_steps = [step for step in facts.open_steps if (step.host, step.key_id) not in facts.stolen]
+    incidents = next_steps.recommend_declaring(facts.stolen.values(), "is stolen, and still in use", inventory)
     return next_steps.list_steps(
         status,
         survey,
         inventory,
         waiting_key_ids,
-        incident_steps.recommend(facts.open_steps, hosts, inventory),
+        [*incidents, *incident_steps.recommend(open_steps, hosts, inventory)],
         delivery_steps.recommend(facts.delivered, inventory),
         facts.history_requests,
         facts.data_requests,

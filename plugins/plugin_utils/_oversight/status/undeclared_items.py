@@ -4,21 +4,30 @@
 
 """Separate the keys that no item declares, so that the status advises no playbook that would skip them.
 
-A host's variables are read only if one of its keys needs attention, is requested, or has services.
+A host's variables are read only if one of its keys needs attention, is requested, or has services. The descriptions of
+its items are read only if such a key has no item.
 """
 
 from __future__ import annotations
 
 import functools
 from collections.abc import Callable, Collection, Iterable
+from typing import NamedTuple
 
-from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._protocol.archive_status import RequestRow
 from ..._ansible.managed_host import ListLocations
 from ..._custody.approvals import stored_requests
 from ..._custody.recoverability.survey import Survey
-from ..._state.ledger import holdings, undeclared_keys
+from ..._state.ledger import holdings, key_managers, undeclared_keys
+from ..._state.ledger.key_managers import Manager
 from ..._state.vault.contract import Vault
+
+
+class ManagedKey(NamedTuple):
+    """A key's location, and who manages it."""
+
+    location: str
+    manager: Manager
 
 
 class InventoryItems:
@@ -42,32 +51,52 @@ class InventoryItems:
         """Return whether the item of this location is a TLS key that has services and no ``verify``."""
         return undeclared_keys.is_declared(location, self._list_unchecked(host))
 
-    def find_requests_without_item(self, vault: Vault, requests: Iterable[RequestRow]) -> set[str]:
-        """Return the IDs of the recovery requests that restore a key to a file that has no item."""
-        request_ids = set()
+    def find_managers(self, vault: Vault, keys: Collection[tuple[str, str]]) -> list[ManagedKey]:
+        """Return who manages each of these keys, which are given by host and location."""
+        hosts = {host for host, location in keys if not self.declares(host, location)}
+        by_host = (
+            key_managers.read_all(vault, {host: self._list_locations(host) or () for host in hosts}) if hosts else {}
+        )
+        found = []
+        for host, location in keys:
+            manager = Manager(host, location) if self.declares(host, location) else by_host[host].find(location)
+            found.append(ManagedKey(location, manager))
+        return found
+
+    def find_requests_without_item(self, vault: Vault, requests: Iterable[RequestRow]) -> dict[str, list[ManagedKey]]:
+        """Return, by ID, all keys of each recovery request that restores a key without an item."""
+        found = {}
         for request in requests:
             if not request["possible"]:  # the status recommends no step for it
                 continue
-            files = [location for location in _read_destinations(vault, request) if KeyLocation.parse(location).file]
-            if not all(self.declares(request["host"], location) for location in files):
-                request_ids.add(request["id"])
-        return request_ids
+            locations = _read_destinations(vault, request)
+            keys = self.find_managers(vault, [(request["host"], location) for location in locations])
+            if not all(key.manager.is_item for key in keys):
+                found[request["id"]] = keys
+        return found
 
-    def find_unrecoverable(self, vault: Vault, survey: Survey, hosts: Collection[str]) -> dict[str, tuple[str, str]]:
-        """Return, by key ID, the host and location of each undeclared key that cannot be recovered."""
+    def find_unrecoverable(self, vault: Vault, survey: Survey, hosts: Collection[str]) -> dict[str, ManagedKey]:
+        """Return, by key ID, each undeclared key that cannot be recovered."""
         keys = [assessed.key for assessed in survey.keys.values() if assessed.needs_attention]
         holders = {key.new_host or key.revisions[-1].host for key in keys if key.revisions}.intersection(hosts)
-        if not holders:
+        found = self.find_archived(vault, holders, {key.key_id for key in keys})
+        return {key_id: key for (_host, key_id), key in found.items()}
+
+    def find_archived(
+        self, vault: Vault, hosts: Collection[str], key_ids: Collection[str]
+    ) -> dict[tuple[str, str], ManagedKey]:
+        """Return, by host and key ID, those of the archived keys that these hosts have without an item."""
+        if not hosts:
             return {}
-        key_ids = {key.key_id for key in keys}
-        found = {}
-        for host, expected in holdings.find_archived_keys(vault, holders).items():
+        locations = {}
+        for host, expected in holdings.find_archived_keys(vault, hosts).items():
             declared = self._list_locations(host)
             if declared is None:
                 continue
             for key in undeclared_keys.select(declared, expected, {}):
-                found.update(dict.fromkeys(key_ids.intersection(key.archived_ids), (host, key.location)))
-        return found
+                locations.update({(host, key_id): key.location for key_id in key.archived_ids if key_id in key_ids})
+        keys = self.find_managers(vault, [(host, location) for (host, _key_id), location in locations.items()])
+        return dict(zip(locations, keys))
 
 
 def _read_destinations(vault: Vault, request: RequestRow) -> list[str]:

@@ -67,6 +67,7 @@ class ProvisionOptions(RecordOptions, total=False):
     ahead: str
     predecessors: bool
     _apply: provisioned_keys.ApplyOptions
+    _trust_scope: str
     #: These three take the place of ``keys`` when certificates are installed.
     certify: Items
     archive: Items

@@ -141,7 +141,9 @@ class Apply(Routine[Inputs]):
         self.run.has_changed = False
         try:
             self._provision.require_archives()
-            self._provision.provide({"left_out": plan["left_out"], "permissions_only": plan["permissions_only"]})
+            self._provision.provide(
+                {"left_out": plan["left_out"], "permissions_only": plan["permissions_only"]}, plan["first"]
+            )
             if self.run.play.check_mode:
                 self._announce_new_cas(plan)
         except PolicyRefused as error:

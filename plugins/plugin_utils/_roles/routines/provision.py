@@ -15,7 +15,7 @@ A key's problem stops none of these steps for the other keys.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, TypedDict
 
 from ....module_utils._base.errors import HostError, KeyLost, PolicyRefused
@@ -89,9 +89,10 @@ class Provision(Routine[Inputs]):
         self.provide()  # 2, 3, 4
         self._serve()  # 5
 
-    def provide(self, limits: ApplyOptions | None = None) -> None:
-        """Generate, archive and certify the keys. The role apply gives the ``limits``."""
-        self._provision(limits)  # 2
+    def provide(self, limits: ApplyOptions | None = None, first: Collection[str] | None = None) -> None:
+        """Generate, archive and certify the keys. The role apply gives the ``limits``, and the keys that are new."""
+        has_new_member = any(item.has_trust_files and (first is None or item.key in first) for item in self._declared)
+        self._provision(limits, has_new_member)  # 2
         self._certify()  # 3
         self._fail_for_urgent_requests()
         self._find_cas(self.values.get("unchecked_cas", ()))  # 4
@@ -144,10 +145,12 @@ class Provision(Routine[Inputs]):
         self._tokens = result.values
         self.note_failure(result.failure)
 
-    def _provision(self, limits: ApplyOptions | None) -> None:
+    def _provision(self, limits: ApplyOptions | None, checks_roots: bool) -> None:
         options: calls.ProvisionOptions = {**self._options, "keys": self._skip_delivered()}
         if limits is not None:
             options["_apply"] = limits
+        if checks_roots:
+            options["_trust_scope"] = services.name_trust_scope(self.run, self.name)
         result = self.run.call(calls.PROVISION, options, duty="archiver")
         self.values = result.values
         if result.failure and result.failure.is_any_of(KeyLost):

@@ -137,7 +137,7 @@ class Services:
 
         run = self._run
         items = declared_keys.select(self._list_declared(), "key_services", self._settings.issuer, True)
-        membership = members.Membership(run.play, caller, f"{run.scope} {caller}", predicted_keys)
+        membership = members.Membership(run.play, caller, name_trust_scope(run, caller), predicted_keys)
 
         def call(step: members.TrustStep) -> CallResult[members.TrustValues]:
             entry = partial(key_services.run_as_member, membership, step)
@@ -222,6 +222,11 @@ class Services:
         self._run.wait()
         self._run.owes_notification = False
         return ticket.answer.failure.message if ticket.answer.failure else None
+
+
+def name_trust_scope(run: Run, caller: str) -> str:
+    """Return the ``scope`` of a ``Membership``."""
+    return f"{run.scope} {caller}"
 
 
 def _read_report(answer: Answer[Mapping[str, Any]]) -> Mapping[str, Any]:

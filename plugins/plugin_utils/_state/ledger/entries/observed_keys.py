@@ -36,6 +36,7 @@ from . import managed_keys, notes
 #: How long the time of a sighting is kept, so that a repeated run writes nothing.
 _SIGHTING_PERIOD = datetime.timedelta(days=1)
 _MAX_CRLS = 1000
+_MAX_VANISHED_KEYS = 10
 
 
 @dataclass(frozen=True)
@@ -80,6 +81,7 @@ class ObservedKey:
         seen_key: The ID of the key that was ``seen``. It is stored only with ``certified_key``.
         crls: By key identifier, the CRLs in the item's ``crl_file``.
         held: The request for its next certificate, if the CA holds it for approval or has denied it.
+        vanished_keys: The IDs of the latest certified keys that were gone when a run generated a key in their place.
         is_missed_now: This run has not found the key. It is not stored.
     """
 
@@ -96,6 +98,7 @@ class ObservedKey:
     seen_key: str = ""
     crls: dict[str, CrlDates] = field(default_factory=dict)
     held: HeldRequest | None = None
+    vanished_keys: list[str] = field(default_factory=list)
     is_missed_now: bool = field(default=False, compare=False)
 
     @property
@@ -128,6 +131,12 @@ class ObservedKey:
         elif not self.seen or times.now() - times.parse(self.seen) >= _SIGHTING_PERIOD:
             self.seen = times.format_time(times.now())
 
+    def note_generated(self) -> None:
+        """Note that this run has generated the key, because there was none."""
+        former = self.certificate.key_id if self.certificate else self.certified_key
+        if former and former not in self.vanished_keys:
+            self.vanished_keys = [*self.vanished_keys, former][-_MAX_VANISHED_KEYS:]
+
     def set_certificate(self, certificate: Certificate | None) -> None:
         """Take over what a certificate file has. If that lacks the chain, keep what is known from another file."""
         is_same = certificate and self.certificate and certificate.digest == self.certificate.digest
@@ -149,6 +158,7 @@ _KEY_FIELDS = {
     "certified_key": str,
     "seen_key": str,
     "crls": dict,
+    "vanished_keys": list,
 }
 _CERTIFICATE_FIELDS = {**get_type_hints(Certificate), "chain": list}
 
@@ -275,6 +285,8 @@ def _dump(observed: ObservedKey) -> dict[str, Any]:
         del members["crls"]
     if observed.held is None:
         del members["held"]
+    if not observed.vanished_keys:
+        del members["vanished_keys"]
     del members["is_missed_now"]
     return members
 
@@ -291,13 +303,13 @@ def _parse_table(table: journal.Table) -> ObservedKeys:
 
 def _parse_key(stored: Mapping[str, Any]) -> ObservedKey:
     members = {"seen": "", "missing_after": 0, "is_reassigned": False, "former_ca": "", **stored}  # optional members
-    members = {"certified_key": "", "seen_key": "", "crls": {}, **members}
+    members = {"certified_key": "", "seen_key": "", "crls": {}, "vanished_keys": [], **members}
     restored = members.pop("restored", None)
     held = _parse_held(members.pop("held")) if "held" in members else None
     canonical.check_fields(members, _KEY_FIELDS, "a key")
     if not periods.is_period(members["ahead"]):
         raise FormatError("ahead is not a period")
-    for key_id in filter(None, (members["certified_key"], members["seen_key"])):
+    for key_id in (*filter(None, (members["certified_key"], members["seen_key"])), *members["vanished_keys"]):
         check_digest(key_id)
     if members["seen"]:
         times.parse(members["seen"])

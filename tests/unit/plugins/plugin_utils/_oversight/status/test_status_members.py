@@ -27,8 +27,12 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._oversight.status
     status_data,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._oversight.status.activity import Activity
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._oversight.status.undeclared_items import InventoryItems
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._oversight.status.undeclared_items import (
+    InventoryItems,
+    ManagedKey,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import alarms
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.key_managers import Manager
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.obligations import Kind, Obligation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
@@ -230,7 +234,7 @@ def test_facts_that_the_caller_has_read_are_reported(vault):
 
 def test_an_unrecoverable_key_without_an_item_must_be_declared_first(vault, monkeypatch):
     items = InventoryItems()
-    set_result(monkeypatch, items, "find_unrecoverable", {build_key_id("a"): ("mail", "/a")})
+    set_result(monkeypatch, items, "find_unrecoverable", {build_key_id("a"): ManagedKey("/a", Manager("mail"))})
 
     status = read_status(vault, build_survey(build_key("a", obstacle=assessment.DAMAGED)), items=items)
 
