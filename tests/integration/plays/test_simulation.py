@@ -42,7 +42,7 @@ HISTORIES = {
     """,
 }
 LONG_HISTORIES = {
-    "a role without a line applies several edits": """
+    "a role with its own list applies several edits": """
         fleet role=signing
         edit_and_apply host=host1 item=www set=algorithm add_name=yes add=mail from_role=yes
     """,
