@@ -60,6 +60,9 @@
         tasks_from: recover.yml
       vars:
         keyops_request_id: "{{ keyops_request.request_id }}"
+        keyops_recover_keys:
+          - key_id: "{{ keyops_request.results[0].key_id }}"
+            key: /run/keys.txt
 
 - name: Recover the disk key
   ansible.builtin.import_playbook: keyops.lifecycle.recover

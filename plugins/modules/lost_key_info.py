@@ -30,14 +30,6 @@ options:
       Check only these key references. By default, every location on the host with an archived key is checked.
     type: list
     elements: str
-  unlisted_destinations:
-    description: >-
-      Locations without an item, to which keys are about to be recovered. The task fails if a key was archived from one
-      of them while an item of O(keys) has a passphrase and no archived key, because that item is probably mistyped.
-    type: list
-    elements: str
-    default: []
-    version_added: 1.1.0
   keys:
     description: >-
       The keys that are expected on the host, with their passphrases and PINs, if any. The filter
@@ -271,7 +263,7 @@ request_problem:
   version_added: 1.1.0
 restore_problem:
   description: >-
-    A message if another file is in the place of an archived key, or if keys are lost and no location is named.
+    A message if another file is in the place of an archived key, or if a lost key has no item and no known play.
     Otherwise V(null).
   returned: success
   type: str
@@ -300,7 +292,6 @@ ARGUMENT_SPEC = {
     "former_host": {"type": "str"},
     "key_owner": {"type": "str", "no_log": False},
     "places": {"type": "list", "elements": "str"},
-    "unlisted_destinations": {"type": "list", "elements": "str", "default": []},
     **option_specs.LOST_KEY_INFO_KEYS,
     "selection": {
         "type": "dict",

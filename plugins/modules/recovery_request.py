@@ -130,7 +130,7 @@ options:
     type: bool
     version_added: 1.4.0
   _listed_keys:
-    description: Internal. The locations of the host's items. If it is set, any other destination file causes a warning.
+    description: Internal. The locations of the host's items. If it is set, the result has the steps for other keys.
     type: list
     elements: str
     version_added: 1.6.0

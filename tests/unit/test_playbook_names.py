@@ -41,7 +41,6 @@ EXCEPTIONS = {
         "plugin_utils/_lifecycle/rotation/unapplied_changes.py",
         "plugin_utils/_lifecycle/rotation/rotation_results.py",
     ),
-    "it concerns a line that the inventory has": ("plugin_utils/_items/list_advice.py",),
     "its texts are for the manual": (
         "plugin_utils/_ansible/guards.py",
         "plugin_utils/_items/key_schema.py",
@@ -91,7 +90,7 @@ def trees():
     for directory in ("action", "module_utils", "plugin_utils"):
         for path in (PLUGINS / directory).rglob("*.py"):
             text = path.read_text()
-            if re.search(r"\b(provision|rotate|playbook_names|list_advice)\b|\{role: ", text):
+            if re.search(r"\b(provision|rotate|playbook_names)\b|\{role: ", text):
                 found[str(path.relative_to(PLUGINS))] = ast.parse(text)
     return found
 

@@ -130,8 +130,6 @@ class RecoverReply(_OptionalReply):
 
     #: The IDs of recovered keys that the pending request does not record as recovered yet.
     unclosed: list[str]
-    #: The account that the module runs as.
-    user: str
 
 
 class Row(TypedDict):

@@ -47,7 +47,6 @@ class Options(StateDirOptions):
     former_host: str | None
     key_owner: str | None
     places: list[str] | None
-    unlisted_destinations: list[str]
     keys: list[KeyItem]
     selection: Selection | None
 

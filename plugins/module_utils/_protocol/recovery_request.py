@@ -84,6 +84,8 @@ class CreateRequest(TypedDict):
     post_quantum_key: PostQuantumKeyPair | None
     #: By key ID, the algorithm of each requested key.
     algorithms: dict[str, str]
+    #: Whether some key can be recovered only from the shares of several agents.
+    combines_shares: bool
     destinations: list[Destination]
 
 
@@ -97,7 +99,6 @@ class CreateReply(_OptionalReply):
 
     envelope: str  # base64; empty if the request is only predicted
     signer_id: str  # the ID of the requester's key; empty if check mode has only predicted that key
-    user: str  # the account that the module runs as
 
 
 class Row(TypedDict):

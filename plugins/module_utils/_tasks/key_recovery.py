@@ -27,7 +27,7 @@ import os
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
-from .._base import messages, portability, receipt_files, remedies
+from .._base import messages, receipt_files, remedies
 from .._base.errors import (
     FormatError,
     FrozenRefused,
@@ -361,7 +361,7 @@ def _build_reply(
     unclosed: list[str],
 ) -> protocol.RecoverReply:
     """Return what the controller records: the installed certificates and, for a policy, how the keys are stored."""
-    reply = protocol.RecoverReply(unclosed=unclosed, user=portability.get_user_name(os.geteuid()))
+    reply = protocol.RecoverReply(unclosed=unclosed)
     present = [target.options for target in targets if target.key_id in present_ids]
     installed = {} if task.check_mode else recovered_certificates.read_installed(present)
     if installed:

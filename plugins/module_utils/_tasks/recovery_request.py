@@ -20,7 +20,7 @@ import secrets
 from collections.abc import Iterator
 from dataclasses import replace
 
-from .._base import messages, portability, predictions, receipt_files
+from .._base import messages, predictions, receipt_files
 from .._base.errors import (
     AlgorithmUnavailable,
     FormatError,
@@ -40,6 +40,7 @@ from .._base.locations.location import KeyLocation
 from .._base.messages import Message
 from .._base.remedies import Remedy
 from .._custody.release import pending_requests
+from .._custody.sealing import shares_combine
 from .._custody.sealing.agent_certificate import check_can_sign, read_certificate
 from .._lifecycle.key_access import personal_keys
 from .._lifecycle.key_access.key_files import choose_lock_directory
@@ -66,6 +67,8 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.CreateReply, pr
     """Create and sign a request to recover archived keys onto this host, or return an equivalent pending one."""
     state_dir = receipt_files.choose_state_dir(task.params["state_dir"])
     _check_algorithms(task)
+    if task.read_relay(protocol.CREATE).get("combines_shares"):
+        shares_combine.require_library()
     try:
         result = _create_or_reuse_request(task, state_dir)
     except KeyNotFound as error:  # in check mode, an earlier task may only have predicted the requester's key
@@ -324,12 +327,11 @@ def _build_result(
     """Return the module's result; ``pending`` is None if check mode only predicts the recovery request."""
     _stored, unreadable = pending_requests.load_all(state_dir)
     messages.report(*unreadable)
-    user = portability.get_user_name(os.geteuid())
     if pending is None:
-        relay = protocol.CreateReply(envelope="", signer_id=signer_id, user=user)
+        relay = protocol.CreateReply(envelope="", signer_id=signer_id)
         return FlowResult(changed, [], relay=relay, extra={"request_id": None, "expires": None})
 
     rows = [protocol.Row(key_id=key_id) for key_id in pending.request.key_ids]
     extra = protocol.ReturnValues(request_id=pending.request_id, expires=pending.request.expires)
-    relay = protocol.CreateReply(envelope=canonical.encode_base64(pending.envelope), signer_id=signer_id, user=user)
+    relay = protocol.CreateReply(envelope=canonical.encode_base64(pending.envelope), signer_id=signer_id)
     return FlowResult(changed, rows, relay=relay, extra=extra)

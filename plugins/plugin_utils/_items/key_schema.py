@@ -176,7 +176,7 @@ class DeclaredKey(TypedDict, total=False):
     passphrase: Annotated[
         str,
         Option(
-            "The passphrase that encrypts the key file.",
+            "The passphrase that encrypts the key file, or `''` to state that the file is unencrypted.",
             [
                 "private_key",
                 "key_archive",

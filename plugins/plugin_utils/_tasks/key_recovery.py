@@ -21,7 +21,7 @@ from typing import TypeVar
 
 from ...module_utils._base import messages, remedies
 from ...module_utils._base.errors import KeyopsError, OptionError, QuorumNotReached
-from ...module_utils._base.formats import canonical
+from ...module_utils._base.formats import canonical, key_file_formats
 from ...module_utils._base.formats.record import Record
 from ...module_utils._base.locations.location import KeyLocation
 from ...module_utils._base.messages import Message
@@ -52,6 +52,7 @@ from .._custody.approvals import (
 from .._custody.approvals.vault_contents import VaultContents
 from .._custody.archive import age_identities, presealing, recovered_locations, short_ids
 from .._lifecycle.declaration import unlisted_keys
+from .._oversight.status import activity
 from .._state.ledger import delivered_certificates, records, released_disk_keys, standing
 from .._state.ledger.entries import file_form_notes, observed_keys
 from .._state.ledger.history_requests import Needed
@@ -73,7 +74,7 @@ class _RequestedKeys:
 
     Attributes:
         disk_keys: The disk keys among them, by key ID.
-        invalid: By key ID, why a key cannot be written with the options of its item.
+        invalid: By key ID, why a key is withheld, or cannot be written with the options of its item.
     """
 
     request_id: str
@@ -102,10 +103,10 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     2. Relay them to the host, which decrypts and writes the keys. A violation of the policy causes only a warning.
     3. Write the event, and then have the host close the request.
     4. Record the keys' locations and certificates, and withdraw the letters of a complete request.
-    5. Fail if the host has refused a key, or if a key's item may be in a list that cannot be read.
+    5. Fail if the host has refused a key, or if a key is withheld (_lifecycle/declaration/unlisted_keys.py).
     """
     task, request_id = expand_request_id(task, task.params["request_id"])
-    items, refusal = _withhold_unlisted(task, _build_items(task, request_id))
+    items = _build_items(task, request_id)
     key_ids = [item["key_id"] for item in items]
     task, file_problems = import_approvals(task, request_id)  # 1
 
@@ -113,7 +114,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         keys = _read_requested_keys(task, request_id, items)
         relay = _build_relay(task, keys)  # 2
         with other_owners.suggest_on_failure(task.vault, request_id, keys.contents.revisions):
-            reply = task.call(protocol.RECOVER, relay, keys=items)
+            reply = task.call(protocol.RECOVER, relay, keys=keys.items)
         violated_rules = _compare_with_policy(task.policy, keys.other_items, reply, keys.contents)
         event_keys = [] if task.check_mode else _list_event_keys(reply.results, reply.relay["unclosed"], keys.contents)
     if event_keys:
@@ -121,7 +122,6 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         _close_request(task, keys, reply)
 
     _report_doubts(task, keys, reply)
-    _report_unlisted_keys(task, keys.other_items, reply)
     if not task.check_mode:
         _record_keys(task, keys.other_items, reply, relay.get("declared", []))  # 4
     if event_keys and task.params["letters"] and _is_complete(task, request_id, reply.results):
@@ -134,31 +134,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         other_owners.suggest_on_failure(task.vault, request_id, keys.contents.revisions),
     ):
         _require_all_recovered(task, reply.results, result)  # 5
-    if refusal:
-        raise HostFailed({**result, **Failure.of_error(refusal).build_result()})
     return {**result, "next_steps": [] if task.check_mode else _list_next_steps(keys)}
-
-
-def _withhold_unlisted(
-    task: ControllerTask[protocol.Options], items: list[protocol.KeyItem]
-) -> tuple[list[protocol.KeyItem], OptionError | None]:
-    """Return the keys to recover, and the error for those whose items may be in a list that cannot be read.
-
-    Raises:
-        OptionError: That is true of all keys.
-    """
-    listed = task.params.get("_listed_keys")
-    unreadable = task.explain_unreadable_lists()
-    if listed is None or unreadable is None:
-        return items, None
-    withheld = unlisted_keys.select([item["key"] for item in items], listed)
-    if not withheld:
-        return items, None
-    refusal = OptionError(unlisted_keys.explain_withheld(withheld, unreadable.cause), unreadable.remedy)
-    remaining = [item for item in items if item["key"] not in withheld]
-    if not remaining:
-        raise refusal
-    return remaining, refusal
 
 
 def _read_requested_keys(
@@ -168,9 +144,18 @@ def _read_requested_keys(
     head = event_log.read_head(task.vault)
     contents = vault_contents.read(task.vault, request_id, [item["key_id"] for item in items], for_agent=None)
     disk_keys = disk_requests.find_disk_keys(contents.revisions)
-    invalid = {}
+    withheld = _find_withheld(task, [item for item in items if item["key_id"] not in disk_keys], contents)
+    if withheld:  # another playbook may have recovered its keys of this request
+        recovered_ids = activity.find_recovered(task.vault, request_id)
+        done_ids = recovered_ids.intersection(key.destination.key_id for key in withheld)
+        items = [item for item in items if item["key_id"] not in done_ids]
+        withheld = [key for key in withheld if key.destination.key_id not in done_ids]
+    refusals = unlisted_keys.explain(withheld, task.inventory, request_id)
+    invalid = {key_id: error.build_row() for key_id, error in refusals.items()}
     for item in items:
         key_id = item["key_id"]
+        if key_id in invalid:
+            continue
         try:
             recovery_destinations.prepare(item, records.list_valid(contents.revisions[key_id]), disk_keys.get(key_id))
         except OptionError as error:
@@ -179,6 +164,23 @@ def _read_requested_keys(
         raise OptionError(*_join_rows(invalid.values()))
     log_head = LogHead(number=head.number, digest=head.digest)
     return _RequestedKeys(request_id, items, log_head, contents, disk_keys, invalid)
+
+
+def _find_withheld(
+    task: ControllerTask[protocol.Options], items: Sequence[protocol.KeyItem], contents: VaultContents
+) -> list[unlisted_keys.Withheld]:
+    """Return the keys that a role must not write. None is withheld if the operator has given the destinations."""
+    listed = task.params.get("_listed_keys")
+    if listed is None:
+        return []
+    # These are the items as they were given, in which an empty passphrase still differs from none.
+    stated = {item["key"] for item in task.params["keys"] or () if item["passphrase"] is not None}
+    destinations = []
+    for item in items:
+        revisions = records.list_valid(contents.revisions[item["key_id"]])
+        destinations.append(unlisted_keys.Destination(item["key_id"], item["key"], revisions, item["key"] in stated))
+    declared = unlisted_keys.list_coverage(listed, task.params.get("_listed_patterns"))
+    return unlisted_keys.find_withheld(task.vault, task.host, declared, task.hosts, destinations)
 
 
 def _join_rows(errors: Collection[ErrorRow]) -> tuple[str, Remedy]:
@@ -272,23 +274,6 @@ def _list_declared_locations(task: ControllerTask[protocol.Options]) -> list[str
         return []
 
 
-def _report_unlisted_keys(
-    task: ControllerTask[protocol.Options],
-    items: Sequence[protocol.KeyItem],
-    reply: _Reply,
-) -> None:
-    """Report if the role writes any of these keys to a file that has no item."""
-    listed = task.params.get("_listed_keys")
-    if listed is None:
-        return
-    written_ids = {row.get("key_id") for row in reply.results if row.get("group")}
-    written = [item for item in items if item["key_id"] in written_ids]
-    destinations = [KeyLocation.of_item(item).locate_key(item["key_id"]) for item in written]
-    user = str(reply.relay["user"])
-    unmatched = unlisted_keys.drop_matches(destinations, task.params.get("_listed_patterns") or ())
-    messages.report(*unlisted_keys.describe(task.host, user, unmatched, listed, is_written=True))
-
-
 def _locate_present(items: Sequence[protocol.KeyItem], rows: Sequence[protocol.Row]) -> dict[str, str]:
     """Return, by key ID, the location of each of these keys that the host has now."""
     present_ids = {row.get("key_id") for row in rows if not row.get("refusal")}
@@ -358,9 +343,10 @@ def _list_chain_sources(task: ControllerTask[protocol.Options]) -> protocol.Chai
 
 
 def _is_complete(task: ControllerTask[protocol.Options], request_id: str, rows: Sequence[protocol.Row]) -> bool:
-    """Return whether the host has every key of the recovery request."""
+    """Return whether this run, or an earlier one, has recovered each key of the recovery request."""
     present_ids = {row.get("key_id") for row in rows if not row.get("refusal")}
-    return present_ids.issuperset(stored_requests.read_verified(task.vault, request_id).key_ids)
+    absent_ids = set(stored_requests.read_verified(task.vault, request_id).key_ids) - present_ids
+    return not absent_ids or absent_ids <= activity.find_recovered(task.vault, request_id)
 
 
 def _list_installed(items: Sequence[protocol.KeyItem], reply: _Reply) -> dict[str, observed_keys.Certificate | None]:
@@ -567,6 +553,8 @@ def _build_items(task: ControllerTask[protocol.Options], request_id: str) -> lis
     items = [item.copy() for item in task.params["keys"] or ()]
     for item in items:
         item["key_id"] = short_ids.expand_key_id(task.vault, item["key_id"], "key_id")
+        if key_file_formats.waives_passphrase(item):
+            item["passphrase"] = None
     into = task.params["into"]
     if task.params["keys"] is None and into is None:
         raise OptionError("keys: is missing; list the keys and their paths, or set into to a directory for all of them")

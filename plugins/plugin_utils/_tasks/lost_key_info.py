@@ -37,9 +37,9 @@ from .._ansible.controller_task import ControllerTask
 from .._ansible.host_reply import HostReply
 from .._custody.approvals import disk_requests, lost_key_requests
 from .._custody.archive import key_history, lost_keys
-from .._items.list_advice import DECLARE_OTHER_ROLE, DECLARE_ROLE, RECOVER_IN_PLAY
 from .._lifecycle.declaration import derived_items, own_requests, requested_keys, unlisted_keys
-from .._state.ledger import differences, former_copies, location_notes, records
+from .._state.ledger import differences, former_copies, key_managers, location_notes, records
+from .._state.ledger.key_managers import KeyManagers
 from .._state.vault.contract import Vault
 from .._state.vault.suggestion import suggest
 
@@ -96,7 +96,6 @@ def _compare(task: ControllerTask[protocol.Options]) -> TaskResult:
     if not has_requested_locations:
         inspected = _omit_deleted_banned(task.vault, expected, inspected)
     locations = list(inspected)
-    _require_no_mistyped_item(items_by_location, expected, task.params["unlisted_destinations"])
 
     not_lost = set()
     for location, row in inspected.items():
@@ -128,11 +127,19 @@ def _compare(task: ControllerTask[protocol.Options]) -> TaskResult:
                 "earlier": [archived_id for archived_id in archived_ids if archived_id != key_id],
             }
         )
-    pruned = set() if has_requested_locations else _find_pruned(task, states, matches)
+    managers = _read_managers(task, states, items_by_location)
+    of_plays = {state["key"] for state in states if not state["named"] and managers.find(state["key"]).is_play}
+    pruned = (
+        set()
+        if has_requested_locations
+        else _find_pruned(task, states, matches) | _find_pruned_in_plays(states, managers)
+    )
     rows = [
-        _describe_match(row, pruned) if age_locations.get_file(row["key"]) in matches else row
-        for row in _build_rows(task, states, expected)
+        _describe_match(row, pruned) if age_locations.get_file(row["key"]) in matches or row["key"] in pruned else row
+        for row in _build_rows(task, states, expected, of_plays)
     ]
+    unlisted = [row for row in rows if row["key"] not in pruned and unlisted_keys.is_expected(row)]
+    play_rows = [row for row in unlisted if row["key"] in of_plays]
 
     unknown_host = None
     if not has_requested_locations and not expected:
@@ -142,17 +149,16 @@ def _compare(task: ControllerTask[protocol.Options]) -> TaskResult:
     if not has_requested_locations:
         omitted_disks = disk_requests.describe_host_volumes(task.vault, task.params["former_host"] or task.host)
 
-    # Only locations that the task names count: a key is never written to a location that only the vault reports.
-    lost = [row for row in rows if row["state"] == "lost" and row["named"]]
+    # Only the vault names the location of a play's key. That is enough to request it, because only its item writes it.
+    covered = [*(row for row in rows if row["named"]), *play_rows]
+    lost = [row for row in covered if row["state"] == "lost"]
     unusable_ids = reply.relay["unusable_request_ids"]
     usable = [request for request in reply.relay["requests"] if request["request_id"] not in unusable_ids]
-    plan = lost_key_requests.plan(task.vault, _choose_owners(task, lost, items_by_location), rows, usable)
-    unlisted_request = _offer_unlisted_request(task, rows, pruned)
-    advice = []
-    if unlisted_request:
-        advice = [unlisted_keys.FINISH_IN_PLAY, f"For each lost key without an item, first {unlisted_request.text}"]
+    plan = lost_key_requests.plan(task.vault, _choose_owners(task, lost, items_by_location), covered, usable)
+    unlisted_request = _offer_unlisted_request(task, [row for row in unlisted if row["key"] not in of_plays])
+    advice = [f"For each lost key without an item, {unlisted_request.text}"] if unlisted_request else []
     request_problem = _explain_request_problem(task, rows, lost, unknown_host, unlisted_request)
-    restore_problem = _explain_restore_problem(task.host, rows, bool(plan.request_ids))
+    restore_problem = _explain_restore_problem(task.host, rows, play_rows, unlisted_request, bool(plan.request_ids))
     offered = [
         *map(remedies.read, inspected.values()),
         *(_offer_move(row["key"]) for row in rows if _is_obstructed(row)),
@@ -169,32 +175,32 @@ def _compare(task: ControllerTask[protocol.Options]) -> TaskResult:
         "unknown_host": str(unknown_host) if unknown_host else None,
         "omitted_disks": omitted_disks,
         "request_problem": str(request_problem) if request_problem else None,
-        "restore_problem": _append(str(restore_problem), advice) if restore_problem else None,
+        "restore_problem": str(restore_problem) if restore_problem else None,
         "_unlisted_advice": advice,
         "remedies": remedies.list_steps(offered),
     }
 
 
-def _offer_unlisted_request(
-    task: ControllerTask[protocol.Options], rows: Sequence[protocol.Row], pruned: Collection[str]
-) -> Remedy | None:
+def _read_managers(
+    task: ControllerTask[protocol.Options], states: Sequence[protocol.KeyState], declared: Collection[str]
+) -> KeyManagers:
+    """Return who manages the host's keys. The vault is read only if a key has no item."""
+    if all(state["named"] for state in states):
+        return KeyManagers(task.host, declared)
+    former_names = [task.params["former_host"]] if task.params["former_host"] else []
+    coverage: list[key_managers.Coverage] = [*declared, *key_patterns.list_patterns(task.params["keys"])]
+    return key_managers.read_renamed(task.vault, task.host, coverage, former_names)
+
+
+def _offer_unlisted_request(task: ControllerTask[protocol.Options], rows: Sequence[protocol.Row]) -> Remedy | None:
     """Return the advice to request the lost keys that have no item, which ends in the command. None without any."""
     if task.explain_unreadable_lists():  # such a list may have their items
         return None
-    lost = unlisted_keys.select_lost(row for row in rows if row["key"] not in pruned)
-    revisions_by_key = records.read_valid(task.vault, lost.values())
-    recorded = {location: key_id for location, key_id in lost.items() if revisions_by_key[key_id]}
-    if not recorded:
+    lost = unlisted_keys.select_lost(rows)
+    if not lost:
         return None
-    former_host = task.params["former_host"]
-    return lost_keys.offer_requests(task.inventory, task.host, recorded, revisions_by_key, former_host)
-
-
-def _append(problem: str, advice: Sequence[str]) -> str:
-    """Return a problem, followed by the advice."""
-    if not advice:
-        return problem
-    return " ".join([f"{problem.removesuffix('.')}.", *advice])
+    revisions_by_key = records.read_valid(task.vault, lost.values())
+    return lost_keys.offer_requests(task.inventory, task.host, lost, revisions_by_key, task.params["former_host"])
 
 
 def _declare_matches(task: ControllerTask[protocol.Options], declared: Collection[str]) -> dict[str, protocol.KeyItem]:
@@ -224,6 +230,17 @@ def _find_pruned(
     return pruned
 
 
+def _find_pruned_in_plays(states: Sequence[protocol.KeyState], managers: KeyManagers) -> set[str]:
+    """Return the same for the patterns of teams' plays, whose matches may be unreadable without their passphrase."""
+    pruned: set[str] = set()
+    for manager in managers.list_plays():
+        covered = [state for state in states if not state["named"] and managers.find(state["key"]) == manager]
+        is_pattern = manager.description is not None and manager.description.pattern is not None
+        if is_pattern and any(state["state"] in ("sound", "unreadable") for state in covered):
+            pruned.update(state["key"] for state in covered if state["state"] == "lost")
+    return pruned
+
+
 def _describe_match(row: protocol.Row, pruned: Collection[str]) -> protocol.Row:
     """Return the row of a match, which counts as not named if it is lost and is not to be requested with the others."""
     if row["state"] == "lost" and not is_valid_name(row["key"], MAX_LOCATION_LENGTH):
@@ -248,31 +265,12 @@ def _choose_owners(
         item = derived_items.find_item(location_notes.normalize(row["key"]), items_by_location)
         archived_for = key_history.collect_owners(revisions_by_key[str(row["key_id"])])
         declared = item.get("key_owner")
+        if not row["named"]:  # only a team's play has its item
+            revisions = records.list_valid(revisions_by_key[str(row["key_id"])])
+            declared = lost_keys.get_last_owner(revisions, task.params["former_host"] or task.host)
         owner = lost_key_requests.choose_owner(task.host, task.params["key_owner"], declared, archived_for)
         owned.append({**row, "request_owner": owner, "request_id": None})
     return owned
-
-
-def _require_no_mistyped_item(
-    items_by_location: Mapping[str, protocol.KeyItem], expected: Collection[str], destinations: Iterable[str]
-) -> None:
-    """Raise OptionError if a recovery would drop a key's passphrase, because the path in its item is mistyped.
-
-    The sign is a key that returns to its location although no item names that, while an item has a passphrase but no
-    archived key. ``expected`` has the locations of the host's archived keys.
-    """
-    locations = {location_notes.normalize(destination) for destination in destinations}
-    locations = {location for location in locations if KeyLocation.parse(location).capabilities.unlocked_by}
-    without_item = sorted(locations.intersection(expected).difference(items_by_location))
-    without_key = [path for path, item in items_by_location.items() if item["passphrase"] and path not in expected]
-    if not without_item or not without_key:
-        return
-    remedy = offer("If that path is mistyped, correct it", "correct")
-    raise OptionError(
-        f"keys: {without_item[0]} has no item, so it would be restored without a passphrase. The item {without_key[0]} "
-        f"has one, but no key was archived from there",
-        remedy + f". Otherwise add an item for {without_item[0]}, or give its options in keyops_recover_keys.",
-    )
 
 
 def _explain_request_problem(
@@ -295,13 +293,13 @@ def _explain_request_problem(
         return KeyopsError(f"{cause}: {unreadable.cause}", unreadable.remedy)
     if not causes and unlisted_request:
         request = f"For each lost key of {task.host} that has no item in keyops_keys, " + unlisted_request
-        request += f" (this run has requested nothing). {unlisted_keys.FINISH_IN_PLAY} {DECLARE_OTHER_ROLE}"
+        request += " (this run has requested nothing)"
         return KeyopsError("No key with an item is lost", request)
 
     cause = "; ".join(causes) or str(unknown_host or f"No key in keyops_keys of {task.host} is lost")
     remedy = offer("give its location in keyops_request_places", "correct") + (
         ". Use keyops_request_key_ids to request any archived key, or keyops_request_keys to recover a key to another "
-        f"location; with either, name the key's owner in keyops_key_owner. {DECLARE_ROLE}"
+        "location; with either, name the key's owner in keyops_key_owner"
     )
     return KeyopsError(
         f"{cause.rstrip('.')}. Nothing was requested. A key that was delivered or removed does not count as lost",
@@ -330,12 +328,26 @@ def _describe_request(request: protocol.PendingRequest, purpose: protocol.Reques
     return f"{request['request_id']} ({keys}, reason {purpose['reason']!r}, until {request['expires']})"
 
 
-def _explain_restore_problem(host: str, rows: list[protocol.Row], has_request: bool) -> KeyopsError | None:
-    """Return why the host will lack archived keys even after its lost keys are restored, or None."""
+def _explain_restore_problem(
+    host: str,
+    rows: list[protocol.Row],
+    play_rows: list[protocol.Row],
+    unlisted_request: Remedy | None,
+    has_request: bool,
+) -> KeyopsError | None:
+    """Return why the host will lack archived keys even after the requested keys are restored, or None."""
     named = [row for row in rows if row["named"]]
     blocked = [row["text"] for row in named if row["state"] in ("other", "unreadable", "unsupported")]
+    blocked += [row["text"] for row in play_rows if row["state"] == "other"]
     if blocked:
         return KeyopsError(f"Not restored: {join_first(blocked, _MAX_NAMED_KEYS, '; ')}")
+    if unlisted_request:
+        declare = offer("Declare each in keyops_keys, with state: absent if it is not needed", "correct")
+        return KeyopsError(
+            f"Not restored: {host} has lost keys that have no item", declare + ". Or " + unlisted_request
+        )
+    if any(row["problem"] != _NOT_INSPECTED for row in play_rows):
+        return None
     if named or has_request or not any(row["state"] == "lost" or row["problem"] == _NOT_INSPECTED for row in rows):
         return None
 
@@ -345,11 +357,15 @@ def _explain_restore_problem(host: str, rows: list[protocol.Row], has_request: b
 
 
 def _build_rows(
-    task: ControllerTask[protocol.Options], states: list[protocol.KeyState], expected: location_notes.KeyIdsByLocation
+    task: ControllerTask[protocol.Options],
+    states: list[protocol.KeyState],
+    expected: location_notes.KeyIdsByLocation,
+    of_plays: Collection[str],
 ) -> list[protocol.Row]:
     """Return the module's ``results``: each key location's state, with its key's archive metadata and a message.
 
-    ``expected`` has, by location, the IDs of the archived keys that should be on the host.
+    ``expected`` has, by location, the IDs of the archived keys that should be on the host. ``of_plays`` has the
+    locations that only a team's play declares.
     """
     revisions_by_key = records.read_revisions(task.vault, {state["key_id"] for state in states if state["key_id"]})
     rows: list[protocol.Row] = []
@@ -360,7 +376,7 @@ def _build_rows(
         rows.append(
             {
                 **description,
-                "text": _describe_location(description, task.host, expected, task.explain_unreadable_lists()),
+                "text": _describe_location(description, task.host, expected, state["key"] in of_plays),
             }
         )
     return rows
@@ -524,7 +540,7 @@ def _describe_location(
     row: protocol.KeyDescription,
     host: str,
     expected: location_notes.KeyIdsByLocation,
-    unreadable_lists: KeyopsError | None = None,
+    is_of_play: bool = False,
 ) -> str:
     """Describe for the operator a key location's state, its archived key, and what blocks a recovery to it."""
     if row["state"] == "unknown":
@@ -548,12 +564,9 @@ def _describe_location(
     if row["problem"] == _NOT_INSPECTED:
         return f"{row['key']} was not inspected, because {_NOT_INSPECTED}; add one to check it. The vault has {key}"
 
-    if row["state"] == "unreadable" and not row["named"]:  # a healthy key of a role may only lack its passphrase here
-        if unreadable_lists:
-            return (
-                f"{row['key']} cannot be read ({row['problem']}). Its item may be in a list that cannot be "
-                f"read. The vault has {key}"
-            )
+    if row["state"] == "unreadable" and is_of_play:  # it may only lack its passphrase here
+        return f"{row['key']} is present, and only your own play can check it. The vault has {key}"
+    if row["state"] == "unreadable" and not row["named"]:
         return f"{row['key']} has no item in keyops_keys, and cannot be read ({row['problem']}). The vault has {key}"
 
     move = _offer_move(row["key"]).text
@@ -565,8 +578,10 @@ def _describe_location(
         "unreadable": f"cannot be read ({row['problem']}); {move}: {key}",
     }
     text = f"{row['key']} {texts_by_state[row['state']]}"
-    if row["state"] == "lost" and not row["named"]:
-        text += f". {_explain_unnamed(unreadable_lists)}"
+    if row["state"] == "lost" and is_of_play:
+        text += ". Your own play declares it"
+    elif row["state"] == "lost" and not row["named"]:
+        text += ". It has no item in keyops_keys, so it is requested only if you name it in keyops_request_places"
     if row["earlier"]:
         text += f". This host also archived other keys from this location: {', '.join(row['earlier'])}"
     return text
@@ -581,16 +596,6 @@ def _is_obstructed(row: protocol.Row) -> bool:
     if row["first_archived"] is None or row["problem"] == _NOT_INSPECTED:
         return False
     return row["state"] == "other" or (row["state"] == "unreadable" and row["named"])
-
-
-def _explain_unnamed(unreadable_lists: KeyopsError | None) -> str:
-    """Return why a lost key that the task does not name is not requested."""
-    if unreadable_lists:
-        return "It is not requested, because its item may be in a list that cannot be read"
-    return (
-        "It has no item in keyops_keys, so it is requested only if you name it in keyops_request_places. If a role "
-        f"passes it to the role apply, request it that way, and then {RECOVER_IN_PLAY}. {DECLARE_OTHER_ROLE}"
-    )
 
 
 def _describe_archived_key(revisions: Iterable[records.RevisionOrProblem], key_id: str | None) -> protocol.ArchiveFacts:

@@ -164,7 +164,7 @@ class _Round:
         proof_request = proof_requests.read(task.vault, proof_sample, last_round)
         #: Reads the agenda from the objects themselves, as a write-off and a destruction require.
         self._read_agenda_without_scan = partial(
-            read_agenda, task.vault, groups, unfreezing, proof_request, find_policy, items
+            read_agenda, task.vault, groups, unfreezing, proof_request, find_policy, items, task.inventory
         )
         self._agenda = self._read_agenda()
         self.has_objection = False

@@ -43,6 +43,7 @@ from .._state.ledger import (
     decisions,
     destroyed_archives,
     freeze_standing,
+    location_notes,
     records,
     released_disk_keys,
     standing,
@@ -109,9 +110,18 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         post_quantum_pair = layered_approvals.generate_request_key(task.vault, requested)
         algorithms = _list_algorithms(requested, disk_keys)
         declared = _read_declared_items(task)
-        forecast = requested_destinations.predict(_describe_keys(items, requested, disk_keys), task.host, declared)
+        keys = _describe_keys(items, requested, disk_keys)
+        withheld = _find_withheld(task, keys, declared)
+        # A team's play creates the directories and accounts of its keys, and has their options.
+        play_ids = {key.destination.key_id for key in withheld if key.manager.is_play}
+        keys = [key for key in keys if key.key_id not in play_ids]
+        forecast = requested_destinations.predict(keys, task.host, declared)
         relay = protocol.CreateRequest(
-            host=task.host, post_quantum_key=post_quantum_pair, algorithms=algorithms, destinations=forecast.to_inspect
+            host=task.host,
+            post_quantum_key=post_quantum_pair,
+            algorithms=algorithms,
+            combines_shares=any(map(_needs_several_shares, requested.values())),
+            destinations=forecast.to_inspect,
         )
         reply = task.call(protocol.CREATE, relay, keys=items, key_owner=selection.key_owner)  # 3
         request = _verify_returned_request(task, items, selection.key_owner, reply.relay["envelope"])  # 4
@@ -121,18 +131,20 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     violations = _compare_with_policy(task.policy, items, requested)
     messages.report(*requested_destinations.describe(forecast, reply.relay.get("problems", {})))
     _report_unextractable_keys(items, request)
-    unlisted = _explain_unlisted_keys(task, items, disk_keys, reply.relay["user"])
-    messages.report(*unlisted)
     disk_requests.report_doubts(task.vault, disk_keys)
     messages.report(*known_heads.list_doubts(task.vault))
     alarm_reasons = alarms.read_with_log(task.vault, key_ids, activity.read_events)
     messages.report(*alarms.describe(alarm_reasons))
     report_invalid_records(archived.revisions[key_id] for key_id in key_ids)
     result = {**reply.raw, **_describe_request(request, selection.key_owner, disk_keys)}
-    if unlisted:
-        result["_unlisted_advice"] = [unlisted_keys.FINISH_IN_PLAY]
-    if declared is not None and not any(item["key"] for item in items) and len(forecast.locations) < len(items):
+    if declared is not None and not any(item["key"] for item in items) and len(forecast.locations) < len(keys):
         result["_needs_directory"] = True  # the role then adds one to the command that it prints
+    elif withheld:
+        request_id = request.compute_id() if request else "REQUEST_ID"
+        result["_earlier_steps"] = [
+            step.text for step in unlisted_keys.list_remedies(withheld, task.inventory, request_id)
+        ]
+        result["_omits_recover"] = len(withheld) == len(items) or any(key.needs_edit for key in withheld)
 
     if request is not None and not task.check_mode:  # 5
         envelope = reply.relay["envelope"]
@@ -194,6 +206,11 @@ def _list_algorithms(requested: RevisionsByKey, disk_keys: Iterable[disk_request
     for disk_key in disk_keys:  # any host can recover one, even if FIPS mode refuses its curve
         algorithms.pop(disk_key.key_id, None)
     return algorithms
+
+
+def _needs_several_shares(revisions: Iterable[records.RevisionOrProblem]) -> bool:
+    """Return whether no single agent can release a key."""
+    return all(group.threshold > 1 for revision in records.list_valid(revisions) for group in revision.groups)
 
 
 def _read_declared_items(task: ControllerTask[protocol.Options]) -> own_requests.Items | None:
@@ -280,26 +297,25 @@ def _report_unextractable_keys(items: Sequence[protocol.KeyItem], request: Recov
             messages.report(Message("recovered-key-unextractable", cause, place=place, key_id=key_id))
 
 
-def _explain_unlisted_keys(
+def _find_withheld(
     task: ControllerTask[protocol.Options],
-    items: Sequence[protocol.KeyItem],
-    disk_keys: Sequence[disk_requests.DiskKey],
-    user: str,
-) -> list[Message]:
-    """Return a message if the role requests keys to files that have no item. A disk key never has one."""
+    keys: Sequence[requested_destinations.RequestedKey],
+    declared: own_requests.Items | None,
+) -> list[unlisted_keys.Withheld]:
+    """Return the keys that the playbook recover would withhold. A disk key needs no item."""
     listed = task.params.get("_listed_keys")
     if listed is None:
         return []
-    disk_key_ids = {key.key_id for key in disk_keys}
-    destinations = [item["key"] for item in items if item["key"] and item["key_id"] not in disk_key_ids]
-    if unreadable := task.explain_unreadable_lists():
-        unlisted = unlisted_keys.select(destinations, listed)
-        if not unlisted:
-            return []
-        cause = unlisted_keys.explain_withheld(unlisted, unreadable.cause)
-        return [Message("recovery-will-be-withheld", cause, unreadable.remedy)]
-    unmatched = unlisted_keys.drop_matches(destinations, task.params.get("_listed_patterns") or ())
-    return unlisted_keys.describe(task.host, str(user), unmatched, listed, is_written=False)
+    expected = {} if all(key.location for key in keys) else location_notes.find_expected(task.vault, task.host)
+    locations = {key_id: location for location, key_id in expected.items()}
+    destinations = []
+    for key in keys:
+        location = key.location or locations.get(key.key_id)
+        if location and not key.disk_key:
+            is_stated = declared is None or not declared.lacks_passphrase(location)
+            destinations.append(unlisted_keys.Destination(key.key_id, location, key.revisions, is_stated))
+    coverage = unlisted_keys.list_coverage(listed, task.params.get("_listed_patterns"))
+    return unlisted_keys.find_withheld(task.vault, task.host, coverage, task.hosts, destinations)
 
 
 def _compare_with_policy(

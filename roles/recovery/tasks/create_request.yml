@@ -27,7 +27,7 @@
 
 - name: Show what to tell the agents
   ansible.builtin.debug:
-    msg: "{{ __keyops_request_lines + __keyops_agent_files_lines + __keyops_letter_lines + __keyops_unlisted_advice + __keyops_next_run }}"
+    msg: "{{ __keyops_request_lines + __keyops_agent_files_lines + __keyops_letter_lines + __keyops_first_steps + __keyops_last_step }}"
   vars:
     __keyops_request_lines:
       - "Request ID: {{ keyops_request.request_id | default('(none in check mode)', true) }}"
@@ -49,8 +49,10 @@
     # With keyops_former_host, recover finds the locations that the keys had on that host.
     __keyops_needs_directory: >-
       {{ __keyops_next_playbook == 'recover' and '_needs_directory' in keyops_request and not keyops_former_host | default('') }}
-    __keyops_unlisted_advice: "{{ keyops_request['_unlisted_advice'] | default([]) }}"
-    __keyops_when: "{{ 'Otherwise, when' if __keyops_unlisted_advice else 'When' }} they have approved"
+    # The keys that recover would withhold come first. It then skips them.
+    __keyops_first_steps: "{{ ['When they have approved:'] + keyops_request['_earlier_steps'] if '_earlier_steps' in keyops_request else [] }}"
+    __keyops_last_step: "{{ [] if keyops_request['_omits_recover'] | default(false) else __keyops_next_run }}"
+    __keyops_when: "{{ 'After that' if __keyops_first_steps else 'When they have approved' }}"
     __keyops_next_run:
       - "{{ __keyops_when }}, run {{ 'this' if __keyops_next_playbook == 'recover' else 'this again, with any other variables of this run' }}:"
       - "{{ __keyops_next_playbook | keyops.lifecycle._command(ansible_inventory_sources | default([]), __keyops_next_variables) }}"

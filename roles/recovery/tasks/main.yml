@@ -18,7 +18,7 @@
 - name: Find the host's lost keys
   ansible.builtin.import_tasks: look.yml
 
-# Other users may traverse them, because services own files in them. The vault has these paths too, so none is mistyped.
+# Other users may traverse them, because services own files in them. The vault has these paths too, so none is mistyped. A team's play creates its own.
 - name: Recreate the key directories
   ansible.builtin.file:
     path: "{{ item }}"
@@ -26,7 +26,7 @@
     mode: u+rwx
   # One directory must not block the keys of the others. The request and the recovery name each key that cannot be written.
   failed_when: false
-  loop: "{{ __keyops_known.lost | map(attribute='key') | select('match', '/') | map('dirname') | unique }}"
+  loop: "{{ __keyops_known.lost | selectattr('named') | map(attribute='key') | select('match', '/') | map('dirname') | unique }}"
 
 - name: Request all lost keys
   ansible.builtin.include_tasks: request.yml

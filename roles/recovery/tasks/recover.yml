@@ -13,34 +13,6 @@
   register: __keyops_requested
   when: __keyops_has_request | bool and keyops_recover_keys | default('') == '' and keyops_recover_into | default('') == ''
 
-- name: Fail if a key has no destination on this host
-  keyops.lifecycle._fail:
-    failures: "{{ [__keyops_no_destination] + query('keyops.lifecycle._unreadable_lists') }}"
-  vars:
-    __keyops_no_destination:
-      msg: >-
-        The recovery request has no destination for the key(s) {{ __keyops_without_destination | join(', ') }}, and keyops_keys of
-        {{ inventory_hostname }} lists no location that they were archived from. Give their locations in keyops_recover_keys, or one
-        directory for all in keyops_recover_into.
-    __keyops_without_destination: >-
-      {{ __keyops_requested.results | map(attribute='key_id') | difference(__keyops_destinations | map(attribute='key_id')) }}
-  when:
-    - __keyops_has_request | bool and keyops_recover_keys | default('') == '' and keyops_recover_into | default('') == ''
-    - __keyops_without_destination | length > 0
-
-- name: Refuse to drop a passphrase because an item's path is mistyped
-  keyops.lifecycle.lost_key_info:
-    vault: "{{ lookup('keyops.lifecycle.vault', 'restorer') }}"
-    keys: "{{ __keyops_keys | keyops.lifecycle.key_options('key_archive') | keyops.lifecycle.key_options('lost_key_info') }}"
-    unlisted_destinations: "{{ __keyops_unlisted }}"
-    former_host: "{{ keyops_former_host | default(omit, true) }}"
-    state_dir: "{{ keyops_state_dir | default(omit) }}"
-  vars:
-    __keyops_unlisted: >-
-      {{ __keyops_destinations | rejectattr('passphrase', 'defined') | map(attribute='key') | difference(__keyops_keys | map(attribute='key')) }}
-  # With a list that cannot be read, key_recovery refuses every destination without an item.
-  when: keyops_recover_keys | default('') == '' and __keyops_unlisted | length > 0 and query('keyops.lifecycle._unreadable_lists') == []
-
 - name: Recover the keys
   block:
     - name: Restore the keys
@@ -78,6 +50,22 @@
         __keyops_duty: restorer
         __keyops_changed_keys: "{{ __keyops_recovery.results | default([]) | selectattr('changed') | map(attribute='key') | list }}"
       when: __keyops_keys | keyops.lifecycle.key_options('key_services', none, keyops_rotation_notify is defined) | length > 0
+
+- name: Fail if a key has no destination on this host
+  keyops.lifecycle._fail:
+    failures: "{{ [__keyops_no_destination] + query('keyops.lifecycle._unreadable_lists') }}"
+  vars:
+    __keyops_no_destination:
+      msg: >-
+        The recovery request has no destination for the key(s) {{ __keyops_without_destination | join(', ') }}, and keyops_keys of
+        {{ inventory_hostname }} lists no location that they were archived from. Give their locations in keyops_recover_keys, or one
+        directory for all in keyops_recover_into.
+      remedies: [{text: Give their locations in keyops_recover_keys, action: correct}]
+    __keyops_without_destination: >-
+      {{ __keyops_requested.results | map(attribute='key_id') | difference(__keyops_destinations | map(attribute='key_id')) }}
+  when:
+    - __keyops_has_request | bool and keyops_recover_keys | default('') == '' and keyops_recover_into | default('') == ''
+    - __keyops_without_destination | length > 0
 
 - name: Show how to use the recovered disk keys
   ansible.builtin.debug:

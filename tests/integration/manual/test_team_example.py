@@ -23,9 +23,6 @@ from plays import story
 
 pytestmark = pytest.mark.full
 
-#: The only warning that the page announces.
-_REQUEST_WARNING = "web1 has no item for"
-
 
 @pytest.fixture(scope="module")
 def team(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Team]:
@@ -57,7 +54,7 @@ def test_two_operators_and_a_ci_job(team: Team) -> None:
 
     for shell in (operator, officer, job):
         warnings = re.findall(r".*WARNING.*", shell.transcript)
-        assert [warning for warning in warnings if _REQUEST_WARNING not in warning] == []
+        assert warnings == []
         shell.run('test -z "$(git status --porcelain)"')
 
 

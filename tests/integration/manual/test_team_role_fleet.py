@@ -78,7 +78,10 @@ class Website:
     def request_and_approve(self, output: str) -> None:
         """Run the last request command in a run's output, and let a quorum approve."""
         options = re.findall(r"keyops\.lifecycle\.request((?: -e [^\s\"\\]+)+)", output)[-1]
-        requested = self.fleet.play("keyops.lifecycle.request", *shlex.split(options))
+        self.approve(self.fleet.play("keyops.lifecycle.request", *shlex.split(options)))
+
+    def approve(self, requested: str) -> None:
+        """Let a quorum approve the request in a run's output."""
         request_id = re.findall(r"Request ID: (\w+)", requested)[0]
         for agent in self.scene.agents[:2]:
             agent.approve(self.scene.vault_path, request_id, "host1")
@@ -219,8 +222,9 @@ def _restore_reinstalled_host(website: Website) -> None:
     website.fleet.reinstall("host1")
     website.fleet.play("keyops.lifecycle.prepare", *FIRST_HOST)
 
-    advice = website.fleet.play("keyops.lifecycle.restore_host", "-e", "keyops_host=host1 keyops_reason=disk", code=2)
-    website.request_and_approve(advice)
+    requested = website.fleet.play("keyops.lifecycle.restore_host", "-e", "keyops_host=host1 keyops_reason=disk")
+    assert "site.yml -e keyops_apply_recover=true --limit host1" in requested
+    website.approve(requested)
     website.deploy(*FIRST_HOST, *RECOVER)
 
     assert website.describe_archived_key() == archived

@@ -9,28 +9,12 @@ Delete an entry together with its fault. README.md lists the situations that his
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable
 
 from cryptography import x509
 
 from simulation import locations, pki
 from simulation.ledger import State
-
-#: By description, what the message of a failed run contains.
-_MESSAGES: dict[str, re.Pattern] = {
-    "restore_host takes up an earlier request for an old key, and its error has no remedy for a program": re.compile(
-        "The recovery request has no destination for the key"
-    ),
-}
-
-
-def find(message: str) -> str | None:
-    """Return the description of the known fault that a failure's message shows, or None."""
-    for description, pattern in _MESSAGES.items():
-        if pattern.search(message):
-            return description
-    return None
 
 
 def find_needless_orders(

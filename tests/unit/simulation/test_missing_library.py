@@ -11,7 +11,7 @@ from simulation.player import modules, playbooks
 from simulation.player.runs import Run
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._custody.sealing import shares_split
+from ansible_collections.keyops.lifecycle.plugins.module_utils._custody.sealing import shares_combine, shares_split
 
 
 @pytest.mark.parametrize("options", [{"algorithm": "ec-p256"}, {"format": "age"}])
@@ -38,6 +38,21 @@ def test_only_the_key_to_archive_is_refused(simulation, monkeypatch, options):
     simulation.world.clock.advance(days=2)
     refuse("rotate", keyops_rotate_before=f"{times.now().date()}T00:00:00Z")
     assert {path: path.read_bytes() for path in host.keys_dir.glob("mail*")} == before
+
+
+def test_no_agent_is_asked_for_a_key_that_the_host_could_not_recover(simulation, monkeypatch):
+    host = simulation.world.add_host("backup")
+    assert simulation.run(Run("provision")).succeeded
+    (host.keys_dir / "backup.key").unlink()
+    request = Run("request", {"keyops_host": "host1", "keyops_reason": "a test"})
+
+    with monkeypatch.context() as patch:
+        patch.setattr(shares_combine, "Shamir", None)
+        outcome = playbooks.play(simulation.world.build_site(), request)
+
+    assert not outcome.succeeded and "pycryptodomex" in outcome.message
+    assert not simulation.world.office.list_waiting_letters()
+    assert playbooks.play(simulation.world.build_site(), request).succeeded
 
 
 @pytest.mark.parametrize(

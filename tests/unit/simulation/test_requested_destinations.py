@@ -12,6 +12,7 @@ import pytest
 from plays import story
 from simulation.player import playbooks
 from simulation.player.runs import Run
+from simulation.remedies.playbooks import read_variables
 from simulation.steps import agents
 
 pytestmark = pytest.mark.system
@@ -125,6 +126,10 @@ def test_an_overwritten_key_returns_with_its_certificate_and_without_warnings(si
     assert requested.succeeded
     agents.exchange_letters(simulation, rounds=1)
     recovered = play(simulation, "recover", HOST, items)
+    if not is_listed:
+        (remedy,) = recovered.remedies
+        assert not recovered.succeeded and "keyops_recover_keys" in requested.screen
+        recovered = play(simulation, "recover", read_variables(remedy), items)
 
     assert recovered.succeeded, recovered.message
     stem = certificate if is_listed else f"{key}.crt"

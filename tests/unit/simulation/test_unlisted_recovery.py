@@ -4,21 +4,23 @@
 
 """A lost key is requested and recovered, although the inventory lacks its item or its owner."""
 
-import os
-import pwd
+import json
 import re
 import shlex
 from pathlib import Path
+from unittest import mock
 
 import pytest
-from simulation.player import playbooks
+from cryptography.hazmat.primitives.serialization import load_pem_private_key
+from simulation import pki
+from simulation.player import playbooks, project
 from simulation.player.runs import Run
 from simulation.steps import agents
 
 pytestmark = pytest.mark.system
 
 HOST = {"keyops_host": "host1"}
-PROTECTION = f"unencrypted, with owner {pwd.getpwuid(os.geteuid()).pw_name} and mode 0600"
+REQUEST = {**HOST, "keyops_reason": "a test"}
 
 
 def lose(simulation, *names):
@@ -43,29 +45,112 @@ def read_requests(text):
     return [dict(word.split("=", 1) for word in shlex.split(command)[1::2]) for command in dict.fromkeys(commands)]
 
 
-@pytest.mark.parametrize("has_item", [True, False])
-def test_request_and_recover_warn_of_a_key_without_an_item(simulation, has_item):
-    path = lose(simulation, "backup").items["backup"]["key"]
-    inventory = {"keyops_strict": True} if has_item else {"keyops_strict": True, "keyops_keys": []}
-    selection = {"keyops_reason": "a test", "keyops_request_places": path, "keyops_key_owner": "backup@example.com"}
+def declare(simulation, *names, **options):
+    """Return items for keys on a new host. They have no certificates."""
+    directory = simulation.world.add_host().keys_dir
+    return [
+        {"key": f"{directory}/{name}.key", "usage": "key_agreement", "algorithm": "ec-p256", **options}
+        for name in names
+    ]
 
-    requested = play(simulation, "request", HOST | selection, **inventory)
+
+def run_own_play(simulation, items, inventory_items, **variables):
+    """Run a play that passes its own items to the role apply."""
+    site = simulation.world.build_site()
+    site.hosts["host1"]["keyops_keys"] = inventory_items
+    call = {"ansible.builtin.include_role": {"name": "keyops.lifecycle.apply"}, "vars": {"keyops_keys": items}}
+    path = site.inventory.with_name("site.yml")
+    path.write_text(
+        json.dumps([{"name": "Site", "hosts": "host1", "gather_facts": False, "tasks": [{"name": "Apply", **call}]}])
+    )
+    with mock.patch.object(project, "write", return_value=(site, path)):
+        return playbooks.play(site, Run("apply", variables))
+
+
+def is_encrypted(item):
+    return "ENCRYPTED" in Path(item["key"]).read_text()
+
+
+def test_a_key_without_an_item_waits_for_its_destination_and_blocks_no_other(simulation):
+    kept, deleted = declare(simulation, "kept", "deleted", passphrase="a long passphrase")
+    assert play(simulation, "provision", {}, keyops_keys=[kept, deleted]).succeeded
+    for item in (kept, deleted):
+        Path(item["key"]).unlink()
+
+    selection = {"keyops_request_places": [kept["key"], deleted["key"]]}
+    requested = play(simulation, "request", REQUEST | selection, keyops_keys=[kept])
+    assert requested.succeeded and "keyops.lifecycle.recover" not in requested.screen
     agents.exchange_letters(simulation, rounds=1)
-    status = play(simulation, "status", {}, **inventory)
-    agenda = play(simulation, "agents", {}, **inventory)
-    recovered = play(simulation, "recover", HOST, **inventory)
+    withheld = play(simulation, "recover", HOST, keyops_keys=[kept])
+    assert not withheld.succeeded and "recovery-without-item" in withheld.message
+    assert is_encrypted(kept) and not Path(deleted["key"]).exists()
 
-    for outcome in (requested, recovered):
+    assert play(simulation, "recover", HOST, keyops_keys=[kept, deleted]).succeeded
+    assert is_encrypted(deleted)
+
+
+@pytest.mark.parametrize("playbook", ["recover", "apply"])
+def test_an_encrypted_key_returns_unencrypted_only_with_an_empty_passphrase(simulation, playbook):
+    (item,) = declare(simulation, "data")
+    variables = HOST if playbook == "recover" else {"keyops_apply_recover": True}
+    assert play(simulation, "provision", {}, keyops_keys=[{**item, "passphrase": "a long passphrase"}]).succeeded
+    Path(item["key"]).unlink()
+    assert not play(simulation, "provision", {}, keyops_keys=[item]).succeeded
+
+    requested = play(simulation, "request", REQUEST, keyops_keys=[item])
+    assert "passphrase: ''" in requested.screen and "keyops.lifecycle.recover" not in requested.screen
+    agents.exchange_letters(simulation, rounds=1)
+    withheld = play(simulation, playbook, variables, keyops_keys=[item])
+    assert "recovery-lacks-passphrase" in withheld.message and not Path(item["key"]).exists()
+
+    assert play(simulation, playbook, variables, keyops_keys=[{**item, "passphrase": ""}]).succeeded
+    assert not is_encrypted(item)
+
+
+@pytest.mark.parametrize("options", [{}, {"format": "age", "algorithm": "x25519"}])
+def test_an_empty_passphrase_means_unencrypted_in_every_playbook(simulation, options):
+    items = declare(simulation, "data", passphrase="", **options)
+    assert play(simulation, "apply", {}, keyops_keys=items).succeeded
+    simulation.world.clock.advance(days=2)
+    due = {"keyops_rotate_before": f"{simulation.world.clock.now().date()}T00:00:00Z"}
+    for playbook, variables in (("rotate", due), ("archive", {}), ("provision", {})):
+        outcome = play(simulation, playbook, variables, keyops_keys=items)
         assert outcome.succeeded, outcome.message
-        assert (PROTECTION in outcome.screen) != has_item
-        assert ("keyops_keys__ROLE: {role: ROLE}" in outcome.screen) != has_item
-        assert ("keyops_apply_recover=true" in outcome.screen) != has_item
-    before_command, command, _rest = status.screen.partition("keyops.lifecycle.recover")
-    assert command and ("keyops_recover_keys" in before_command) != has_item
-    assert "is approved" in agenda.screen
-    assert ("keyops_apply_recover=true" in agenda.screen) != has_item
-    assert ("old_passphrase: ''" in recovered.screen) != has_item
-    assert has_item or Path(path).stat().st_mode & 0o777 == 0o600
+    assert not is_encrypted(items[0])
+
+
+@pytest.mark.parametrize("is_mixed", [False, True])
+def test_restore_host_requests_the_keys_of_a_play_and_fails_until_they_are_back(simulation, is_mixed):
+    own, other = declare(simulation, "own", "other", passphrase="a long passphrase")
+    listed = [other] if is_mixed else []
+    assert play(simulation, "provision", {}, keyops_keys=listed).succeeded
+    assert run_own_play(simulation, [own], listed).succeeded
+    for item in (own, *listed):
+        Path(item["key"]).unlink()
+
+    requested = play(simulation, "restore_host", HOST, keyops_keys=listed)
+    assert requested.succeeded and "site.yml -e keyops_apply_recover=true --limit host1" in requested.screen
+    assert ("keyops.lifecycle.restore_host" in requested.screen) == is_mixed
+    agents.exchange_letters(simulation, rounds=1)
+    assert "keyops_apply_recover=true" in play(simulation, "agents", {}, keyops_keys=listed).screen
+    if not is_mixed:
+        withheld = play(simulation, "restore_host", HOST, keyops_keys=listed)
+        assert not withheld.succeeded and [remedy["action"] for remedy in withheld.remedies] == ["run_play"]
+
+    assert run_own_play(simulation, [own], listed, keyops_apply_recover=True).succeeded
+    restored = play(simulation, "restore_host", HOST, keyops_keys=listed)
+    assert restored.succeeded, restored.message
+    assert all(map(is_encrypted, (own, *listed))) and not simulation.world.office.list_waiting_letters()
+
+
+def test_restore_host_leaves_a_request_for_an_old_key_alone(simulation):
+    items = declare(simulation, "data")
+    assert play(simulation, "provision", {}, keyops_keys=items).succeeded
+    old_id = pki.compute_key_id(load_pem_private_key(Path(items[0]["key"]).read_bytes(), None).public_key())
+    assert play(simulation, "rotate", {"keyops_rotate_key_ids": [old_id]}, keyops_keys=items).succeeded
+    assert play(simulation, "request", REQUEST | {"keyops_request_key_ids": [old_id]}, keyops_keys=items).succeeded
+
+    assert play(simulation, "restore_host", HOST, keyops_keys=items).succeeded
 
 
 @pytest.mark.parametrize("playbook", ["provision", "rotate", "audit"])
@@ -90,14 +175,14 @@ def test_lost_keys_without_items_get_a_request_command_that_works(simulation, pl
     failed = play(simulation, playbook, HOST | {"keyops_reason": "a test"}, keyops_keys=[])
     printed = read_requests(failed.output)
 
-    assert not failed.succeeded and "keyops_apply_recover=true" in failed.message
+    assert not failed.succeeded
     assert {variables["keyops_request_places"] for variables in printed} == {
         item["key"] for item in host.items.values()
     }
     for variables in printed:
         outcome = play(simulation, "request", variables, keyops_keys=[])
         assert outcome.succeeded, outcome.message
-        assert "finish its recovery there" in outcome.screen
+        assert "keyops.lifecycle.recover" not in outcome.screen
 
 
 def test_a_plain_request_begins_with_the_command_for_keys_without_items(simulation):
@@ -105,8 +190,7 @@ def test_a_plain_request_begins_with_the_command_for_keys_without_items(simulati
 
     message = play(simulation, "request", HOST | {"keyops_reason": "a test"}, keyops_keys=[]).message
 
-    assert read_requests(message.partition(". ")[0])
-    assert message.index("keyops_apply_recover=true") < message.index("does not call apply, add only this line")
+    assert read_requests(message.partition("Remedy:")[2].partition(". ")[0])
 
 
 def test_apply_prints_a_request_for_its_own_lost_key_and_for_that_of_a_later_call(simulation):

@@ -29,11 +29,20 @@ WITH_CERTIFICATE = (COMBINED, PKCS12)
 TRADITIONAL_DER = "traditional-der"
 #: The profile with triple DES and SHA-1 (_lifecycle/pkcs12/export_profiles.py).
 LEGACY = "legacy"
+#: The endings of the names with which a new file for a key and its certificate is a keystore.
+KEYSTORE_SUFFIXES = (".p12", ".pfx", ".pkcs12", ".jks", ".keystore")
 
 
 def read(item: Mapping[str, object]) -> str:
     """Return the ``format`` of an item that no module has validated yet, in its standard spelling; or ""."""
     return str(item.get("format") or "").lower()
+
+
+def waives_passphrase(item: Mapping[str, object]) -> bool:
+    """Return whether an item states with an empty ``passphrase`` that its key is unencrypted. No keystore can be."""
+    if item.get("passphrase") != "":
+        return False
+    return read(item) != PKCS12 and not str(item.get("key")).lower().endswith(KEYSTORE_SUFFIXES)
 
 
 def check_declared(item: Mapping[str, object]) -> None:

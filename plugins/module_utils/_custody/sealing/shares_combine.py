@@ -18,6 +18,13 @@ except ImportError:
     Shamir = None
 
 
+def require_library() -> None:
+    """Raise MissingLibrary, before any agent is asked for a share, if Cryptodome is missing."""
+    if Shamir is None:
+        cause = MissingLibrary(["Cryptodome"])
+        raise MissingLibrary(f"The request was not created, because this host could not recover its keys. {cause}")
+
+
 def combine(threshold: int, values: list[tuple[str, ...]]) -> bytes:
     """Reconstruct the 32-byte key-encryption key from ``threshold`` Shamir shares. Surplus shares are not used.
 

@@ -21,8 +21,6 @@ from ..._base.model import KeyFacts, PrivateKey
 from ..._pki.keys import file as key_file
 from ..._pki.keys import pem, reference
 
-#: The endings of the names with which a new file for a key and its certificate is a keystore.
-KEYSTORE_SUFFIXES = (".p12", ".pfx", ".pkcs12", ".jks", ".keystore")
 #: A SEQUENCE that starts with version 3, which no other key format has.
 _PKCS12 = re.compile(rb"\x30(?:\x80|[\x00-\x7f]|\x81.|\x82..|\x83...)\x02\x01\x03\x30", re.DOTALL)
 
@@ -46,7 +44,7 @@ def choose_format(item: Mapping[str, Any]) -> str | None:
     if item["format"] or not is_requested(item):
         return item["format"]
     # A keystore has a password. Without one, only a name in .p12 or .pfx rules out a PEM file.
-    has_keystore_name = item["key"].lower().endswith(KEYSTORE_SUFFIXES)
+    has_keystore_name = item["key"].lower().endswith(key_file_formats.KEYSTORE_SUFFIXES)
     if reference.is_pkcs12(item["key"]) or (has_keystore_name and item["passphrase"]):
         return key_file_formats.PKCS12
     return key_file_formats.COMBINED

@@ -136,7 +136,7 @@ class FileStorage(GeneratingStore):
         """
         spec = decision.spec
         _check_keystore(decision)
-        if _is_created_as(decision, key_bundles.KEYSTORE_SUFFIXES + _UNSUPPORTED_SUFFIXES) and not _is_keystore(
+        if _is_created_as(decision, key_file_formats.KEYSTORE_SUFFIXES + _UNSUPPORTED_SUFFIXES) and not _is_keystore(
             decision
         ):
             cause = f"{spec.key}: the new file is PEM, which Java cannot open"
@@ -272,7 +272,7 @@ def _is_keystore(decision: PlannedAction) -> bool:
     """Return whether the key file is PKCS#12: an existing one by its content, a new one by its name."""
     if decision.existing:
         return decision.existing.facts.container == "pkcs12"
-    return decision.spec.is_bundle and _is_created_as(decision, key_bundles.KEYSTORE_SUFFIXES)
+    return decision.spec.is_bundle and _is_created_as(decision, key_file_formats.KEYSTORE_SUFFIXES)
 
 
 def _is_created_as(decision: PlannedAction, suffixes: tuple[str, ...]) -> bool:

@@ -6,7 +6,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 
 from ....module_utils._base.locations.location import KeyLocation
@@ -36,7 +36,7 @@ def choose_owner(host: str, default: str | None, declared: str | None, archived_
 
 
 def plan(vault: Vault, lost: Sequence[LostRow], rows: Sequence[Row], requests: Sequence[PendingRequest]) -> Plan:
-    """Find the open request of each owner of lost keys. ``rows`` describe all the host's key locations."""
+    """Find the open request of each owner of lost keys. ``rows`` describe the keys that a restoration covers."""
     lost_ids_by_owner: dict[str | None, set[str | None]] = {}
     for row in lost:
         lost_ids_by_owner.setdefault(row["request_owner"], set()).add(row["key_id"])
@@ -55,28 +55,22 @@ def plan(vault: Vault, lost: Sequence[LostRow], rows: Sequence[Row], requests: S
 def _find_open_request(
     vault: Vault, requests: Sequence[PendingRequest], rows: Sequence[Row], lost_ids: set[str | None]
 ) -> str | None:
-    """Return the ID of the last usable request that covers these lost keys, and only keys of the host.
+    """Return the ID of the last usable request that covers these lost keys, and only returns keys to their locations.
 
     It may include a key that is present, because a killed run may have restored that without recording it.
     """
-    own_ids = {row["key_id"] for row in rows}
     for request in reversed(requests):
-        fits = own_ids.issuperset(request["key_ids"]) and lost_ids.issubset(request["key_ids"])
-        if not fits or not stored_requests.can_continue(vault, request["request_id"]):
+        if not lost_ids.issubset(request["key_ids"]) or not stored_requests.can_continue(vault, request["request_id"]):
             continue
-        if not _is_outdated(stored_requests.read_destinations(vault, request["request_id"]), rows):
+        destinations = stored_requests.read_destinations(vault, request["request_id"])
+        if all(_belongs_at(key_id, destinations.get(key_id), rows) for key_id in request["key_ids"]):
             return request["request_id"]
     return None
 
 
-def _is_outdated(destinations: Mapping[str, str], rows: Sequence[Row]) -> bool:
-    """Return whether a request has a destination that now belongs to another key, as after a rotation."""
-    key_ids_by_location: dict[str, set[str]] = {}
-    for row in rows:
-        if row["key_id"]:
-            key_ids_by_location.setdefault(KeyLocation.parse(row["key"]).identity, set()).add(row["key_id"])
-    for key_id, destination in destinations.items():
-        expected = key_ids_by_location.get(KeyLocation.parse(destination).identity)
-        if expected and key_id not in expected:
-            return True
-    return False
+def _belongs_at(key_id: str, destination: str | None, rows: Sequence[Row]) -> bool:
+    """Return whether a key is expected at its destination. After a rotation, another key is."""
+    if not destination:
+        return False
+    identity = KeyLocation.parse(destination).identity
+    return any(row["key_id"] == key_id and KeyLocation.parse(row["key"]).identity == identity for row in rows)

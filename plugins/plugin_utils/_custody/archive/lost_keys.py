@@ -40,8 +40,7 @@ from ..._state.vault.contract import Vault
 
 _REPLACEMENT = "'lost: replace' in keyops_keys generates a new key"
 _FINISH_IN_THIS_PLAY = (
-    "When the agents have approved the request below, run this play with -e keyops_apply_recover=true. Do not run "
-    "recover for a key that has no item in the inventory: it would write the key unencrypted. "
+    "When the agents have approved the request below, run this play with -e keyops_apply_recover=true. "
 )
 
 

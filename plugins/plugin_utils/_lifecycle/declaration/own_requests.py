@@ -70,6 +70,11 @@ class Items:
         """Return whether a location is that of an item's current key."""
         return bool(self.find_owning(location)) and KeyLocation.parse(location).without_rotation_suffix == location
 
+    def lacks_passphrase(self, location: str) -> bool:
+        """Return whether a location has an item without the option ``passphrase``."""
+        item = self.find_owning(location)
+        return bool(item) and item.get("passphrase") is None
+
     def find_options(self, location: str) -> _Item:
         """Return the options with which a key is written to a location of this list."""
         normalized = normalize_location(location)

@@ -18,7 +18,7 @@ from typing import Any, cast
 
 from ....module_utils._base import mistaken_secrets, option_specs, remedies
 from ....module_utils._base.errors import KeyopsError, OptionError
-from ....module_utils._base.formats import canonical
+from ....module_utils._base.formats import canonical, key_file_formats
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.formats.record import Record
 from ....module_utils._base.locations.location import KeyLocation
@@ -113,6 +113,8 @@ def _build_item(key_id: str, location: str, options: Mapping[str, Any]) -> KeyIt
         elif option["type"] in ("str", "path"):  # YAML reads a numeric owner as an integer
             value = str(value)
         item[name] = value
+    if key_file_formats.waives_passphrase({**item, "key": location}):
+        item["passphrase"] = None
     return cast(KeyItem, {**item, "key_id": key_id, "key": location})
 
 

@@ -131,7 +131,7 @@ def _find_policy_refusals(host: ManagedHost, items: Sequence[Declaration]) -> di
 
     errors = {}
     for item in items:
-        is_encrypted = item.options.get("passphrase") is not None
+        is_encrypted = bool(item.options.get("passphrase"))
         try:
             policy_enforcement.check_encryption(host.policy, item.key, item.usage, is_encrypted)
         except PolicyRefused as error:

@@ -88,20 +88,6 @@ ENTRIES: tuple[Entry, ...] = (
         "Correct the destination or its item before the recovery",
     ),
     Entry(
-        "key-requested-without-item",
-        Kind.ADVICE,
-        "A key is requested to a file that has no item, so it would be written unencrypted",
-        "Declare the key before the recovery, or recover it in the play that declares it",
-        is_about_host=False,
-    ),
-    Entry(
-        "key-recovered-without-item",
-        Kind.ADVICE,
-        "A key was recovered to a file that has no item, so it is unencrypted",
-        "Declare the key, and add its passphrase",
-        is_about_host=False,
-    ),
-    Entry(
         "suspicious-secret",
         Kind.ADVICE,
         "A secret has an evident mistake, such as a line break. It is used unchanged",

@@ -92,9 +92,18 @@ ENTRIES = (
         "Correct `keyops_keys`",
     ),
     Entry(
-        "recovery-will-be-withheld",
-        Kind.ADVICE,
-        "A key is requested to a file whose item may be in a list that cannot be read",
+        "recovery-without-item",
+        Kind.REFUSAL,
+        "A requested key has no item, so its passphrase and its owner are unknown",
+        "Recover it in the play that declares it, or give its destination in keyops_recover_keys",
+        is_acceptable=False,
+    ),
+    Entry(
+        "recovery-lacks-passphrase",
+        Kind.REFUSAL,
+        "A requested key was encrypted, and its item has no passphrase",
+        "Set passphrase in the item, or passphrase: '' to store the key unencrypted",
+        is_acceptable=False,
     ),
     Entry(
         "recovered-key-unextractable",

@@ -190,6 +190,11 @@ def find_subject(event: Event) -> str | None:
     return match[1] if match else None
 
 
+def find_recovered(vault: Vault, request_id: str) -> set[str]:
+    """Return the IDs of the keys that the log shows as recovered with a recovery request."""
+    return set(_find_completion_times(read_events(vault)).get(request_id, ()))
+
+
 def _find_completion_times(events: Iterable[Event]) -> dict[str, dict[str, str]]:
     """Return when each recovery request or approved decision was first carried out, by its ID and then by key ID."""
     completed: dict[str, dict[str, str]] = {}

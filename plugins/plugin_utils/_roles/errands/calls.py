@@ -187,6 +187,7 @@ class ItemRecoveryOptions(KeysOptions):
     letters: bool
     _reads_policy: bool
     _creates_directories: bool
+    _listed_keys: list[str]
     _listed_patterns: list[str]
 
 

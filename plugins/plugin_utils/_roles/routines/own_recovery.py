@@ -112,6 +112,7 @@ def _recover(run: Run, keys: Sequence[InspectedKey], items: own_requests.Items, 
         letters=True,
         _reads_policy=True,
         _creates_directories=True,
+        _listed_keys=[items.find_owning(key["key"])["key"] for key in keys],
         _listed_patterns=items.encode_patterns(),
     )
     reply_locations = run.read_options(_REPLY_VARIABLES, optional=_REPLY_VARIABLES.values())

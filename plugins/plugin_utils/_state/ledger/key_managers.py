@@ -123,6 +123,14 @@ def read_all(vault: Vault | None, declared: Mapping[str, Collection[Coverage]]) 
     return {host: KeyManagers(host, declared[host], descriptions.get(host, ())) for host in declared}
 
 
+def read_renamed(vault: Vault, host: str, declared: Collection[Coverage], former_names: Iterable[str]) -> KeyManagers:
+    """Return the same as ``read``, with the descriptions under a host's former names for its other keys."""
+    names = [*sorted(set(former_names) - {host}), host]
+    by_host = item_descriptions.read_all(vault, names)
+    by_name = {description.name: description for name in names for description in by_host[name]}
+    return KeyManagers(host, declared, list(by_name.values()))
+
+
 def is_project_playbook(path: str) -> bool:
     """Return whether a relative path names a YAML file below the working directory, and cannot pass for an option."""
     if path.startswith(("/", "-", "~")) or ".." in path.split("/"):

@@ -22,7 +22,7 @@ from ....module_utils._base.remedies import Remedy, offer
 from ....module_utils._custody.membership.successions import find_successor, get_group_id
 from ....module_utils._pki.statements.letter_statement import Addressee, Step
 from ....module_utils._pki.statements.quorum import has_voted, would_reach_quorum
-from ....module_utils._protocol.archive_status import OpenRow
+from ....module_utils._protocol.archive_status import OpenRow, RequestRow
 from ....module_utils._protocol.handover_completion import CompletionOptions
 from ..._custody.approvals import stored_requests
 from ..._custody.membership import group_policy
@@ -34,9 +34,9 @@ from ..._custody.recoverability.explanations import format_key_count
 from ..._custody.recoverability.survey import Survey, find_obsolete, read_survey
 from ..._custody.retention import obsolete_archives, revision_retirement
 from ..._custody.retention.revision_retirement import RevisionRetirement
-from ..._items.list_advice import RECOVER_IN_PLAY
+from ..._lifecycle.declaration import unlisted_keys
 from ..._oversight.status import activity
-from ..._oversight.status.undeclared_items import InventoryItems
+from ..._oversight.status.undeclared_items import InventoryItems, ManagedKey
 from ..._state.ledger import (
     agent_standing,
     alarms,
@@ -109,6 +109,7 @@ def read_agenda(
     proof_request: ProofRequest | None,
     find_policy: group_policy.FindPolicy,
     items: InventoryItems,
+    inventory: Sequence[str],
 ) -> Agenda:
     """Compare the key archive with the inventory's recovery groups, and return the work that is due.
 
@@ -119,6 +120,7 @@ def read_agenda(
         proof_request: The officer's request for new proofs, if there is one.
         find_policy: Returns the policy of a host's keys.
         items: The keys that the inventory declares.
+        inventory: The inventory sources, for commands.
     """
     builder = _AgendaBuilder(vault, groups)
     agenda = builder.agenda
@@ -128,7 +130,7 @@ def read_agenda(
     is_changing = builder.add_agent_changes(find_policy)
     has_planned_change = bool(agenda.plan)
     builder.add_revision_retirements()
-    builder.add_open_requests(items)
+    builder.add_open_requests(items, inventory)
     builder.add_unfreezing(unfreezing.values())
 
     if has_planned_change:
@@ -390,7 +392,7 @@ class _AgendaBuilder:
             former_names = ", ".join(pending.list_former_names(roster))
             self.agenda.codes[pending.decision_id] = f"retiring {former_names}"
 
-    def add_open_requests(self, items: InventoryItems) -> None:
+    def add_open_requests(self, items: InventoryItems, inventory: Sequence[str]) -> None:
         """Add the recovery requests and decisions that await the recovery agents' approval to the to-do list.
 
         Each agent who has yet to approve gets a letter (a task file). Agents authenticate it with a code that they hear
@@ -409,19 +411,15 @@ class _AgendaBuilder:
             if not request["possible"]:
                 continue
             key_ids = stored_requests.read_verified(self._vault, request["id"]).key_ids
+            first_step, *later_steps = _list_recovery_steps(request, without_item.get(request["id"], ()), inventory)
             self._add_vote(
                 request,
                 Step("approve", request["id"], reason=violations.get(request["id"], "")),
                 key_ids,
                 f"Recovery request {request['id'][:8]} for {request['host']}",
-                f"recover {format_option('keyops_host', request['host'])} "
-                f"{format_option('keyops_request_id', request['id'])}",
+                first_step,
             )
-            if request["id"] in without_item:
-                self.agenda.plan.append(
-                    f"Request {request['id'][:8]} has a key without an item in the inventory, which recover would "
-                    f"write unencrypted. If a play passes that key to the role apply, instead {RECOVER_IN_PLAY}."
-                )
+            self.agenda.plan.extend(later_steps)
 
         for decision in open_items.decisions:
             if not decision["possible"] or decision["purpose"] in retirement.REASONS:
@@ -431,24 +429,24 @@ class _AgendaBuilder:
                 Step("decide", decision["id"]),
                 self._read_target_key_ids(decision["id"]),
                 f"Decision {decision['id'][:8]}",
-                f"decide {format_option('keyops_purpose', decision['purpose'])} "
+                f"Run the playbook decide {format_option('keyops_purpose', decision['purpose'])} "
                 f"{format_option('keyops_decision_id', decision['id'])}",
             )
 
-    def _add_vote(self, row: OpenRow, step: Step, key_ids: Sequence[str], title: str, playbook: str) -> None:
+    def _add_vote(self, row: OpenRow, step: Step, key_ids: Sequence[str], title: str, next_step: str) -> None:
         """Add a recovery request or a decision to the to-do list, with a task letter to each agent yet to approve.
 
         Args:
             row: The request's ID, the number of approvals that it still needs, and the awaited recovery agents.
             step: What the agents are asked to do: ``approve`` a recovery, or ``decide`` on a decision.
             title: The request's name in messages.
-            playbook: The playbook and arguments to run once it is approved.
+            next_step: What to run once it is approved.
         """
         if row["needed"]:
             state = f"needs {row['needed']} of {', '.join(row['awaited'])}, who get the code from the requester"
             self.agenda.plan.append(f"{title} {state}.")
         else:
-            self.agenda.plan.append(f"{title} is approved. Run the playbook {playbook}")
+            self.agenda.plan.append(f"{title} is approved. {next_step}")
 
         if step.name == "approve":
             voters = self._list_approvers(key_ids)
@@ -643,6 +641,17 @@ class _AgendaBuilder:
             if current and current.can_approve:
                 voters.append((recorded, current))
         return voters
+
+
+def _list_recovery_steps(request: RequestRow, keys: Sequence[ManagedKey], inventory: Sequence[str]) -> list[str]:
+    """Return what completes an approved recovery request. ``keys`` is empty if all its keys have an item."""
+    steps = [unlisted_keys.offer_play(key.manager, inventory).text for key in keys if key.manager.is_play]
+    if any(key.manager.is_unknown for key in keys):
+        steps.append("Declare each key that has no item, or give its destination in keyops_recover_keys")
+    if not keys or not all(key.manager.is_play for key in keys):
+        options = [format_option("keyops_host", request["host"]), format_option("keyops_request_id", request["id"])]
+        steps.append(f"Run the playbook recover {' '.join(options)}")
+    return list(dict.fromkeys(steps))
 
 
 def _is_proof_due(agent: Agent, cutoff: str) -> bool:

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from simulation import known_faults
 from simulation.checks import policy
 from simulation.checks.transition import Transition, require
 
@@ -22,10 +21,6 @@ def check_each_failure_has_a_remedy(step: Transition) -> Iterator[str]:
     """Require a remedy whose text is in the message. An unreachable host is Ansible's own failure."""
     for failure in step.outcome.failures:
         if failure.get("unreachable"):
-            continue
-        known_fault = known_faults.find(failure["msg"])
-        if known_fault:
-            yield f"known fault: {known_fault}"
             continue
         if policy.cites_a_rule(failure["msg"]) or _names_token_fault(step, failure["msg"]):
             yield "7: a failure names its rule or its token's fault"

@@ -9,7 +9,6 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from simulation import known_faults
 from simulation.checks import sharing
 from simulation.checks.tokens import SWITCHED_ONCE
 from simulation.checks.transition import Transition, require
@@ -105,10 +104,6 @@ def is_repeatable(step: Transition) -> bool:
 
 def check_repetition(repeated: Transition) -> Iterator[str]:
     """Check the second of two identical runs, of which the first has succeeded."""
-    known_fault = known_faults.find(repeated.outcome.message)
-    if known_fault:
-        yield f"known fault: {known_fault}"
-        return
     require(repeated.outcome.succeeded, "6: repetition fails", repeated.outcome.message)
     changes = _list_lasting_changes(repeated)
     require(not changes, "6: repetition changes", f"the second run has changed {changes}")

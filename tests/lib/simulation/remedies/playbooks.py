@@ -29,8 +29,8 @@ def read_variables(remedy: dict) -> dict:
     variables = {name: value for name, value in remedy.items() if name.startswith("keyops_")}
     if "keyops_compromised_keys" in variables:
         variables["keyops_compromised_keys"] = variables["keyops_compromised_keys"].split(",")
-    if "keyops_request_keys" in variables:
-        variables["keyops_request_keys"] = json.loads(variables["keyops_request_keys"])
+    for name in variables.keys() & {"keyops_request_keys", "keyops_recover_keys"}:
+        variables[name] = json.loads(variables[name])
     return {name: _VALUES.get(str(value), value) for name, value in variables.items()}
 
 
@@ -107,7 +107,7 @@ def archive_again(simulation: Simulation, remedy: dict, failed: Run) -> None:
                 "keyops_reason": f"a lost quorum at {simulation.world.clock.now()}",
                 "keyops_request_keys": [{"key_id": key.key_id, "key": _choose_recovery_path(host, key.name)}],
             }
-            _request_and_recover(simulation, variables)
+            _request_and_recover(simulation, {**variables, "keyops_recover_keys": variables["keyops_request_keys"]})
         people.declare_copy(simulation, key)
     run(simulation, {"playbook": "archive"}, failed)
 

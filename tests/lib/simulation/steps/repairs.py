@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from simulation import known_faults
 from simulation.checks.transition import Broken
 from simulation.choices import Choices, NotApplicable
 from simulation.player.runs import Outcome, Run
@@ -45,9 +44,6 @@ def repair(simulation: Simulation, _choices: Choices) -> None:
             outcome = simulation.run(run)
             if run.playbook == "people" and staff.take() and outcome.succeeded:
                 outcome = simulation.run(run)
-            if known_faults.find(outcome.message):
-                simulation.counts["7: a known fault ends the history"] += 1
-                return
             if not outcome.succeeded:
                 failures.append(f"{run}: {outcome.message}")
                 follow(simulation, run, outcome)

@@ -294,16 +294,3 @@ def test_a_rebuilt_host_is_found_by_owner_or_former_name(host: story.Machine) ->
         known(host, former_host="mial1")
     host.hosts = ["mail1", "post"]
     assert known(host, keys=keys, key_owner="mail1") == {}, "mail1 still exists, so these are its keys"
-
-
-def test_a_recovery_to_a_path_without_an_item_is_refused_only_beside_a_mistyped_item(host: story.Machine) -> None:
-    lose(host, "mail.key")
-    archived = str(host.folder / "mail.key")
-    mistyped = {"key": str(host.folder / "mail"), "passphrase": "secret"}
-    with pytest.raises(OptionError, match=r"mail\.key has no item, so it would be restored without a passphrase"):
-        known(host, keys=[mistyped], unlisted_destinations=[archived])
-
-    new_location = str(host.folder / "copy.key")
-    assert known(host, keys=[mistyped], unlisted_destinations=[new_location])["mail.key"]["state"] == "lost"
-    unprotected = {"key": mistyped["key"]}
-    assert known(host, keys=[unprotected], unlisted_destinations=[archived])["mail.key"]["state"] == "lost"

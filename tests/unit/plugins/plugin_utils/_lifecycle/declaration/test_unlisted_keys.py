@@ -2,47 +2,48 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""A recovery to a file without an item is announced as unencrypted."""
+"""Which requested keys are withheld, and which lost keys are offered for a request."""
 
 from __future__ import annotations
 
 import pytest
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.list_advice import DECLARE_OTHER_ROLE
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.declaration import unlisted_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import item_descriptions
 
 IDENTITY = "#age-0123456789abcdef"
 
 
-def warn(*destinations: str) -> list[str]:
-    found = unlisted_keys.describe("web1", "deploy", destinations, ["/keys//a.key", "/keys/age.txt"], is_written=False)
-    return [message.format() for message in found]
+@pytest.fixture(name="is_withheld")
+def _is_withheld(monkeypatch):
+    def is_withheld(location, *descriptions, has_passphrase_option=False):
+        monkeypatch.setattr(item_descriptions, "read_all", lambda _vault, _hosts: {"web1": descriptions})
+        declared = unlisted_keys.list_coverage(["/keys//a.key", "/keys/age.txt"], ["/app/./*.key"])
+        destination = unlisted_keys.Destination("a" * 64, location, (), has_passphrase_option)
+        return bool(unlisted_keys.find_withheld(None, "web1", declared, ["web1"], [destination]))
+
+    return is_withheld
 
 
 @pytest.mark.parametrize(
-    "destination",
-    [
-        "/keys/a.key",
-        "/keys/a.key.next",
-        "/keys/a.key.0123456789abcdef",
-        f"/keys/age.txt{IDENTITY}",
-        "pkcs11:token=ops;object=mail?module-path=/lib/p11.so",
-    ],
+    "location",
+    ["/keys/a.key", "/keys/a.key.next", "/keys/a.key.0123456789abcdef", f"/keys/age.txt{IDENTITY}", "/app/1.key"],
 )
-def test_a_key_with_an_item_or_on_a_token_causes_no_warning(destination: str) -> None:
-    assert not warn(destination)
+def test_old_keys_and_matches_have_their_item(is_withheld, location):
+    assert not is_withheld(location)
 
 
-def test_one_warning_names_the_files_their_protection_and_the_line_to_add() -> None:
-    (warning,) = warn("/keys/a.key", "/keys/b.key", "/keys/c.key")
-    assert "no item for /keys/b.key, /keys/c.key." in warning
-    assert "unencrypted, with owner deploy and mode 0600." in warning
-    assert warning.endswith(DECLARE_OTHER_ROLE)
+@pytest.mark.parametrize("location", ["/keys/b.key", f"/keys/other.txt{IDENTITY}", "pkcs11:token=ops;object=mail"])
+def test_a_key_without_an_item_is_withheld_whatever_its_description_says(is_withheld, location):
+    assert is_withheld(location)
+    assert is_withheld(location, item_descriptions.Description(location, is_in_inventory=True))
 
 
-def test_an_existing_identity_file_keeps_its_owner_and_mode() -> None:
-    (warning,) = warn(f"/keys/other.txt{IDENTITY}")
-    assert "no item for /keys/other.txt." in warning and "keeps its own" in warning
+@pytest.mark.parametrize("location", ["/keys/a.key", "/keys/a.key.0123456789abcdef"])
+def test_an_encrypted_key_waits_for_the_option_passphrase(is_withheld, location):
+    description = item_descriptions.Description("/keys/a.key", is_encrypted=True)
+    assert is_withheld(location, description)
+    assert not is_withheld(location, description, has_passphrase_option=True)
 
 
 @pytest.mark.parametrize(
