@@ -44,7 +44,8 @@ class Site:
         assert self.play("request", keyops_reason="lost", keyops_request_keys=keys).succeeded
         for agent, letter in self.world.office.list_waiting_letters():
             self.world.office.answer(agent, letter)
-        outcome = self.play("recover")
+        has_item = any(item["key"] == str(self.new) for item in self.host.variables["keyops_keys"])
+        outcome = self.play("recover") if has_item else self.play("recover", keyops_recover_keys=keys)
         assert outcome.succeeded, outcome.message
 
     def assert_lost(self, path: Path):

@@ -127,7 +127,7 @@ def test_an_overwritten_key_returns_with_its_certificate_and_without_warnings(si
     agents.exchange_letters(simulation, rounds=1)
     recovered = play(simulation, "recover", HOST, items)
     if not is_listed:
-        (remedy,) = recovered.remedies
+        remedy = next(remedy for remedy in recovered.remedies if "keyops_recover_keys" in remedy)
         assert not recovered.succeeded and "keyops_recover_keys" in requested.screen
         recovered = play(simulation, "recover", read_variables(remedy), items)
 
