@@ -10,9 +10,8 @@ breaking_changes:
     own play, declare the key, or give its destination in ``keyops_recover_keys`` or ``keyops_recover_into``. A path in ``keyops_request_keys`` is not
     enough. The option ``unlisted_destinations`` of ``lost_key_info`` is removed, because this rule includes its check; delete it from your tasks.
   - >-
-    A key that was encrypted is withheld from a recovery while its item has no ``passphrase``. To get it unencrypted, set ``passphrase: ''``. That value
-    means "unencrypted" for every key file except a keystore, and is no longer refused. If a passphrase comes from a source that can be empty, such as
-    ``lookup('env', NAME)``, add ``default=undef()`` to the lookup, or require ``encrypted_file`` in your policy.
+    A key that was encrypted is withheld from a recovery while its item has no ``passphrase``. To get it unencrypted, write ``passphrase: ''`` in the item.
+    An empty passphrase from a variable or a lookup is still refused.
   - >-
     ``restore_host`` fails while a lost key of the host has neither an item nor a known play, so that a passing run means a complete host. Declare that
     key, with ``state: absent`` if you do not need it.

@@ -175,13 +175,10 @@ STEP = {
     "_lists_sudo": {"type": "bool"},
 }
 
-#: The passphrase of a key's file. Where a spec has this object, an empty value is read as none.
-KEY_PASSPHRASE = {"type": "str", "no_log": True}
-
 #: The location and passphrase of a key.
 EXISTING_KEY = {
     "key": {"type": "str", "required": True, "no_log": False},
-    "passphrase": KEY_PASSPHRASE,
+    "passphrase": {"type": "str", "no_log": True},
 }
 
 #: The same, for the modules that also accept an age identity file.
@@ -193,7 +190,7 @@ _KEYSTORE = {"alias": {"type": "str"}, "profile": {"type": "str", "choices": ["m
 
 #: The options of an item of ``keyops_keys`` that a change of its passphrase reads.
 PASSPHRASE_CHANGE: ArgumentSpec = {
-    "passphrase": KEY_PASSPHRASE,
+    "passphrase": {"type": "str", "no_log": True},
     "old_passphrase": {"type": "str", "no_log": True},
     "certificate": {"type": "path"},
     "rotation_dir": {"type": "path"},
@@ -508,7 +505,6 @@ RECOVERED_KEYS: ArgumentSpec = {
         "options": {
             "key_id": {"type": "str", "required": True},
             **EXISTING_KEY,
-            "passphrase": dict(KEY_PASSPHRASE),  # a copy: only an empty value releases a key that was encrypted
             **_ANY_FORMAT,
             **_KEYSTORE,
             "pin": {"type": "str", "no_log": True},
@@ -563,7 +559,7 @@ CERTIFIED_KEYS: ArgumentSpec = {
         "no_log": False,
         "options": {
             "key": {"type": "str", "no_log": False},
-            "passphrase": KEY_PASSPHRASE,
+            "passphrase": {"type": "str", "no_log": True},
             "pin": {"type": "str", "no_log": True},
             **_CERTIFICATE_ON_TOKEN,
             "path": {"type": "path", "required": True},

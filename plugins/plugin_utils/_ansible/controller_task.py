@@ -68,6 +68,7 @@ class ControllerTask(Generic[OptionsT_co, VaultT_co]):
         is_offline_host: Returns whether a host of the inventory has only offline CAs.
         read_disk_credential: Evaluates the passphrase or key file of a device in the play's ``keyops_disks``.
         find_chain_files: Returns the host's declared files that may have CA certificates; None outside a play.
+        unencrypted_keys: The locations of the task's keys whose items state that with ``passphrase: ''``.
         list_declared_keys: Returns some options of the keys that the host should have; nothing outside a role.
         read_default_issuer: Returns ``keyops_issuer`` with its members unevaluated, or None.
         explain_unreadable_lists: Returns why a list is missing from those keys; None if they are complete.
@@ -101,6 +102,7 @@ class ControllerTask(Generic[OptionsT_co, VaultT_co]):
     is_offline_host: Callable[[str], bool] = field(default=lambda _host: False, repr=False)
     read_disk_credential: Callable[[str], Mapping[str, object]] = field(default=lambda _device: {}, repr=False)
     find_chain_files: Callable[[], ChainFiles] | None = field(default=None, repr=False)
+    unencrypted_keys: Collection[str] = ()
     list_declared_keys: Callable[[Collection[str]], list[Declaration]] = field(default=lambda _options: [], repr=False)
     read_default_issuer: Callable[[], object] = field(default=lambda: None, repr=False)
     explain_unreadable_lists: Callable[[], OptionError | None] = field(default=lambda: None, repr=False)

@@ -77,6 +77,7 @@ from . import (
     batch_sizes,
     blank_variables,
     controller_paths,
+    empty_passphrases,
     expected_heads,
     fact_names,
     failure_notes,
@@ -371,6 +372,9 @@ class LifecycleAction(ModuleRunner):
 
         The vaults are registered with ``open_vaults``, which closes them.
         """
+        self._user_options, unencrypted_keys = empty_passphrases.remove_intended(
+            self._user_options, self._templar, self._variables
+        )
         params = self._validate_options()
         typed_values.refuse_numeric_owner(params.get("key_owner"), self._variables)
         vault_options = {name: params.pop(name, None) for name in option_specs.list_vault_options(self.argument_spec)}
@@ -437,6 +441,7 @@ class LifecycleAction(ModuleRunner):
             read_disk_credential=lambda device: DiskVariable(self._templar, self._variables).read_credential(device),
             find_chain_files=partial(self._find_chain_files, host),
             list_declared_keys=self._list_declared_keys,
+            unencrypted_keys=unencrypted_keys,
             read_default_issuer=self._read_default_issuer,
             explain_unreadable_lists=cache(self._explain_unreadable_lists),
             transport=self._transport,

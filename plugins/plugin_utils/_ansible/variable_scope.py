@@ -54,6 +54,12 @@ class VariableScope:
                 expanded.append(item)
         return expanded
 
+    def list_written_items(self, name: str) -> list[Mapping[str, object]]:
+        """Return the unevaluated dictionaries of a list. Those that a template computes are left out."""
+        items = self._follow_references(self._variables.get(name))
+        followed = map(self._follow_references, items) if isinstance(items, list) else ()
+        return [item for item in followed if isinstance(item, Mapping)]
+
     def read_items(self, name: str, members: Collection[str]) -> list[dict[str, object]]:
         """Return some members of each dictionary in a list, or raise OptionError. An undefined list is empty."""
         items = self.read_list(name)

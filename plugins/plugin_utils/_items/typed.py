@@ -7,7 +7,7 @@
 - An unambiguous form is accepted: ``RSA-3072`` becomes ``rsa-3072``, and ``24 h`` becomes ``24h``.
 - An ambiguous value is refused, with the option, the value and a valid form.
 - A valid value that is easily mistaken for another, such as an owner's name with a space at its end, gets a warning.
-- A secret is left unchanged, and no message shows it. Only a key's empty ``passphrase`` becomes None.
+- A secret is left unchanged, and no message shows it.
 
 typed_values.py parses the single values.
 """
@@ -19,7 +19,6 @@ from typing import Any
 
 from ...module_utils._base import messages, option_specs
 from ...module_utils._base.errors import OptionError
-from ...module_utils._base.formats import key_file_formats
 from ...module_utils._base.messages import Message
 from ...module_utils._protocol.common import ArgumentSpec
 
@@ -68,8 +67,6 @@ def _read_suboptions(
     for name, value in options.items():
         if name in spec:
             normalized[name] = _read_option(spec[name], value, f"{prefix}{name}", mistakes)
-    if spec.get("passphrase") is option_specs.KEY_PASSPHRASE and key_file_formats.waives_passphrase(options):
-        normalized["passphrase"] = None
     return normalized
 
 

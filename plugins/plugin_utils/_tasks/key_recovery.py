@@ -21,7 +21,7 @@ from typing import TypeVar
 
 from ...module_utils._base import messages, remedies
 from ...module_utils._base.errors import KeyopsError, OptionError, QuorumNotReached
-from ...module_utils._base.formats import canonical, key_file_formats
+from ...module_utils._base.formats import canonical
 from ...module_utils._base.formats.record import Record
 from ...module_utils._base.locations.location import KeyLocation
 from ...module_utils._base.messages import Message
@@ -173,8 +173,7 @@ def _find_withheld(
     listed = task.params.get("_listed_keys")
     if listed is None:
         return []
-    # These are the items as they were given, in which an empty passphrase still differs from none.
-    stated = {item["key"] for item in task.params["keys"] or () if item["passphrase"] is not None}
+    stated = {item["key"] for item in items if item["passphrase"] is not None}.union(task.unencrypted_keys)
     destinations = []
     for item in items:
         revisions = records.list_valid(contents.revisions[item["key_id"]])
@@ -553,8 +552,6 @@ def _build_items(task: ControllerTask[protocol.Options], request_id: str) -> lis
     items = [item.copy() for item in task.params["keys"] or ()]
     for item in items:
         item["key_id"] = short_ids.expand_key_id(task.vault, item["key_id"], "key_id")
-        if key_file_formats.waives_passphrase(item):
-            item["passphrase"] = None
     into = task.params["into"]
     if task.params["keys"] is None and into is None:
         raise OptionError("keys: is missing; list the keys and their paths, or set into to a directory for all of them")

@@ -95,6 +95,7 @@ OPTIONS = [
     Row("open mode", "OptionError", ("mode", "0600"), lambda b: b.private_key(mode="0644")),
     Row("unknown owner", "FileError", ("owner", "create"), lambda b: b.private_key(owner="nobody-at-all")),
     Row("unknown group", "FileError", ("group", "create"), lambda b: b.private_key(group="nobody-at-all")),
+    Row("empty passphrase", "OptionError", ("passphrase",), lambda b: b.private_key(passphrase="")),
     Row(
         "archive: one key twice", "OptionError", ("keys",), lambda b: b.archive(keys=[{"key": b.path("mail.key")}] * 2)
     ),
@@ -256,6 +257,7 @@ OPTIONS = [
     ),
     Row("recovery: bad mode", "OptionError", ("mode", "0600"), lambda b: b.recover(mode="rw-------")),
     Row("recovery: open mode", "OptionError", ("mode", "0600"), lambda b: b.recover(mode="0644")),
+    Row("recovery: empty passphrase", "OptionError", ("passphrase",), lambda b: b.recover(passphrase="")),
     Row("recovery: unknown owner", "FileError", ("owner", "create"), lambda b: b.recover(owner="nobody-at-all")),
     Row("recovery: no such folder", "FileMissing", ("create",), lambda b: b.recover(key=b.path("no/such/back.key"))),
     Row(

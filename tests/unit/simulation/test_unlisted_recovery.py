@@ -15,6 +15,7 @@ from cryptography.hazmat.primitives.serialization import load_pem_private_key
 from simulation import pki
 from simulation.player import playbooks, project
 from simulation.player.runs import Run
+from simulation.player.templating import mark_templates
 from simulation.steps import agents
 
 pytestmark = pytest.mark.system
@@ -213,3 +214,18 @@ def test_request_does_not_advise_moving_an_unreadable_key_without_an_item(simula
 
     assert "has no item in keyops_keys, and cannot be read" in outcome.screen
     assert "move it away" not in outcome.screen
+
+
+def test_a_secret_that_is_empty_by_mistake_neither_recovers_nor_generates_a_key_unencrypted(simulation):
+    (item,) = declare(simulation, "data", passphrase="a long passphrase")
+    assert play(simulation, "apply", {}, keyops_keys=[item]).succeeded
+    Path(item["key"]).unlink()
+    play(simulation, "request", REQUEST, keyops_keys=[item])
+    agents.exchange_letters(simulation, rounds=1)
+
+    (new,) = declare(simulation, "new")
+    blank, new_blank = (mark_templates([{**each, "passphrase": "{{ unset_secret }}"}]) for each in (item, new))
+    recovered = play(simulation, "recover", HOST, keyops_keys=blank, unset_secret="")
+    assert "passphrase: is empty" in recovered.message
+    assert not play(simulation, "apply", {}, keyops_keys=new_blank, unset_secret="").succeeded
+    assert not Path(item["key"]).exists() and not Path(new["key"]).exists()

@@ -331,6 +331,7 @@ def test_the_receipt_says_the_usage_when_a_tool_has_dropped_it(host):
         ({"key": "relative"}, KeyReferenceError),
         ({"key": "pkcs11:token=x"}, KeyReferenceError),
         ({"key": "/no/such/folder/key"}, FileMissing),
+        ({"passphrase": ""}, OptionError),
         ({"mode": "0644"}, OptionError),
         ({"mode": "4600"}, OptionError),
         ({"mode": "0000"}, OptionError),
