@@ -84,7 +84,7 @@ def test_the_escrow_group_needs_the_layer_too_and_its_deposit_keeps_it(firm):
     for check_mode in (True, False):
         result = firm.scene.archive(host, key_owner="owner", recovery_groups=firm.groups(), check_mode=check_mode)
         assert result["error_class"] == "PostQuantumLayerRefused"
-        assert "'notary' has no post_quantum_certificate: nina, otto. At least 1" in result["msg"]
+        assert "'notary' has no post_quantum_certificate: nina, otto. Remedy: At least 1" in result["msg"]
         assert not result["results"][0]["alarm"]
     assert len(list_objects(firm, "sealed/")) == 2
     assert firm.read_status()["keys"][firm.key_ids["mail1"]]["recoverable"]
@@ -170,7 +170,7 @@ def test_a_request_without_a_key_for_the_layer_is_not_approved(firm):
             "recipient 'anna'",
             "anna",
         ),
-        (["anna", "ben", "carl", "emil"], {}, "anna, emil. At least 1", "emil"),
+        (["anna", "ben", "carl", "emil"], {}, "anna, emil. Remedy: At least 1", "emil"),
         (["anna", "ben", "carl", "dora"], {"prover": "anna"}, "prover 'anna'", "anna"),
     ],
 )
@@ -196,7 +196,7 @@ def test_a_resharing_needs_a_recipient_whom_the_inventory_lists(firm):
     assert firm.recover(firm.path, "mail1", ["dora", "pia"])
 
 
-def test_an_agent_moves_to_ml_kem_1024_as_their_own_successor(firm):
+def test_an_agent_moves_to_ml_kem_1024_as_their_own_successor(reported, firm):
     def list_reported():
         result = firm.controller.run(
             "fleet_audit", gathered={}, recovery_groups=firm.groups(), policy="cnsa-2.0", weak_keys="off"
@@ -208,8 +208,8 @@ def test_an_agent_moves_to_ml_kem_1024_as_their_own_successor(firm):
     policy = {"usages": {"key_transport": {"minimum_layer_algorithm": "ml-kem-1024"}}}
     with pytest.raises(PolicyRefused, match="carl is ml-kem-768"):
         firm.scene.archive(firm.scene.machine("mail1"), recovery_groups=firm.groups(), policy=policy)
-    kept = firm.people["carl"].make_post_quantum_key(algorithm="ml-kem-1024")
-    assert not kept["changed"] and "--dir NEW" in kept["warnings"][0]
+    assert not firm.people["carl"].make_post_quantum_key(algorithm="ml-kem-1024")["changed"]
+    assert "--dir NEW" in reported[-1].format()
 
     firm.people["again/carl"].make_post_quantum_key(algorithm="ml-kem-1024")
     firm.replace("office", "carl", "again/carl")
