@@ -32,7 +32,7 @@ from ...module_utils._pki.discovery import describe
 from ...module_utils._pki.keys import key_patterns
 from ...module_utils._pki.usage import certificate_reading
 from ...module_utils._protocol import lost_key_info as protocol
-from ...module_utils._protocol.common import TaskResult
+from ...module_utils._protocol.common import RemedyRow, TaskResult
 from .._ansible.controller_task import ControllerTask
 from .._ansible.host_reply import HostReply
 from .._custody.approvals import disk_requests, lost_key_requests
@@ -110,36 +110,8 @@ def _compare(task: ControllerTask[protocol.Options]) -> TaskResult:
             places = _expand_identity_files(locations, removed_identities)
             return _compare(replace(task, params={**task.params, "places": places}))
 
-    states: list[protocol.KeyState] = []
-    for location, row in inspected.items():
-        normalized = location_notes.normalize(location)
-        archived_ids = history.get(normalized, [])
-        key_id = expected.get(normalized) or None
-        if key_id is None and archived_ids:
-            key_id = archived_ids[0]
-        states.append(
-            {
-                "key": location,
-                "state": _classify_location(key_id, row),
-                "problem": row["problem"],
-                "key_id": key_id,
-                "named": has_requested_locations or age_locations.get_file(normalized) in items_by_location,
-                "earlier": [archived_id for archived_id in archived_ids if archived_id != key_id],
-            }
-        )
-    managers = _read_managers(task, states, items_by_location)
-    of_plays = {state["key"] for state in states if not state["named"] and managers.find(state["key"]).is_play}
-    pruned = (
-        set()
-        if has_requested_locations
-        else _find_pruned(task, states, matches) | _find_pruned_in_plays(states, managers)
-    )
-    rows = [
-        _describe_match(row, pruned) if age_locations.get_file(row["key"]) in matches or row["key"] in pruned else row
-        for row in _build_rows(task, states, expected, of_plays)
-    ]
-    unlisted = [row for row in rows if row["key"] not in pruned and unlisted_keys.is_expected(row)]
-    play_rows = [row for row in unlisted if row["key"] in of_plays]
+    states = _build_states(task, inspected, expected, history, items_by_location)
+    rows, play_rows, unmanaged_rows = _divide_rows(task, states, expected, items_by_location, matches)
 
     unknown_host = None
     if not has_requested_locations and not expected:
@@ -155,16 +127,10 @@ def _compare(task: ControllerTask[protocol.Options]) -> TaskResult:
     unusable_ids = reply.relay["unusable_request_ids"]
     usable = [request for request in reply.relay["requests"] if request["request_id"] not in unusable_ids]
     plan = lost_key_requests.plan(task.vault, _choose_owners(task, lost, items_by_location), covered, usable)
-    unlisted_request = _offer_unlisted_request(task, [row for row in unlisted if row["key"] not in of_plays])
+    unlisted_request = _offer_unlisted_request(task, unmanaged_rows)
     advice = [f"For each lost key without an item, {unlisted_request.text}"] if unlisted_request else []
     request_problem = _explain_request_problem(task, rows, lost, unknown_host, unlisted_request)
     restore_problem = _explain_restore_problem(task.host, rows, play_rows, unlisted_request, bool(plan.request_ids))
-    offered = [
-        *map(remedies.read, inspected.values()),
-        *(_offer_move(row["key"]) for row in rows if _is_obstructed(row)),
-        *(problem.remedy for problem in (unknown_host, request_problem, restore_problem) if problem),
-        unlisted_request or remedies.NONE,
-    ]
     return {
         **reply.raw,
         "results": rows,
@@ -177,7 +143,7 @@ def _compare(task: ControllerTask[protocol.Options]) -> TaskResult:
         "request_problem": str(request_problem) if request_problem else None,
         "restore_problem": str(restore_problem) if restore_problem else None,
         "_unlisted_advice": advice,
-        "remedies": remedies.list_steps(offered),
+        "remedies": _list_steps(inspected, rows, [unknown_host, request_problem, restore_problem], unlisted_request),
     }
 
 
@@ -390,6 +356,73 @@ def _omit_deleted_banned(
     missing = {location: expected.get(location_notes.normalize(location), "") for location in absent}
     lost = differences.select_lost(vault, missing)
     return {location: row for location, row in inspected.items() if location not in missing or location in lost}
+
+
+def _divide_rows(
+    task: ControllerTask[protocol.Options],
+    states: list[protocol.KeyState],
+    expected: location_notes.KeyIdsByLocation,
+    items_by_location: Mapping[str, protocol.KeyItem],
+    matches: Mapping[str, protocol.KeyItem],
+) -> tuple[list[protocol.Row], list[protocol.Row], list[protocol.Row]]:
+    """Return all rows, those of the keys that a team's play declares, and those of the keys that nothing declares."""
+    managers = _read_managers(task, states, items_by_location)
+    of_plays = {state["key"] for state in states if not state["named"] and managers.find(state["key"]).is_play}
+    pruned = set()
+    if task.params["places"] is None:
+        pruned = _find_pruned(task, states, matches) | _find_pruned_in_plays(states, managers)
+    rows = [
+        _describe_match(row, pruned) if age_locations.get_file(row["key"]) in matches or row["key"] in pruned else row
+        for row in _build_rows(task, states, expected, of_plays)
+    ]
+    unlisted = [row for row in rows if row["key"] not in pruned and unlisted_keys.is_expected(row)]
+    play_rows = [row for row in unlisted if row["key"] in of_plays]
+    unmanaged_rows = [row for row in unlisted if row["key"] not in of_plays]
+    return rows, play_rows, unmanaged_rows
+
+
+def _list_steps(
+    inspected: Mapping[str, protocol.InspectRow],
+    rows: Sequence[protocol.Row],
+    problems: Sequence[KeyopsError | None],
+    unlisted_request: Remedy | None,
+) -> list[RemedyRow]:
+    """Return the steps of all remedies in the task's result."""
+    offered = [
+        *map(remedies.read, inspected.values()),
+        *(_offer_move(row["key"]) for row in rows if _is_obstructed(row)),
+        *(problem.remedy for problem in problems if problem),
+        unlisted_request or remedies.NONE,
+    ]
+    return remedies.list_steps(offered)
+
+
+def _build_states(
+    task: ControllerTask[protocol.Options],
+    inspected: Mapping[str, protocol.InspectRow],
+    expected: location_notes.KeyIdsByLocation,
+    history: Mapping[str, list[str]],
+    items_by_location: Mapping[str, protocol.KeyItem],
+) -> list[protocol.KeyState]:
+    """Return the state of the archived key at each inspected location."""
+    states: list[protocol.KeyState] = []
+    for location, row in inspected.items():
+        normalized = location_notes.normalize(location)
+        archived_ids = history.get(normalized, [])
+        key_id = expected.get(normalized) or None
+        if key_id is None and archived_ids:
+            key_id = archived_ids[0]
+        states.append(
+            {
+                "key": location,
+                "state": _classify_location(key_id, row),
+                "problem": row["problem"],
+                "key_id": key_id,
+                "named": task.params["places"] is not None or age_locations.get_file(normalized) in items_by_location,
+                "earlier": [archived_id for archived_id in archived_ids if archived_id != key_id],
+            }
+        )
+    return states
 
 
 def _inspect_host(

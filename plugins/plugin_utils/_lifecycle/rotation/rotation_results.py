@@ -188,11 +188,8 @@ def _list_expiry_times(progress: Progress) -> dict[str, str | None]:
     return expiry_times
 
 
-def conclude(state: RotationState) -> tuple[RotatedValues, Failure | None]:
-    """Return the task's return values, and its failure if any key has a problem."""
-    progress = state.progress
-    for key, row in state.inspections.rows.items():
-        progress.expires[key] = row["not_after"]
+def _build_outcomes(progress: Progress) -> dict[str, OutcomeRow]:
+    """Return, by location, what has happened to each key."""
     outcomes: dict[str, OutcomeRow] = {}
     for key, key_progress in progress.keys.items():
         outcome = "failed" if key_progress.error else key_progress.outcome
@@ -204,12 +201,20 @@ def conclude(state: RotationState) -> tuple[RotatedValues, Failure | None]:
             outcomes[key]["awaited_request"] = key_progress.awaited_request
         if key_progress.awaited:
             outcomes[key]["waits_for"] = key_progress.awaited
+    return outcomes
+
+
+def conclude(state: RotationState) -> tuple[RotatedValues, Failure | None]:
+    """Return the task's return values, and its failure if any key has a problem."""
+    progress = state.progress
+    for key, row in state.inspections.rows.items():
+        progress.expires[key] = row["not_after"]
     rotated = [key for key, key_progress in progress.keys.items() if key_progress.outcome == "rotated"]
     result: RotatedValues = {
         "results": progress.results,
         "key_ids": progress.key_ids,
         "lost": progress.lost,
-        "outcomes": outcomes,
+        "outcomes": _build_outcomes(progress),
         "expires": _list_expiry_times(progress),
         "switched": list(dict.fromkeys([*rotated, *progress.requests.announced])),  # handlers may read it
         "removed": progress.removed,

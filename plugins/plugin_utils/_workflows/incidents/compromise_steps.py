@@ -93,6 +93,13 @@ def list_for_hosts(
         yield from _build_for_copies(Kind.REPLACE_STOLEN_KEY, in_use, remedy)
 
     others = [key for key in stolen_copies.list_others(fleet) if key.host not in partly_known]
+    yield from _list_for_unused(others, fleet, only_copies, inventory)
+
+
+def _list_for_unused(
+    others: Sequence[IdentifiedKey], fleet: FleetCopies, only_copies: Collection[str], inventory: Sequence[str]
+) -> Iterator[Obligation]:
+    """Yield the obligations for the copies of stolen keys that are not in use."""
     removable = [key for key in others if key.key_id not in only_copies]
     yield from _list_for_removal([key for key in removable if key.location not in fleet[key.host].plays])
     for key in removable:
