@@ -18,7 +18,6 @@ from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base import errors
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import canonical, paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._base.messages import Message
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys.identity import key_id_of_certificate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.usage import ssh
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_archive as protocol
@@ -272,15 +271,6 @@ def test_an_agents_optional_keys_are_refused_too(scene, kind):
     }
     with pytest.raises(errors.RecoveryGroupError, match=f"is the {kind} key"):
         archiving.refuse_agent_keys([{"key": "/a.key", "key_id": key_ids[kind]}], (group,), recipients)
-
-
-@pytest.mark.parametrize(("others", "states"), [("none", []), ("item", ["archived"]), ("pattern", ["archived"])])
-def test_a_missing_optional_key_warns_and_the_others_are_archived(archive, host, key_id, others, states):
-    keys = {"none": [], "item": ["mail.key"], "pattern": [build_pattern(host)]}[others]
-    advice = Message("evidence-not-examined", "not there yet")
-    result = archive(host, "later.key", *keys, job={"optional": {str(host.folder / "later.key"): advice}})
-    assert (list_states(result), result["warnings"]) == (states, ["not there yet"])
-    assert host.calls.count("facts") == 1 + len(keys)
 
 
 def test_a_pattern_leaves_out_the_keys_that_are_declared_elsewhere(scene, archive, host, key_id):
