@@ -28,7 +28,7 @@ def remove_intended(
         return options, set()
 
     remaining = dict(options)
-    locations = set()
+    locations: set[str] = set()
     for name, items in lists.items():
         remaining[name] = [{**item, "passphrase": None} if _is_empty(item) else item for item in items]
         locations.update(str(item["key"]) for item in items if _is_empty(item))
