@@ -46,7 +46,7 @@ def test_a_key_goes_where_the_request_says(scene: story.Scene, tmp_path: Path) -
     for agent in scene.agents[:2]:
         agent.approve(scene.vault_path, request_id, "mail1")
     state = {"keyops_request_id": request_id, "keyops_state_dir": str(host.folder / "state")}
-    controller.playbook(host, "recover", state)
+    controller.playbook(host, "recover", {**state, "keyops_keys": [{"key": place, "usage": "key_agreement"}]})
     assert Path(place).exists() and not elsewhere.exists()
 
 
