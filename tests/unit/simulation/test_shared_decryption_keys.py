@@ -319,7 +319,8 @@ def test_a_recovered_certificate_follows_a_change_of_the_ca(simulation):
     world = simulation.world
     first = add_server(simulation)
     second = add_server(simulation)
-    follow_warning(simulation, run(simulation, "provision"), second, "own")
+    run(simulation, "provision", first)
+    follow_warning(simulation, split_address(simulation, second), second, "own")
     previous = read_certificate(second)
     world.authority = pki.Authority(world.directory / "new-ca", world.clock)
 
