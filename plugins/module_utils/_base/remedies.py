@@ -12,6 +12,7 @@ a host cannot make it pass for anything else.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
@@ -25,6 +26,8 @@ _LABEL = "Remedy:"
 ACCEPTANCE_LABEL = "To accept this, add to keyops_audit_accepted:"
 _NEXT_FAILURE_LABEL = "Also:"
 _LINE_LABELS = (_LABEL, ACCEPTANCE_LABEL, _NEXT_FAILURE_LABEL)
+#: A user would copy it with the command.
+_FULL_STOP_AFTER_COMMAND = re.compile(r"(ansible-playbook (?:(?!\. ).){0,2000})\.(?=\n)")
 
 
 @dataclass(frozen=True)
@@ -110,7 +113,7 @@ def break_lines(text: str) -> str:
     """Return a text for display, in which each remedy, acceptance and further failure begins a line."""
     for label in _LINE_LABELS:
         text = text.replace(f" {label} ", f"\n{label} ")
-    return text
+    return _FULL_STOP_AFTER_COMMAND.sub(r"\1", text)
 
 
 def join_lines(text: str) -> str:

@@ -184,7 +184,7 @@ def _find_withheld(
 
 def _join_rows(errors: Collection[ErrorRow]) -> tuple[str, Remedy]:
     """Return the distinct messages of these errors, and their steps. The keys of one store may have the same."""
-    text = "; ".join(dict.fromkeys(str(error["message"]) for error in errors))
+    text = remedies.join_failures(list(dict.fromkeys(str(error["message"]) for error in errors)))
     return text, Remedy(steps=tuple(remedies.list_steps(map(remedies.read, errors))))
 
 

@@ -44,7 +44,7 @@ _MAX_REPORT_SIZE = 256 * 1024 * 1024
 
 _RECOVERABLE = (
     "It stays recoverable, but hosts do not keep it once it is replaced; to decrypt old data, run the playbook request "
-    "with {key_option} {owner_option}"
+    "with {host_option} {key_option} {owner_option} -e keyops_reason=REASON"
 )
 _OUTSIDE_LIVE_FILE = (
     ", and keep it out of the identity file by running recover with "
@@ -114,9 +114,12 @@ def _describe_recovery(assessed: Recoverability) -> str:
         return "Today's agents CANNOT recover it"
 
     # A shared key may have several owners, of whom only some still have a quorum.
-    key_owner = assessed.routes[0].revision.key_owner
-    key_option = format_option("keyops_request_key_ids", assessed.key.key_id)
-    text = _RECOVERABLE.format(key_option=key_option, owner_option=format_owner_option(key_owner))
+    revision = assessed.routes[0].revision
+    text = _RECOVERABLE.format(
+        host_option=format_option("keyops_host", revision.host),
+        key_option=format_option("keyops_request_key_ids", assessed.key.key_id),
+        owner_option=format_owner_option(revision.key_owner),
+    )
     if age_identities.find_recipient(assessed.key.revisions):
         text += _OUTSIDE_LIVE_FILE
     return text
@@ -148,7 +151,7 @@ def list_steps_for_senders(survey: Survey, key_ids: Collection[str]) -> list[str
             name = f"the recipient that begins with {recipient[:_RECIPIENT_PREFIX_LENGTH]}"
             update_step = "run sops updatekeys with another identity that opens them, or a copy of the old one"
         steps.append(
-            f"Wherever data is encrypted to {name}, use the recipient that provision shows instead. For sops "
+            f"Wherever data is encrypted to {name}, use the new identity's recipient instead. For sops "
             f"files, {update_step}. Then run sops rotate with the new identity, and change the secrets in them."
         )
     return steps

@@ -55,3 +55,9 @@ def test_the_remedy_and_the_acceptance_begin_lines():
         "Remedy: recover it.",
         f"{remedies.ACCEPTANCE_LABEL} {{}}",
     ]
+
+
+def test_no_full_stop_follows_a_command_at_the_end_of_a_line():
+    failure = remedies.format_line("It is lost", remedies.Remedy("Run ansible-playbook site.yml --limit web1,"))
+    lines = remedies.break_lines(remedies.join_failures([failure, "So is another."])).splitlines()
+    assert lines == ["It is lost.", "Remedy: Run ansible-playbook site.yml --limit web1,", "Also: So is another."]
