@@ -138,7 +138,7 @@ def test_mbox(scene: Scene, tmp_path: Path, reported) -> None:
     assert {name: row[name] for name in (*counts, "items", "kind")} == {**counts, "items": 400, "kind": "mbox"}
     assert {failure["reason"] for failure in row["failures"]} == {"DataDamaged", "DataNotOpened", "NoKeyForData"}
     assert [failure["item"] for failure in row["failures"]] == ["51", "151", "251", "351"]
-    assert [message.id for message in reported] == ["items-not-decrypted"]
+    assert [message.id for message in reported] == ["items-not-decrypted"] * 2, "one in each run"
     assert src.read_bytes() == content
     assert stat.S_IMODE(dest.stat().st_mode) == stat.S_IMODE(report.stat().st_mode) == 0o600
     assert stat.S_IMODE(dest.parent.stat().st_mode) == 0o700
