@@ -103,6 +103,7 @@ class _Plan:
         kept_files: The key files that stay for other hosts.
         unlogged: Pairs of key ID and detail, for the keys that are newly, or no longer, left to other hosts.
         keeps_state: Whether the state directory stays, because it may be another host's.
+        for_plays: What to do about each key that stays because only a team's play can open its file.
         missing: The declared locations at which the search has found no key.
         ca_keys: A line for each CA's key that stays.
         people: A line for each delivery that a station leaves behind, and what to do.
@@ -121,6 +122,7 @@ class _Plan:
     kept_files: list[foreign_keys.KeptFile] = field(default_factory=list)
     unlogged: list[tuple[str, str]] = field(default_factory=list)
     keeps_state: bool = False
+    for_plays: list[Remedy] = field(default_factory=list)
     missing: list[str] = field(default_factory=list)
     ca_keys: list[Remedy] = field(default_factory=list)
     people: list[str] = field(default_factory=list)
@@ -277,7 +279,8 @@ def _retire(
             _record_host_state(task, host, host_states.RETIRED)
             changed = True
         if params["finish"]:  # 5
-            changed |= _remove_state(task, host, keeps_directory=plan.keeps_state)
+            # A play needs the receipt of a key to remove it.
+            changed |= _remove_state(task, host, keeps_directory=plan.keeps_state or bool(plan.for_plays))
 
     still_open = revoked.list_obligations(Kind.REVOKE_RETIRED_KEY)  # 6
     if params["finish"] and not task.check_mode:
@@ -299,7 +302,7 @@ def _retire(
 def _list_remedies(plan: _Plan) -> list[Remedy]:
     """Return the remedies that the report shows for the keys that stay, or that cannot be recovered."""
     of_shared = [obstacle.explain_leaving().remedy for obstacle in plan.shared.values()]
-    return [*of_shared, *plan.ca_keys, *(error.remedy for error in plan.unrecoverable)]
+    return [*of_shared, *plan.ca_keys, *plan.for_plays, *(error.remedy for error in plan.unrecoverable)]
 
 
 def _list_after_finish(
@@ -447,6 +450,7 @@ def _plan_removal(
 
     _add_keys(plan, keys, ownership)  # 5
     plan.missing += [key.path for key in search.absent] + retiring_keys.list_unfound(search, managers)
+    plan.for_plays += retiring_keys.offer_removal_by_play(keys.staying, managers, task.inventory)
     plan.omissions += selection.omissions
     plan.unrecoverable += unrecoverable
     plan.volumes += retiring_keys.describe_volumes(survey, host)
@@ -593,7 +597,7 @@ def _format_report(
         ("NOT recoverable", [str(error) for error in plan.unrecoverable]),
         ("Not searched", plan.omissions),
         ("WARNING", plan.cautions),
-        ("Left to do", last_steps),
+        ("Left to do", [*(step.text for step in plan.for_plays), *last_steps]),
     ]
     return compromise_report.format_sections(sections)
 

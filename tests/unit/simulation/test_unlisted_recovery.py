@@ -229,3 +229,17 @@ def test_a_secret_that_is_empty_by_mistake_neither_recovers_nor_generates_a_key_
     assert "passphrase: is empty" in recovered.message
     assert not play(simulation, "apply", {}, keyops_keys=new_blank, unset_secret="").succeeded
     assert not Path(item["key"]).exists() and not Path(new["key"]).exists()
+
+
+def test_the_play_removes_its_encrypted_key_from_a_retired_host(simulation):
+    (item,) = declare(simulation, "data", passphrase="a long passphrase")
+    assert run_own_play(simulation, [item], []).succeeded
+    simulation.world.prove_once()
+
+    retired = play(simulation, "retire_host", REQUEST, keyops_keys=[])
+    assert retired.succeeded, retired.message
+    assert "run_play" in [step["action"] for step in retired.remedies] and Path(item["key"]).exists()
+
+    removed = run_own_play(simulation, [{**item, "state": "absent"}], [])
+    assert removed.succeeded, removed.message
+    assert not Path(item["key"]).exists()

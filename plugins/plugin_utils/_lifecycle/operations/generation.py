@@ -240,7 +240,8 @@ def _record_changes(
         overwrites.give_up(host.required_vault, host.name, accepted_losses)
     removed = [row["key"] for row in rows if row["state"] == "absent"]
     observed_keys.forget(host.vault, host.name, removed, _list_declared(job))
-    item_descriptions.record_removed(host.vault, host.name, removed)
+    if not job.retiring:  # the later steps of a retirement still need them
+        item_descriptions.record_removed(host.vault, host.name, removed)
 
 
 def _list_declared(job: Generation) -> list[str]:

@@ -303,6 +303,17 @@ def describe_unsearched_tokens(
     return lines
 
 
+def offer_removal_by_play(staying: Sequence[str], managers: KeyManagers, inventory: Sequence[str]) -> list[Remedy]:
+    """Return the step for each of these files whose passphrase only a team's play has."""
+    steps = []
+    for path in staying:
+        manager = managers.find(path)
+        if manager.is_play and manager.description and manager.description.is_encrypted:
+            edit = f"Only your own play can remove {escape_controls(path)}: set state: absent in its item. "
+            steps.append(edit + manager.offer_play(inventory))
+    return steps
+
+
 def list_unfound(found: HostSurvey, managers: KeyManagers) -> list[str]:
     """Return the locations at which a team's play declares a key, and the search has found none."""
     with_keys = {managers.find(key.path).description for key in found.keys}

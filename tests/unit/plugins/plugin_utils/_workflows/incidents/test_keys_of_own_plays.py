@@ -92,6 +92,7 @@ def test_a_retirement_removes_a_combined_file_only_if_a_play_declares_it(site, i
     lines = site.retire()["lines"]
     assert key.exists() != is_described
     assert len(site.revoked) == 1 and f"  {key}" in lines
+    assert lines[lines.index(f"  {key}") - 1] == ("Removed:" if is_described else "Other keys, which stay on the host:")
 
 
 def test_a_description_does_not_get_another_key_removed(site):
