@@ -176,6 +176,8 @@ def expect_rights(cluster: Cluster, duty: str) -> dict[str, str]:
     rights = {prefix: letters.replace("L", "LST") for prefix, letters in rights.items()}
     if duty == "auditor":
         rights["places/p/"] += "ST"
+    if duty == "restorer":  # a scan would also show it the signing register
+        rights["signing/chain/"] = "RML"
     if duty == "archiver":  # a scan would also show it the approvals
         rights[f"approvals/proof/{OWN}/{OWN}/"] = "RML"
     return rights
