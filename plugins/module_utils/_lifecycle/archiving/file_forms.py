@@ -19,6 +19,7 @@ from ..._base import messages
 from ..._base.errors import FormatError, KeyUnreadable, OptionError
 from ..._base.formats.key_file_formats import COMBINED, DER, LEGACY, PKCS12, TRADITIONAL_DER
 from ..._base.formats.names import join_first
+from ..._base.locations.location import KeyLocation
 from ..._base.messages import Message
 from ..._base.model import KeyFacts
 from ..._base.remedies import Remedy, offer
@@ -121,7 +122,8 @@ def review_listed(keys: Iterable[ExaminedKey]) -> list[KeyFile]:
     """
     files = []
     for key in keys:
-        if key.evidence is None or key.refusal or key.item["place"]:
+        is_in_file = KeyLocation.parse(key.item["key"]).file is not None
+        if key.evidence is None or key.refusal or key.item["place"] or not is_in_file:
             continue
         if key.is_home or key.evidence.facts.container in _CONTAINERS:
             file = inspect(key.item, key.evidence.facts)
