@@ -33,7 +33,8 @@ def check(item: Mapping[str, object]) -> None:
     if TOKEN.matches(key):
         raise OptionError("format: an age identity is not on a token", offer("give the path of a file", "correct"))
     for option, reason in _INAPPLICABLE.items():
-        if item.get(option) not in (None, False, [], ""):
+        states_unencrypted = option == "passphrase" and item.get(option) == ""
+        if item.get(option) not in (None, False, []) and not states_unencrypted:
             raise OptionError(f"{option}: {reason}", offer("leave the option out", "correct"))
     for option, value in _ONLY_VALUES.items():
         if item.get(option) not in (None, value):
