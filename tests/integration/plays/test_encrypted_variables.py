@@ -93,7 +93,7 @@ def test_a_key_is_recovered_with_the_id_from_the_file(site: Path) -> None:
     output = play(site, "request", host="mail1", reason="disk failed")
     request_id = json.loads((site / "state/keyops-controller/ids.jsonl").read_text())["request_id"]
     assert request_id not in output, "this test requires ansible-core 2.22 or later (make unit-system)"
-    assert re.search(r"masks part of request_id .*/state/keyops-controller/ids.jsonl", output)
+    assert re.search(r"masks part of request_id in its output\.\s+Remedy: .*/state/keyops-controller/ids.jsonl", output)
     for agent in ("anna", "ben"):
         agent_command.approve(site / "keyops" / agent, site / "keys/vault.db", request_id, PASSPHRASE)
     play(site, "recover", host="mail1", request_id=request_id)
