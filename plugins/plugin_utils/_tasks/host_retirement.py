@@ -12,7 +12,7 @@
 3. Certificates are revoked only for keys that are retired with the host (ending_keys.py, unseen_hosts.py).
 4. With ``record`` or ``finish``, the host is recorded as retired, so that no later run generates keys on it.
 5. With ``finish``, the host's state directory is removed, and the vault no longer expects any key on the host.
-   The directory stays if it may contain another host's receipts.
+   The directory stays if it may contain another host's receipts, or if a team's play has yet to remove a key.
 6. The open obligations are returned (_state/ledger/obligations.py). Only a certificate that is valid fails the run.
 
 Hosts that exist have a task each. One task retires all that have left the inventory, and searches the vault once.

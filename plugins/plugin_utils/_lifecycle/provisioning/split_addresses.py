@@ -122,7 +122,9 @@ def report(context: Context, items: Iterable[Mapping[str, object]], declared: Se
 
 def _explain(context: Context, split: Split, declared: Sequence[Declaration]) -> Message:
     """Return the message. Its text is the same on both hosts, so that Ansible shows it once."""
-    address, source, target = split.address, split.source, split.target
+    address = split.address
+    source = split.source
+    target = split.target
     hosts = " and ".join(sorted((source.host, target.host)))
     cause = (
         f"{hosts} have different decryption keys for {address}, so {target.host} cannot read what is encrypted to "

@@ -43,7 +43,7 @@ class Manager:
 
     Attributes:
         declared: The location or pattern of the running playbook's item, as the caller has passed it; or None.
-        description: How the key was last kept, whoever manages it now; or None.
+        description: The last stored description of its item, even if the inventory has the key now; or None.
     """
 
     host: str
