@@ -73,7 +73,7 @@ def test_the_requests_for_one_host_are_limited(fleet, rotations):
     assert count(fleet, "provision") <= 107
     assert count(fleet, "provision") <= 42
     assert count(fleet, "archive") <= 22
-    assert count_rotation(fleet) <= 231
+    assert count_rotation(fleet) <= 229
 
     # Up to seven location notes follow a summary, and the end of a journal takes a binary search.
     # Every 32 events, one worker also verifies the heads that the controller is about to forget.
