@@ -6,6 +6,10 @@ breaking_changes:
   - >-
     ``rotate`` and ``apply`` remove a banned old decryption key or age identity if the agents can recover it, or if its item has ``old_keys: expendable``. So
     your own play finishes an incident. To keep such a key on its host, set ``old_keys: keep`` in its item.
+security_fixes:
+  - >-
+    ``compromise`` succeeded if the file of a stolen key of your own play had been deleted, although a service still had the key in memory. It now fails with
+    the command for that play. If you have deleted such a file and have not run the play since, check which certificate the service presents.
 bugfixes:
   - >-
     A banned key or age identity that you have deleted is not reported as lost. If its item has no key left, ``provision`` and ``apply`` generate a new one.

@@ -168,6 +168,9 @@ def _run_theft(task: ControllerTask[protocol.Options], history: HistoryIndex, me
     still_open += file_steps.obligations
     evidence = KeyEvidence(task.vault, key_ids, survey.archives)
     still_open += recorded_copies.list_for_plays(evidence, files, searches, copies, managers, task.inventory)
+    # The reported host is searched only once it is rebuilt, and its services then have no stolen key.
+    not_rebuilt = {host: search for host, search in searches.items() if host != params["host"]}
+    still_open += recorded_copies.list_for_services_of_plays(evidence, files, not_rebuilt, managers, task.inventory)
     still_open += revoked.list_obligations(Kind.REVOKE_STOLEN_KEY)
     still_open += lost_records.list_obligations()
     still_open += _list_for_crl_files(task, crl_files, members)  # 5

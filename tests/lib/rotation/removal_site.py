@@ -13,6 +13,7 @@ import shlex
 import shutil
 import subprocess
 import sys
+from collections.abc import Sequence
 from pathlib import Path
 
 import pytest
@@ -226,13 +227,16 @@ class Site:
         keys = delivered_keys(exports, rows, self.keys)
         return self.host.run("private_key", keys=keys, recovery_groups=self.firm.groups(), _exports=rows)
 
-    def search(self) -> dict:
+    def search(self, files: Sequence[str] = ()) -> dict:
         """Return the keys and certificates that the module private_key_info finds in the test host's key directories.
 
-        The search is the one that the playbooks compromise and retire_host do.
+        The search is the one that the playbooks compromise and retire_host do. ``files`` are those that the vault
+        expects on the host.
         """
         search = {"paths": [str(self.key_dir)], "contents": True}
         search["paths"] += [item["rotation_dir"] for item in self.keys if "rotation_dir" in item]
+        if files:
+            search["_files"] = list(files)
         keys = key_options(self.keys, "private_key_info")
         options = {"keys": keys, "search": search, "state_dir": str(self.host.folder / "state")}
         validated = ArgumentSpecValidator(private_key_info.ARGUMENT_SPEC).validate(options)

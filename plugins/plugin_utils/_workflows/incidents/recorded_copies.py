@@ -6,7 +6,8 @@
 
 A file that cannot be read keeps the incident open only if it has not changed since the key was archived. Otherwise it
 may hold a replacement, which no run can verify without its passphrase. A team's play records its replacements, so its
-file keeps the incident open for as long as the vault shows a stolen key there.
+file keeps the incident open for as long as the vault shows a stolen key there. So does its deleted file, if the item
+has services: they keep the key in memory until the play gives them a new one.
 """
 
 from __future__ import annotations
@@ -17,7 +18,7 @@ from dataclasses import dataclass, field
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._base.remedies import Remedy, offer
-from ..._oversight.host_survey.survey import HostSurvey, UnreadableKey
+from ..._oversight.host_survey.survey import AbsentKey, HostSurvey, UnreadableKey
 from ..._state.ledger import undeclared_keys
 from ..._state.ledger.key_evidence import KeyEvidence
 from ..._state.ledger.key_managers import KeyManagers
@@ -87,17 +88,51 @@ def list_for_plays(
         for path in list_files_of_plays(managers[host]):
             if searches[host].real_paths.get(path) in real_paths:
                 unreadable.setdefault(host, []).append(path)
-    if not unreadable:
-        return
 
-    observed = evidence.read_observed(unreadable)
-    for host, paths in unreadable.items():
+    for host, path in _select_stolen(evidence, files, unreadable):
+        cause = f"{host} had a stolen key in {path}, which only your own play can read and replace"
+        remedy = offer_play(managers[host].find(path), inventory)
+        yield Obligation(Kind.RUN_OWN_PLAY, host, location=path, cause=cause, remedy=remedy)
+
+
+def list_for_services_of_plays(
+    evidence: KeyEvidence,
+    files: Mapping[str, Collection[RecordedFile]],
+    searches: Mapping[str, HostSurvey],
+    managers: Mapping[str, KeyManagers],
+    inventory: Sequence[str],
+) -> Iterator[Obligation]:
+    """Yield an obligation for each deleted file of a team's play whose services may still have a stolen key."""
+    deleted = {host: _list_deleted_with_services(search, managers[host]) for host, search in searches.items()}
+    gone = "If that play no longer declares the key, add it to keyops_keys with state: absent, and run provision."
+    for host, path in _select_stolen(evidence, files, deleted):
+        cause = f"The stolen key in {path} on {host} is gone, but its services may still use it"
+        remedy = managers[host].find(path).offer_play(inventory) + f" and then run this again. {gone}"
+        yield Obligation(Kind.RUN_OWN_PLAY, host, location=path, cause=cause, remedy=remedy)
+
+
+def _select_stolen(
+    evidence: KeyEvidence, files: Mapping[str, Collection[RecordedFile]], candidates: Mapping[str, Collection[str]]
+) -> Iterator[tuple[str, str]]:
+    """Yield the host and path of each candidate file in which the vault shows a stolen key."""
+    observed = evidence.read_observed([host for host, paths in candidates.items() if paths])
+    for host, paths in candidates.items():
         stolen = {path for path, key_id in observed.get(host, {}).items() if key_id in evidence.key_ids}
         stolen.update(file.path for file in files.get(host, ()))
         for path in sorted(stolen.intersection(paths)):
-            cause = f"{host} had a stolen key in {path}, which only your own play can read and replace"
-            remedy = offer_play(managers[host].find(path), inventory)
-            yield Obligation(Kind.RUN_OWN_PLAY, host, location=path, cause=cause, remedy=remedy)
+            yield host, path
+
+
+def _list_deleted_with_services(search: HostSurvey, managers: KeyManagers) -> list[str]:
+    """Return the key files of a team's plays that have services, and in which the search has found no key."""
+    found = {location.path for location in search.locations if not isinstance(location, AbsentKey)}
+    deleted = []
+    for path in list_files_of_plays(managers):
+        description = managers.find(path).description
+        is_deleted = path in search.real_paths and search.real_paths[path] not in found
+        if is_deleted and description and description.services:
+            deleted.append(path)
+    return deleted
 
 
 def _find_last_archiving(evidence: KeyEvidence, key_ids: Collection[str]) -> str:

@@ -48,7 +48,9 @@ def describe(site: Site, key: Path, **members: object) -> None:
 
 
 def report(site: Site, key_id: str, **options: object) -> dict:
-    return site.compromise(key_ids=[key_id], fleet=["mail1"], found={"mail1": site.search()}, **options)
+    """Run the playbook's first step, which names the files to search, and then report that search."""
+    files = site.compromise(key_ids=[key_id], fleet=["mail1"])["_files"].get("mail1", ())
+    return site.compromise(key_ids=[key_id], fleet=["mail1"], found={"mail1": site.search(files)}, **options)
 
 
 def list_actions(result: dict) -> list[str]:
@@ -65,6 +67,30 @@ def test_revocation_waits_for_the_play_that_uses_the_stolen_key(site, is_combine
     (step,) = result["left"]
     assert "YOUR_PLAYBOOK" in step and "--limit mail1" in step
     assert len(report(site, key_id, revoke_first=True)["to_revoke"]) == 1
+
+
+@pytest.mark.parametrize("services", [(), ("nginx",)])
+def test_a_deleted_stolen_key_needs_its_play_only_for_its_services(site, services):
+    key, key_id = add_certified_key(site, "key_agreement")
+    describe(site, key, services=services)
+    key.unlink()
+
+    result = report(site, key_id)
+    assert len(result["to_revoke"]) == 1
+    assert ("run_play" in list_actions(result)) == bool(services)
+
+
+def test_an_absent_item_releases_a_deleted_stolen_key_that_its_play_has_dropped(site):
+    key, key_id = add_certified_key(site, "key_agreement")
+    (item,) = site.keys
+    describe(site, key, services=("nginx",))
+    key.unlink()
+    assert "state: absent" in " ".join(report(site, key_id)["left"])
+
+    site.keys.append({**item, "state": "absent"})
+    site.provision()
+    site.keys.clear()
+    assert "run_play" not in list_actions(report(site, key_id))
 
 
 def test_revocation_does_not_wait_for_a_key_whose_item_was_deleted(site):
