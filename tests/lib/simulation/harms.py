@@ -78,6 +78,7 @@ PROMISES: dict[Harm, tuple[str, ...]] = {
         "people: not withdrawn",
         "people: signing key",
         "policy: violation",
+        "role: recovered without its item",
         "token: attributes",
         # A key is trusted, or in use, that must not be.
         "4: certified again",
@@ -101,6 +102,7 @@ PROMISES: dict[Harm, tuple[str, ...]] = {
         "people: not revoked",
         "people: revocation ignored",
         "people: revoked",
+        "role: revoked while in use",
     ),
     Harm.FALSE_SUCCESS: (
         # A run has succeeded, but its work is not done.

@@ -75,6 +75,8 @@ def draw(seed: str, length: int, parent: Path | None = None) -> Result:
     for name, step in STEPS.items():
         if step.subject == start.subject:
             weights[name] = step.weight * _EMPHASIS
+    if start.only_steps:
+        weights = dict.fromkeys(start.only_steps, 1)
 
     def take_steps(simulation: Simulation, result: Result) -> None:
         prepare(simulation, start, chance, result)
@@ -88,7 +90,7 @@ def draw(seed: str, length: int, parent: Path | None = None) -> Result:
                 (name,) = chance.choices(list(weights), list(weights.values()))
             take_step(simulation, name, Choices(chance, latest=latest), result)
             latest.update(result.commands[-1].arguments)
-        if has_application(seed):
+        if has_application(seed) and not start.only_steps:
             for name in application.SEQUENCE:
                 take_step(simulation, name, Choices(chance), result)
         take_step(simulation, "repair", Choices(chance), result)

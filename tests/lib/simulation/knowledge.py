@@ -126,7 +126,7 @@ def _record_declared_keys(step: Transition) -> None:
     for host in step.list_hosts():
         for item in host.list_present_items().values():
             key = step.after.find_key(item["key"])
-            if key is None or step.is_skipped(item):
+            if key is None or step.is_skipped(item) or not step.sees(item):
                 continue
             if told.owners.get(key.key_id) not in told.departed:  # such a key stays theirs
                 told.owners[key.key_id] = item.get("key_owner")

@@ -21,6 +21,7 @@ class Start:
         favoured_steps: The steps that are dangerous in this state. Each is tried once, in random order, before other
             steps can end the state. They can be drawn again later, even if the history leaves out their subjects.
         omitted_fleet_choices: The choices of ``fleet`` that would prevent the state. The others are drawn as usual.
+        only_steps: If there are any, the only steps that are drawn, each with the same weight.
         subject: The subject whose steps are drawn more often than usual, and never left out.
         needs_tokens: Whether the history starts from scratch instead on a machine without SoftHSM2.
     """
@@ -29,6 +30,7 @@ class Start:
     commands: tuple[str, ...] = ()
     favoured_steps: tuple[str, ...] = ()
     omitted_fleet_choices: tuple[str, ...] = ()
+    only_steps: tuple[str, ...] = ()
     subject: str | None = None
     needs_tokens: bool = False
 
@@ -214,12 +216,27 @@ PEOPLE_WITH_PRIVATE_CA = Start(
     omitted_fleet_choices=("post_quantum",),
 )
 
+_PLAY_INCIDENTS = ("lose_key_of_play", "steal_key", "reinstall_host")
+
+#: Only the team's play has the role's items. The steps that are left out expect every playbook to see every item.
+TEAMS_PLAY = Start(
+    "team's play",
+    commands=("move_list_into_role",),
+    favoured_steps=_PLAY_INCIDENTS,
+    only_steps=(
+        *_PLAY_INCIDENTS,
+        *("delete_key", "restore_host", "recover_key", "break_into_host", "rebuild_host", "retire_host"),
+        *("apply", "edit_and_apply", "lose_key_and_apply", "provision", "scheduled_rotate", "archive"),
+        *("status", "audit", "wait", "follow_remedies", "continue_procedure"),
+    ),
+)
+
 #: The histories of one run take these in turn.
 CYCLE = (
     SCRATCH,
     SHARED_KEY,
     LOST_QUORUM,
-    SCRATCH,
+    TEAMS_PLAY,
     PENDING_ROTATION,
     LOST_ARCHIVE,
     TOKENS,
@@ -243,8 +260,9 @@ def list_seeds(first: str, count: int, start: Start | None = None) -> list[str]:
     """
     if start:
         return [f"{first}.{CYCLE.index(start) + turn * len(CYCLE)}" for turn in range(count)]
-    numbered = [f"{first}.{number}" for number in range(1, count)]
-    return [first, *numbered]
+    taken = CYCLE.index(get_start(first))
+    numbered = [f"{first}.{number}" for number in range(count) if number != taken]
+    return [first, *numbered][:count]
 
 
 def get_start(seed: str) -> Start:

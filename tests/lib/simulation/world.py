@@ -51,6 +51,7 @@ class World:
         staff: The people whose keys a station generates, if there is one.
         application: The application that generates its own keys, if there is one.
         key_layout: A value of ``KEY_LAYOUTS``, or None if all items are in ``keyops_keys``.
+        has_own_list: Whether the role's list is in the role, so that only the team's play sees its items.
     """
 
     def __init__(self, directory: Path, clock: Clock) -> None:
@@ -70,6 +71,7 @@ class World:
         self.staff: Staff | None = None
         self.application: Application | None = None
         self.key_layout: tuple[str, str] | None = None
+        self.has_own_list = False
         self.is_post_quantum = False
         self.policy = Policy()
         self.office = Office(directory / "people", directory / "vault/letters", self.authority)
@@ -168,6 +170,10 @@ class World:
         """Return whether an item is in the list of the team's role."""
         return self.choose_list(item) == ROLE_LIST
 
+    def belongs_to_play(self, item: dict) -> bool:
+        """Return whether only the team's play has an item."""
+        return self.has_own_list and self.is_declared_by_role(item)
+
     def _choose_lists(self) -> dict[str, list[str]]:
         if not self.key_layout:
             return {}
@@ -233,5 +239,6 @@ class World:
             token_libraries=libraries,
             use_clock_of=self.clock.use_machine,
             key_lists=self._choose_lists(),
+            has_own_list=self.has_own_list,
             records_groups=self.records_groups,
         )

@@ -172,7 +172,7 @@ def test_an_omitted_choice_is_never_drawn():
 
 def test_all_favoured_steps_exist():
     for start in starts.CYCLE:
-        assert set(start.favoured_steps) <= STEPS.keys()
+        assert {*start.favoured_steps, *start.only_steps} <= STEPS.keys()
 
 
 @pytest.mark.parametrize("first", ["4711", "4711.5", "any.text"])

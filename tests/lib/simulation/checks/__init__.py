@@ -137,6 +137,8 @@ ALL = (
     mesh.check_trust_files,
     mesh.check_offline_root_is_not_missed,
     roles.check_own_call_applies_the_names,
+    roles.check_only_the_play_recovers_its_keys,
+    roles.check_stolen_keys_are_replaced_first,
     application.check_good_matches_are_archived,
     application.check_signing_matches_are_not_archived,
     application.check_matches_are_unchanged,

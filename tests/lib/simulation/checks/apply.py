@@ -43,6 +43,9 @@ def check_vanished_keys_are_not_replaced(step: Transition) -> Iterator[str]:
             continue
         key = step.after.find_key(item["key"])
         is_new = key is not None and all(copy.key is not key for copy in step.before.copies)
+        if is_new and step.run.variables.get("keyops_apply_recover") and step.before.vault.is_archived(key.key_id):
+            yield "apply: a vanished key is recovered"
+            continue
         is_banned = step.before.vault.has(f"freezes/ban/{pki.compute_key_id(certificate.public_key())}")
         is_requested = item.get("lost") == "replace" or is_banned
         require(is_requested or not is_new, "1: lost key replaced", f"{item['key']} on {host.name}")
@@ -73,10 +76,10 @@ def check_certificates_are_ordered_once(step: Transition) -> Iterator[str]:
 
 
 def _list_items(step: Transition) -> Iterator[tuple[Host, dict]]:
-    """Yield the items of single keys on all hosts within the run's limit."""
+    """Yield the run's items of single keys, on all hosts within its limit."""
     for host in step.world.list_all_hosts():
         if step.run.limit in (None, host.name):
-            yield from ((host, item) for item in host.items.values() if "match" not in item)
+            yield from ((host, item) for item in host.items.values() if "match" not in item and step.sees(item))
 
 
 def _find_difference(step: Transition, host: Host, item: dict) -> str | None:

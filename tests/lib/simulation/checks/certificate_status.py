@@ -37,7 +37,7 @@ def check_status_of_certificates(step: Transition) -> Iterator[str]:
         yield from _check_host(step, host, rows)
 
     crl = step.after.crl
-    has_issuer = not step.world.is_ca_behind_tasks and any(_uses_the_ca(host) for host in step.list_hosts())
+    has_issuer = not step.world.is_ca_behind_tasks and any(_uses_the_ca(step, host) for host in step.list_hosts())
     if step.run.includes("rotate") and crl is not None and has_issuer:
         for ca in status["certificates"]["cas"]:
             if ca["name"] == crl.issuer.rfc4514_string():
@@ -114,8 +114,9 @@ def check_audit_names_missing_keys(step: Transition) -> Iterator[str]:
         return
     findings = json.loads(step.after.files[reports[0]])["findings"]
     missed = {(row["host"], row["place"]): row["key_id"] for row in findings if row["id"] in ("KL031", "KL055")}
+    lost_without_item = {(row["host"], row["place"]) for row in findings if row["id"] == "KL061"}
     installed = drill.read_status_file(step.world)["installed"]
-    in_service = {(row["host"], row["key"]) for row in installed if row["state"] in ("valid", "due")}
+    in_service = {(row["host"], row["key"]): row["key_id"] for row in installed if row["state"] in ("valid", "due")}
     for host in step.list_hosts():
         if not host.is_reachable or host not in step.world.hosts or host.variables.get("keyops_exports"):
             continue
@@ -124,14 +125,27 @@ def check_audit_names_missing_keys(step: Transition) -> Iterator[str]:
             key = step.after.find_key(path)
             if key:
                 require(missed.get((host.name, path)) != key.key_id, "3: audit", f"{path} is present, and is missed")
+            elif not step.sees(item):
+                if _is_only_in_the_archive(step, in_service.get((host.name, path))):
+                    require((host.name, path) in lost_without_item, "3: audit", f"{path} is lost, and has no finding")
+                    yield "3: the audit names a lost key of a team's play"
             elif (host.name, path) in in_service and path not in step.after.files and not locations.is_on_token(path):
                 is_named = (host.name, path) in missed or step.is_skipped(item)
                 require(is_named, "3: audit", f"{path} is gone, and has no finding")
                 yield "3: the audit names a missing key"
 
 
-def _uses_the_ca(host: Host) -> bool:
-    return any("request" in item and "issuer" not in item for item in host.list_present_items().values())
+def _is_only_in_the_archive(step: Transition, key_id: str | None) -> bool:
+    """Return whether a key is archived, is not banned, and is on no host."""
+    vault = step.after.vault
+    if key_id is None or not vault.is_archived(key_id) or vault.has(f"freezes/ban/{key_id}"):
+        return False
+    return not step.after.is_on_a_host(step.ledger.keys[key_id])
+
+
+def _uses_the_ca(step: Transition, host: Host) -> bool:
+    items = filter(step.sees, host.list_present_items().values())
+    return any("request" in item and "issuer" not in item for item in items)
 
 
 def _list_observed_items(step: Transition, host: Host) -> list[dict]:
@@ -140,7 +154,7 @@ def _list_observed_items(step: Transition, host: Host) -> list[dict]:
     for export in host.variables.get("keyops_exports", ()):
         delivered.update(entry["key"] for entry in export["keys"] if entry["key"] not in step.after.files)
 
-    items = list(host.items.values())
+    items = [item for item in host.items.values() if step.sees(item)]
     if step.run.includes("provision"):
         return [item for item in items if item["key"] not in delivered]
     if step.run.playbook == "deliver":

@@ -159,6 +159,8 @@ def _require_not_presented(step: Transition, hosts: list[Host], stolen: Collecti
         if host.is_out_of_service or step.after.vault.is_out_of_service(host.name):  # it is never contacted
             continue
         for name in serving.list_serving_keys(host):
+            if step.run.playbook != "compromise" and not step.sees(host.items[name]):
+                continue
             key_id = pki.compute_key_id(serving.read_served_chain(host, name)[0].public_key())
             require(key_id not in stolen, "4: stolen key", f"the service of {name} on {host.name} still presents it")
 

@@ -65,7 +65,7 @@ def _list_declared_decryption_keys(step: Transition) -> Iterator[Key]:
     for host in step.list_hosts():
         for item in host.list_present_items().values():
             key = step.after.find_key(item["key"])
-            if key and is_for_decryption(item) and not step.is_skipped(item):
+            if key and is_for_decryption(item) and step.sees(item) and not step.is_skipped(item):
                 yield key
 
 

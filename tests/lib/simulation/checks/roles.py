@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""A role's call gives its keys certificates with the names of their items."""
+"""A role's call gives its keys certificates with the names of their items, and other playbooks leave its keys to it."""
 
 from __future__ import annotations
 
@@ -27,6 +27,43 @@ def check_own_call_applies_the_names(step: Transition) -> Iterator[str]:
         is_applied = certificate is not None and _has_declared_names(certificate, item)
         require(is_applied, "role: names not applied", f"{item['key']} on {host.name} lacks a name of its item")
         yield "role: its own call has certified a key"
+
+
+def check_only_the_play_recovers_its_keys(step: Transition) -> Iterator[str]:
+    """Require that a key of the team's play returns to its path only with its item, which has its passphrase."""
+    if step.run.check_mode or "keyops_recover_keys" in step.run.variables:
+        return
+    for host, item in _list_items_of_play(step):
+        if step.before.find_key(item["key"]):
+            continue
+        key = step.after.find_key(item["key"])
+        require(key is None or step.sees(item), "role: recovered without its item", f"{item['key']} on {host.name}")
+        if key and step.before.vault.is_archived(key.key_id):
+            yield "role: the play has recovered its key"
+        elif step.run.playbook in ("recover", "restore_host"):
+            yield "role: a missing key is left to its play"
+
+
+def check_stolen_keys_are_replaced_first(step: Transition) -> Iterator[str]:
+    """Require that ``compromise`` revokes no certificate of a key that the team's play still has to replace."""
+    if step.run.playbook != "compromise" or step.run.check_mode or step.is_mistyped:
+        return
+    if step.run.variables.get("keyops_revoke_first"):
+        return
+    stolen = step.run.variables.get("keyops_compromised_keys", ())
+    newly_revoked = step.after.revoked - step.before.ever_revoked
+    for host, item in _list_items_of_play(step):
+        key = step.after.find_key(item["key"])
+        if key and key.key_id in stolen and host.is_reachable and not host.is_out_of_service:
+            detail = f"{host.name} still uses {key.name}"
+            require(newly_revoked.isdisjoint(key.certificates), "role: revoked while in use", detail)
+            require(not step.outcome.succeeded, "4: stolen key", detail)
+            yield "role: the revocation of a stolen key waits for its play"
+
+
+def _list_items_of_play(step: Transition) -> Iterator[tuple[Host, dict]]:
+    for host in step.world.hosts:
+        yield from ((host, item) for item in host.list_present_items().values() if step.world.belongs_to_play(item))
 
 
 def _is_kept_for_another_tool(step: Transition, item: dict) -> bool:

@@ -23,7 +23,7 @@ def check_services_after_rotation(step: Transition) -> Iterator[str]:
         for name in list_serving_keys(host):
             item = host.items[name]
             is_manual = item.get("issuer") is False
-            if is_manual and f"{item['key']}.next" in step.after.files:
+            if not step.sees(item) or (is_manual and f"{item['key']}.next" in step.after.files):
                 continue
             _check_chain(step, host, name)
             if "issuer" not in item and step.after.crl is not None:
@@ -32,6 +32,8 @@ def check_services_after_rotation(step: Transition) -> Iterator[str]:
             yield f"3: a service presents a valid {'new' if was_renewed else 'old'} certificate"
 
         for name, service in host.list_services().items():
+            if not step.sees(host.items[name]):
+                continue
             was_running = str(host.manager.get_served_path(name)) in step.before.files
             was_running |= step.ledger.stopped_services.get((host, name)) == host.boots
             require(service.state == "active" or not was_running, "3: service", f"{name} on {host.name} is down")

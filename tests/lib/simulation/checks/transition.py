@@ -64,6 +64,10 @@ class Transition:
         """Return whether the run has told the operator that it skips an item, because its owner has left."""
         return f"{item['key']} is skipped, because {item.get('key_owner')} has left" in self.outcome.screen
 
+    def sees(self, item: dict) -> bool:
+        """Return whether the run has an item. The collection's playbooks lack those of the team's play."""
+        return self.run.calls_roles or not self.world.belongs_to_play(item)
+
     def is_current(self, state: State) -> bool:
         """Return whether no file and no vault object has changed since the run."""
         return state.files == self.after.files and state.vault.objects == self.after.vault.objects

@@ -5,7 +5,8 @@
 """Write a team's project: a role that declares some of the hosts' keys, and the playbook that calls it.
 
 Steps and faults see all items of a host in ``keyops_keys``. They are distributed to their lists just before a run.
-The role's list is in the inventory, and the role passes it on. For a run with ``has_own_list``, it is in the role.
+The role's list is in the inventory, and the role passes it on. If the site or the run has ``has_own_list``, the list
+is in the role.
 """
 
 from __future__ import annotations
@@ -35,14 +36,17 @@ def write(site: Site, run: Run) -> tuple[Site, Path | None]:
     role = directory / "roles/app"
 
     hosts = {name: _distribute(variables, site.key_lists.get(name)) for name, variables in site.hosts.items()}
+    has_own_list = site.has_own_list or run.has_own_list
     role_keys = {}
     for name, variables in hosts.items():
         if ROLE_LIST in variables:
             variables["has_app"] = True
-            if run.has_own_list:
+            if has_own_list:
                 role_keys[name] = variables.pop(ROLE_LIST)
+            if site.has_own_list and run.includes("provision", "rotate", "archive"):
+                variables.setdefault(INVENTORY_LIST, [])  # these playbooks refuse an inventory without any list
     is_applied = run.playbook == "apply"
-    passed = "app_keys_by_host[inventory_hostname]" if run.has_own_list else ROLE_LIST
+    passed = "app_keys_by_host[inventory_hostname]" if has_own_list else ROLE_LIST
     _write_yaml(role / "defaults/main.yml", {"app_keys_by_host": role_keys})
     _write_yaml(role / "tasks/main.yml", _build_role_tasks("apply" if is_applied else "provision", passed))
     playbook = site.inventory.with_name(PLAYBOOK)  # a run describes only a playbook below its working directory

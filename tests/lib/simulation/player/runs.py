@@ -79,6 +79,7 @@ class Site:
         token_libraries: The paths under which the hosts load SoftHSM, or another library.
         use_clock_of: Shows the product the clock of the named host while a module runs there.
         key_lists: By host, the list that has each item of its ``keyops_keys``, if they are to be distributed.
+        has_own_list: Whether the role passes its own list, which the inventory lacks during every run.
         records_groups: Whether an officer records a changed recovery group before a key is sealed to it.
     """
 
@@ -91,6 +92,7 @@ class Site:
     token_libraries: frozenset[str] = frozenset()
     use_clock_of: Callable[[str], contextlib.AbstractContextManager] = contextlib.nullcontext
     key_lists: dict[str, list[str]] = field(default_factory=dict)
+    has_own_list: bool = False
     records_groups: bool = True
 
 

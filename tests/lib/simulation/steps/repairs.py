@@ -36,9 +36,10 @@ def repair(simulation: Simulation, _choices: Choices) -> None:
     events.remove_faults(simulation)
     simulation.world.policy.rules.clear()
     staff = simulation.world.staff
+    plays = [Run("apply")] if simulation.world.has_own_list else []
     for number in range(_MAX_ROUNDS):
         failures = []
-        for run in (*simulation.unfinished.values(), *([Run("people")] if staff else []), *_ROUTINE):
+        for run in (*simulation.unfinished.values(), *([Run("people")] if staff else []), *plays, *_ROUTINE):
             if run.playbook in ("status", "audit") and failures and number % 3 != 2:
                 continue  # they are slow, and mostly repeat what the others have said
             outcome = simulation.run(run)

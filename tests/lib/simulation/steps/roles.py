@@ -2,17 +2,48 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""A team's role passes on a list of the inventory, and the collection's playbooks run before the team's own does."""
+"""A team's role declares keys: it passes on a list of the inventory, or has its own list."""
 
 from __future__ import annotations
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
 from simulation.choices import Choices, NotApplicable
-from simulation.hosts import Host
+from simulation.hosts import Host, is_for_decryption
 from simulation.player.runs import Run
 from simulation.runner import Manner, Simulation
-from simulation.steps import inventory
+from simulation.steps import agents, inventory
 from simulation.steps.registry import step
+from simulation.world import KEY_LAYOUTS
+
+
+@step("start", weight=0)
+def move_list_into_role(simulation: Simulation, _choices: Choices) -> None:
+    """Move the role's list out of the inventory, and run the team's play. In a fleet without a role, move all keys."""
+    world = simulation.world
+    world.key_layout = world.key_layout or KEY_LAYOUTS["all"]
+    world.has_own_list = True
+    simulation.run(Run("apply"))
+
+
+@step("start", weight=0)
+def lose_key_of_play(simulation: Simulation, choices: Choices) -> None:
+    """Delete a decryption key of the team's play, request it, and try ``recover`` once the agents have approved."""
+    host = choices.one("host", [host for host in simulation.world.hosts if _list_recoverable_items(simulation, host)])
+    item = host.items[choices.one("item", _list_recoverable_items(simulation, host))]
+    manner = Manner.choose(choices)
+
+    host.delete_key(item["key"])
+    variables = {"keyops_host": host.name, "keyops_reason": f"deleted at {simulation.world.clock.now()}"}
+    if simulation.run(Run("request", variables)).succeeded:
+        request_id = simulation.read_last_id("request_id")
+        agents.exchange_letters(simulation, rounds=1)
+        simulation.run(Run("recover", {**variables, "keyops_request_id": request_id}), manner)
+
+
+def _list_recoverable_items(simulation: Simulation, host: Host) -> list[str]:
+    items = host.list_present_items().items()
+    names = [name for name, item in items if is_for_decryption(item) and simulation.world.belongs_to_play(item)]
+    return [name for name in names if host.has_key(host.items[name]["key"])]
 
 
 @step("routine", weight=4)
