@@ -14,6 +14,7 @@ bugfixes:
   - >-
     A banned key or age identity that you have deleted is not reported as lost. If its item has no key left, ``provision`` and ``apply`` generate a new one.
   - >-
-    ``compromise`` searches the key files of your own plays, even outside ``keyops_audit_paths``.
+    ``compromise`` searches the key files of your own plays, even outside ``keyops_audit_paths``. It recognizes an encrypted key by its certificate. For a
+    stolen key on a token, it fails with the command for your play.
   - >-
     ``retire_host`` removes a combined file that your own play declares, and keeps and lists one that no item declares. It failed for both.

@@ -18,6 +18,7 @@ breaking_changes:
 minor_changes:
   - >-
     ``request`` and ``restore_host`` also request the lost keys that your own play passes to ``apply``, and print the command that runs that play.
+    For a key on a token, ``restore_host`` fails with that command until the play has found or recovered the key.
   - >-
     ``request`` checks that the host has pycryptodomex before any agent is asked.
 bugfixes:

@@ -264,7 +264,7 @@ request_problem:
 restore_problem:
   description: >-
     A message if another file is in the place of an archived key, or if a lost key has no item and no known play.
-    Otherwise V(null).
+    Also if a key may be missing from a token that only your own play can open. Otherwise V(null).
   returned: success
   type: str
   version_added: 1.1.0

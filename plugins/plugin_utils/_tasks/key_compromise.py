@@ -177,7 +177,8 @@ def _run_theft(task: ControllerTask[protocol.Options], history: HistoryIndex, me
     if params["found"] is not None:
         still_open += disks.obligations
     if params.get("_playbook_step") in protocol.REPORTING_STEPS:
-        still_open += _list_from_vault(task, survey, key_ids, searches, copies, still_open)
+        still_open += unsearched_holders.list_on_tokens(evidence, searches, managers, task.inventory)
+        still_open += _list_from_vault(task, survey, key_ids, copies, still_open)
 
     left = obligations.list_left(still_open)
     advice = obligations.list_checks(still_open) + file_steps.manual
@@ -352,7 +353,6 @@ def _list_from_vault(
     task: ControllerTask[protocol.Options],
     survey: Survey,
     key_ids: set[str],
-    searches: Mapping[str, HostSurvey],
     copies: FleetCopies,
     found: Sequence[Obligation],
 ) -> list[Obligation]:
@@ -365,8 +365,7 @@ def _list_from_vault(
     recorded = unfinished_incidents.find_for_stolen_keys(task.vault, survey.archives, key_ids, hosts)
     keys_in_use = {key.key_id for key in stolen_copies.list_in_use(copies)}
     evidence = KeyEvidence(task.vault, key_ids, survey.archives)
-    steps = unsearched_holders.list_on_tokens(evidence, searches)
-    steps += list(recorded_obligations.list_for_theft(recorded, [*found, *steps], keys_in_use, is_accounted_for))
+    steps = list(recorded_obligations.list_for_theft(recorded, found, keys_in_use, is_accounted_for))
 
     left_out = [host for host in evidence.certified if host in hosts and not is_accounted_for(host)]
     steps += unsearched_holders.list_left_out(evidence, left_out)

@@ -10,6 +10,9 @@
 3. If a requested location has a readable key, or no key is expected there, all records are searched for other keys that
    the host archived from there. An operator who asks for a lost key may mean an earlier one.
 
+Only a team's own play can open the token of its key. Such a key counts as missing while the host has no receipt for it,
+as after a reinstall, or has an open request to recover it there.
+
 A host's former name is given, or inferred from the key owner or the host's receipts. A host that is still in the
 inventory is never inferred: its keys would be copied to a second machine, only because that machine claims them.
 """
@@ -23,7 +26,7 @@ from typing import cast
 from ...module_utils._base import messages, remedies
 from ...module_utils._base.errors import KeyopsError, ObjectNotFound, OptionError
 from ...module_utils._base.formats import age_locations, key_file_formats
-from ...module_utils._base.formats.names import MAX_LOCATION_LENGTH, is_valid_name, join_first
+from ...module_utils._base.formats.names import MAX_LOCATION_LENGTH, escape_controls, is_valid_name, join_first
 from ...module_utils._base.locations import spellings
 from ...module_utils._base.locations.location import KeyLocation
 from ...module_utils._base.remedies import Remedy, offer
@@ -35,10 +38,11 @@ from ...module_utils._protocol import lost_key_info as protocol
 from ...module_utils._protocol.common import RemedyRow, TaskResult
 from .._ansible.controller_task import ControllerTask
 from .._ansible.host_reply import HostReply
-from .._custody.approvals import disk_requests, lost_key_requests
+from .._custody.approvals import disk_requests, lost_key_requests, stored_requests
 from .._custody.archive import key_history, lost_keys
 from .._lifecycle.declaration import derived_items, own_requests, requested_keys, unlisted_keys
 from .._state.ledger import differences, former_copies, key_managers, location_notes, records
+from .._state.ledger.entries import item_descriptions
 from .._state.ledger.key_managers import KeyManagers
 from .._state.vault.contract import Vault
 from .._state.vault.suggestion import suggest
@@ -111,7 +115,8 @@ def _compare(task: ControllerTask[protocol.Options]) -> TaskResult:
             return _compare(replace(task, params={**task.params, "places": places}))
 
     states = _build_states(task, inspected, expected, history, items_by_location)
-    rows, play_rows, unmanaged_rows = _divide_rows(task, states, expected, items_by_location, matches)
+    managers = _read_managers(task, states, items_by_location)
+    rows, play_rows, unmanaged_rows = _divide_rows(task, states, expected, managers, matches)
 
     unknown_host = None
     if not has_requested_locations and not expected:
@@ -131,6 +136,7 @@ def _compare(task: ControllerTask[protocol.Options]) -> TaskResult:
     advice = [f"For each lost key without an item, {unlisted_request.text}"] if unlisted_request else []
     request_problem = _explain_request_problem(task, rows, lost, unknown_host, unlisted_request)
     restore_problem = _explain_restore_problem(task.host, rows, play_rows, unlisted_request, bool(plan.request_ids))
+    restore_problem = restore_problem or _explain_missing_token_keys(task, play_rows, managers, reply)
     return {
         **reply.raw,
         "results": rows,
@@ -312,7 +318,7 @@ def _explain_restore_problem(
         return KeyopsError(
             f"Not restored: {host} has lost keys that have no item", declare + ". Or " + unlisted_request
         )
-    if any(row["problem"] != _NOT_INSPECTED for row in play_rows):
+    if play_rows:
         return None
     if named or has_request or not any(row["state"] == "lost" or row["problem"] == _NOT_INSPECTED for row in rows):
         return None
@@ -320,6 +326,45 @@ def _explain_restore_problem(
     locations = join_first([row["key"] for row in rows], _MAX_NAMED_KEYS)
     remedy = offer("Add them, or name them in keyops_request_places", "correct")
     return KeyopsError(f"Nothing was restored: keyops_keys of {host} has none of {locations}", remedy + ".")
+
+
+def _explain_missing_token_keys(
+    task: ControllerTask[protocol.Options], play_rows: Sequence[protocol.Row], managers: KeyManagers, reply: _Reply
+) -> KeyopsError | None:
+    """Return an error for the keys on tokens that only a team's play can open, and that count as missing; or None."""
+    unread = [row for row in play_rows if row["state"] == "unreadable" and KeyLocation.parse(row["key"]).file is None]
+    if not unread:
+        return None
+    receipted_ids = set(lost_keys.read_expected_by_receipts(reply).values())
+    unconfirmed = {}
+    for row in unread:
+        if row["key_id"] not in receipted_ids or _is_awaited(task.vault, row, reply.relay["requests"]):
+            unconfirmed[row["key"]] = str(row["key_id"])
+    missing = differences.select_lost(task.vault, unconfirmed)
+    if not missing:
+        return None
+
+    locations = join_first([item_descriptions.build_name(location) for location in missing], _MAX_NAMED_KEYS)
+    cause = f"Not restored: {task.host} may lack {locations}, whose token only your own play can open"
+    plays = [unlisted_keys.offer_play(managers.find(location), task.inventory) for location in missing]
+    return KeyopsError(escape_controls(cause), _join_commands(plays))
+
+
+def _is_awaited(vault: Vault, row: protocol.Row, requests: Iterable[protocol.PendingRequest]) -> bool:
+    """Return whether one of the host's open requests recovers a key to its location."""
+    for request in requests:
+        if row["key_id"] in request["key_ids"] and stored_requests.can_continue(vault, request["request_id"]):
+            destination = stored_requests.read_destinations(vault, request["request_id"]).get(str(row["key_id"]))
+            if destination and spellings.choose(destination, [row["key"]]):
+                return True
+    return False
+
+
+def _join_commands(offers: Iterable[Remedy]) -> Remedy:
+    """Return one remedy with each of these that is distinct. Each is displayed on a line of its own."""
+    distinct = list(dict.fromkeys(offers))
+    text = remedies.join_failures([remedy.text for remedy in distinct]) if distinct else ""
+    return Remedy(text, tuple(remedies.list_steps(distinct)))
 
 
 def _build_rows(
@@ -362,11 +407,10 @@ def _divide_rows(
     task: ControllerTask[protocol.Options],
     states: list[protocol.KeyState],
     expected: location_notes.KeyIdsByLocation,
-    items_by_location: Mapping[str, protocol.KeyItem],
+    managers: KeyManagers,
     matches: Mapping[str, protocol.KeyItem],
 ) -> tuple[list[protocol.Row], list[protocol.Row], list[protocol.Row]]:
     """Return all rows, those of the keys that a team's play declares, and those of the keys that nothing declares."""
-    managers = _read_managers(task, states, items_by_location)
     of_plays = {state["key"] for state in states if not state["named"] and managers.find(state["key"]).is_play}
     pruned = set()
     if task.params["places"] is None:
@@ -441,10 +485,11 @@ def _inspect_host(
     declared = list(dict.fromkeys(candidates))  # without duplicates
     expected, unreachable = _respell(_find_expected(task, declared), [*declared, *items_by_location])
     unknown = [location for location in declared if location_notes.normalize(location) not in expected]
+    on_tokens = [location for location in expected if KeyLocation.parse(location).file is None]  # for their receipts
 
     def inspect_locations(key_locations: list[str]) -> _Reply:
         items = [_build_item(location, items_by_location) for location in key_locations if location not in unreachable]
-        return task.call(protocol.INSPECT, unknown, keys=items, selection=None)
+        return task.call(protocol.INSPECT, [*unknown, *on_tokens], keys=items, selection=None)
 
     locations = list(expected) if requested is None else _expand_identity_files(declared, expected)
     reply = inspect_locations(locations)
@@ -594,6 +639,8 @@ def _describe_location(
         certified = f", certificate {newest['subject']} until {newest['not_after']}"
     key = f"key {row['key_id']}, {row['usage']}, {row['algorithm']}, {archived}{certified}"
 
+    if row["state"] == "unreadable" and is_of_play and KeyLocation.parse(row["key"]).file is None:
+        return f"{row['key']} was not inspected, because only your own play can open its token. The vault has {key}"
     if row["problem"] == _NOT_INSPECTED:
         return f"{row['key']} was not inspected, because {_NOT_INSPECTED}; add one to check it. The vault has {key}"
 
@@ -734,9 +781,20 @@ def _describe_unknown_host(task: ControllerTask[protocol.Options]) -> KeyopsErro
         short_name = task.host.partition(".")[0]
         host_hint = suggest(short_name, owners_by_host)
     correct = offer("If the host was renamed, add -e keyops_former_host=NAME; otherwise check keyops_vault", "correct")
-    provision = offer("For signing keys, run provision", "run", playbook="provision")
     cause = f"The vault has no key archived from {task.host!r}{host_hint}{owner_hint}"
-    return KeyopsError(cause, correct + ". " + provision + ".")
+    return KeyopsError(cause, correct + ". " + _offer_signing_keys(task))
+
+
+def _offer_signing_keys(task: ControllerTask[protocol.Options]) -> Remedy:
+    """Return how to generate the host's signing keys: with the playbook provision, with teams' plays, or with both."""
+    declared = task.list_key_locations(task.host) or ()
+    managers = key_managers.read(task.vault, task.host, declared)
+    plays = _join_commands(manager.offer_play(task.inventory) for manager in managers.list_plays())
+    provision = offer("For signing keys, run provision", "run", playbook="provision") + "."
+    if not plays.text:
+        return provision
+    own = "Only your own play generates its signing keys. " + plays
+    return provision + " " + own if declared else own
 
 
 def _find_expected_by_owner(

@@ -498,6 +498,28 @@ def test_host_with_another_key_is_refused(simulation):
         assert f"host1 has the key {key_id[:16]}" in message and "has another key" in message
 
 
+@pytest.mark.system
+@BOTH_KEYS
+def test_deleted_banned_key_is_not_lost_and_gets_one_new_key(simulation, name):
+    cluster, key_id = start(simulation, name)
+    first, second = cluster.hosts
+    first.token.replace()
+    theft = {"keyops_compromised_keys": [key_id], "keyops_reason": "stolen"}
+    bystander = simulation.world.add_host()
+    assert "were not searched" in cluster.play("compromise", **theft, keyops_hosts=bystander.name).message
+    cluster.run("provision", first.name)
+    new_id = cluster.read_keys()[name]
+
+    hsm = move_to_empty_token(second)
+    assert f"host1 has the key {new_id[:16]}" in cluster.play("provision", second.name).message
+    assert second.token.read_objects() == []
+
+    second.token = hsm
+    cluster.run("provision")
+    assert cluster.read_keys() == {name: new_id}
+    assert read_key_id(second.items[name]["certificate"]) == new_id
+
+
 @pytest.mark.full
 def test_replaced_hsm_gets_one_new_key_on_request(simulation):
     cluster, key_id = start(simulation)

@@ -42,6 +42,10 @@ _REPLACEMENT = "'lost: replace' in keyops_keys generates a new key"
 _FINISH_IN_THIS_PLAY = (
     "When the agents have approved the request below, run this play with -e keyops_apply_recover=true. "
 )
+_GIVE_PIN = (
+    "If only this play has the token's PIN, replace keyops_request_places in that request with -e @FILE, where FILE "
+    "sets keyops_request_keys to a list with each key's key_id, key and pin. "
+)
 
 
 @final  # lets mypy distinguish the rows by ``"action" in row``
@@ -95,6 +99,11 @@ class ExpectedKeys:
         """Return a copy with ``banned`` set, given the locations at which the host misses a key."""
         missing = {location: self.in_task[location] for location in missing_locations if location in self.in_task}
         return replace(self, banned=frozenset(missing.keys() - differences.select_lost(vault, missing).keys()))
+
+    def omit_banned(self, vault: Vault | None, locations: Iterable[str]) -> ExpectedKeys:
+        """Return a copy whose task expects no banned key at these locations."""
+        banned = self.mark_banned(vault, locations).banned
+        return replace(self, in_task={key: key_id for key, key_id in self.in_task.items() if key not in banned})
 
     def find_lost(self, rows: Iterable[_StateRow | _ActionRow]) -> dict[str, str]:
         """Return, by path or PKCS#11 URI, the IDs of the archived keys that a module's ``results`` report as lost."""
@@ -332,7 +341,9 @@ def explain_loss(vault: Vault | None, host: str, inventory: Sequence[str], lost:
         f"(If the old data is not needed, {_REPLACEMENT})"
     )
     replacements = [offer_replacement(age_locations.get_file(key), key_id) for key, key_id in lost.items()]
-    request = choose("", _FINISH_IN_THIS_PLAY) + _offer_recovery(vault, host, inventory, lost, revisions)
+    needs_pin = any(KeyLocation.parse(key).capabilities.unlocked_by == "pin" for key in lost)
+    in_own_play = _FINISH_IN_THIS_PLAY + (_GIVE_PIN if needs_pin else "")
+    request = choose("", in_own_play) + _offer_recovery(vault, host, inventory, lost, revisions)
     return KeyLost(cause, Remedy(request.text, tuple(remedies.list_steps([*replacements, request]))))
 
 

@@ -195,6 +195,7 @@ def _read_known_keys(job: Generation) -> KnownKeys:
     on_tokens = unarchived_keys.find_former(host.vault, host.name, job.items, others)
     ca_files = unarchived_keys.find_former_ca_files(host.vault, host.name, job.items)
     if_missing = _find_conflicts(job, dict.fromkeys(locations))
+    archived = archived.omit_banned(host.vault, if_missing)  # a sharer has replaced such a key, and its key is expected
     return generation_plans.combine_known_keys(job.items, archived, on_tokens, ca_files, if_missing)
 
 
@@ -496,10 +497,7 @@ def _call_host(
 
 
 def _complete_expected(job: Generation, reply: _Reply, expected: lost_keys.ExpectedKeys) -> lost_keys.ExpectedKeys:
-    """Answer the host's question: add the keys that its receipts expect, and mark the missing ones that are banned.
-
-    A key on a shared HSM is not marked, because each of its hosts would generate a key of its own.
-    """
+    """Answer the host's question: add the keys that its receipts expect, and mark the missing ones that are banned."""
     host = job.host
     missing = _get_relay(reply).get("missing", [])
     with explain_malformed_reply("its keys"):
@@ -507,8 +505,7 @@ def _complete_expected(job: Generation, reply: _Reply, expected: lost_keys.Expec
             raise FormatError("missing is not a list of strings")
     located = lost_keys.locate_v1_receipts(host.required_vault, host.name, job.items, reply)
     expected = expected.merge_receipts({**located, **lost_keys.read_expected_by_receipts(reply)})
-    shared = {item["key"] for item in job.items if item["shared_hsm"]}
-    return expected.mark_banned(host.vault, {*missing, *located} - shared)
+    return expected.mark_banned(host.vault, {*missing, *located})
 
 
 def _provision(job: Generation, request: protocol.ProvisionRequest | None) -> _Reply:

@@ -24,7 +24,7 @@ from ..._state.ledger.key_evidence import KeyEvidence
 from ..._state.ledger.key_managers import KeyManagers
 from ..._state.ledger.obligations import Kind, Obligation
 from .compromise_steps import offer_play
-from .stolen_copies import FleetCopies, HostCopies
+from .stolen_copies import FleetCopies, HostCopies, list_certificate_files
 
 
 @dataclass(frozen=True)
@@ -61,7 +61,10 @@ def list_files_to_search(
     """Return, by host, the files that the search must read even if they are outside its directories."""
     paths = {host: [file.path for file in recorded] for host, recorded in files.items()}
     for host, of_host in managers.items():
-        if described := list_files_of_plays(of_host):
+        described = list_files_of_plays(of_host)
+        for manager in of_host.list_plays():
+            described += list_certificate_files(manager.description) if manager.description else []
+        if described:
             paths[host] = sorted({*paths.get(host, ()), *described})
     return paths
 

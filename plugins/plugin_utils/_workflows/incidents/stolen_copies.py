@@ -7,7 +7,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field, fields, replace
 
 from ....module_utils._base.locations import spellings
 from ....module_utils._base.locations.location import KeyLocation
@@ -18,10 +18,14 @@ from ..._oversight.host_survey.survey import (
     HostSurvey,
     IdentifiedKey,
     NotSearched,
+    ObservedKey,
     UnreadableKey,
     reject_unknown,
 )
+from ..._state.ledger.entries.item_descriptions import Description
 from ..._state.ledger.key_managers import KeyManagers, Manager
+
+_CERTIFICATE_OPTIONS = ("certificate", "leaf", "fullchain")
 
 
 @dataclass
@@ -74,6 +78,12 @@ def find(found: HostSurvey, key_ids: Collection[str], managers: KeyManagers | No
                 path = described_paths.get(location.path, location.path)
                 _add_key(copies, location, path, managers.find(path) if managers else Manager(found.name))
         elif isinstance(location, UnreadableKey):
+            path = described_paths.get(location.path, location.path)
+            manager = managers.find(path) if managers else Manager(found.name)
+            key_id = _find_certified_id(location, path, manager, found)
+            if key_id and key_id in key_ids:
+                _add_key(copies, _identify(location, key_id), path, manager)
+                continue
             copies.unchecked.append(location)
             if location.needs_library:
                 copies.needing_library.append(location)
@@ -91,6 +101,38 @@ def find(found: HostSurvey, key_ids: Collection[str], managers: KeyManagers | No
         else:
             reject_unknown(location.extent)
     return copies
+
+
+def list_certificate_files(description: Description) -> list[str]:
+    """Return the files with the certificate of an item's key, if that key is encrypted and no match of a pattern."""
+    if not description.is_encrypted or description.match:
+        return []
+    return [description.files[option] for option in _CERTIFICATE_OPTIONS if option in description.files]
+
+
+def _find_certified_id(key: UnreadableKey, path: str, manager: Manager, found: HostSurvey) -> str | None:
+    """Return the key ID in the certificate that a team's play has installed for an encrypted key, or None.
+
+    This proves nothing about the key's file. So it may make a revocation wait for that play, which reads the key and
+    corrects the certificate. It never clears a file: a backup may have brought back only the stolen key.
+    """
+    description = manager.description
+    is_only_key = key.needs_passphrase and not key.is_named and key.part in (None, 1)
+    if not is_only_key or not manager.is_play or description is None or description.key != path:
+        return None
+    for file in list_certificate_files(description):
+        real_path = found.real_paths.get(file, file)
+        stored = [item for item in found.certificates if item.kind == "certificate" and item.is_stored_at(real_path)]
+        end_entities = [certificate for certificate in stored if not certificate.ca]
+        key_ids = {certificate.key_id for certificate in end_entities or stored}
+        if len(key_ids) == 1:
+            return key_ids.pop()
+    return None
+
+
+def _identify(key: UnreadableKey, key_id: str) -> IdentifiedKey:
+    members = {member.name: getattr(key, member.name) for member in fields(ObservedKey)}
+    return replace(IdentifiedKey(**members), key_id=key_id)
 
 
 def _add_key(copies: HostCopies, key: IdentifiedKey, path: str, manager: Manager) -> None:

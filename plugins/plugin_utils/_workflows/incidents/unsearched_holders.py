@@ -5,12 +5,13 @@
 """Name the hosts and tokens that have an incident's keys according to the vault, and that the run has not searched.
 
 These obligations only warn. A host that the inventory lacks may have been deleted (presence.py), and the certificate
-that a run has once seen on a host is only that host's claim. So is a host's note of a key on a token.
+that a run has once seen on a host is only that host's claim. So is a host's note of a key on a token. The one
+exception is a key on a token that a team's play declares: it keeps the incident open, since that play replaces it.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
 
 from ....module_utils._base.errors import AlgorithmUnavailable
 from ....module_utils._base.formats.names import escape_controls
@@ -19,6 +20,7 @@ from ....module_utils._base.remedies import Remedy
 from ..._oversight.host_survey.survey import HostSurvey
 from ..._state.ledger import holders, presence
 from ..._state.ledger.key_evidence import KeyEvidence
+from ..._state.ledger.key_managers import KeyManagers
 from ..._state.ledger.obligations import Kind, Obligation
 
 
@@ -52,7 +54,12 @@ def list_left_out(evidence: KeyEvidence, left_out: Collection[str]) -> list[Obli
     return obligations
 
 
-def list_on_tokens(evidence: KeyEvidence, searches: Mapping[str, HostSurvey]) -> list[Obligation]:
+def list_on_tokens(
+    evidence: KeyEvidence,
+    searches: Mapping[str, HostSurvey],
+    managers: Mapping[str, KeyManagers],
+    inventory: Sequence[str],
+) -> list[Obligation]:
     """Return an obligation for each stolen key that a host has noted on a token, where its search has not looked.
 
     The search opens a token only for a key whose item is present, and then lists all keys on that token.
@@ -67,9 +74,19 @@ def list_on_tokens(evidence: KeyEvidence, searches: Mapping[str, HostSurvey]) ->
                     f"{host} was last seen with the stolen key {key_id[:16]} at {location}, and this run has not "
                     "looked there"
                 )
-                remedy = Remedy("To remove that key, give it an item with state: absent, and run provision.")
-                obligations.append(Obligation(Kind.CHECK_RECORD, host, key_id, location, cause=cause, remedy=remedy))
+                kind, remedy = _choose_token_step(managers[host], location, inventory)
+                obligations.append(Obligation(kind, host, key_id, location, cause=cause, remedy=remedy))
     return obligations
+
+
+def _choose_token_step(managers: KeyManagers, location: str, inventory: Sequence[str]) -> tuple[Kind, Remedy]:
+    """Return the kind and the remedy of the obligation for a stolen key on a token that was not searched."""
+    removal = "give it an item with state: absent, and run provision."
+    manager = managers.find(location)
+    if not manager.is_play:
+        return Kind.CHECK_RECORD, Remedy(f"To remove that key, {removal}")
+    gone = f"If that play no longer declares the key, {removal}"
+    return Kind.RUN_OWN_PLAY, manager.offer_play(inventory) + f" and then run this again. {gone}"
 
 
 def _has_searched_token(search: HostSurvey, location: str) -> bool:

@@ -93,6 +93,21 @@ def test_an_absent_item_releases_a_deleted_stolen_key_that_its_play_has_dropped(
     assert "run_play" not in list_actions(report(site, key_id))
 
 
+@pytest.mark.parametrize("is_certificate_of_stolen_key", [True, False])
+def test_a_certificate_identifies_an_encrypted_key_as_stolen_but_never_clears_it(site, is_certificate_of_stolen_key):
+    key, key_id = add_certified_key(site)
+    certificate = site.key_dir / "app.pem"
+    if not is_certificate_of_stolen_key:
+        site.certify(str(site.ca.key), certificate)
+    certificate.write_text(certificate.read_text() + Path(site.ca.certificate).read_text())
+    key.write_bytes(story.openssl("pkey", "-in", key, "-aes256", "-passout", "pass:a test's passphrase"))
+    describe(site, key, is_encrypted=True, files={"certificate": str(certificate)})
+
+    result = report(site, key_id)
+    assert (result["to_revoke"] == []) == is_certificate_of_stolen_key
+    assert ("Not checked:" in result["lines"]) != is_certificate_of_stolen_key
+
+
 def test_revocation_does_not_wait_for_a_key_whose_item_was_deleted(site):
     key, key_id = add_certified_key(site)
     describe(site, key, is_in_inventory=True)
