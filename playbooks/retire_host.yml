@@ -5,7 +5,7 @@
 # Take a host out of service: confirm its archives, revoke its certificates, remove its keys and state (docs/reference/compromise.md):
 #   ansible-playbook -i inventory keyops.lifecycle.retire_host -e keyops_host=mail1 -e "keyops_reason='replaced by mail2'"
 # keyops_host may be a list, or names separated by commas. A host that fails its checks stays in service, and the others are retired.
-# Also: keyops_host_is_gone, keyops_rebuilt, keyops_revoked_by_hand, keyops_officer_vault.
+# Also: keyops_host_is_gone, keyops_rebuilt, keyops_revoke_removed, keyops_revoked_by_hand, keyops_officer_vault.
 - name: Require any host within the limit
   ansible.builtin.import_playbook: imports/any_host.yml
 
@@ -51,6 +51,8 @@
       ansible.builtin.import_role:
         name: keyops.lifecycle.audit
         tasks_from: find.yml
+      vars:
+        __keyops_of_plays: "{{ lookup('keyops.lifecycle._keys_of_plays', __keyops_officer_vault) }}"
       when: __keyops_host_exists | bool
 
     - name: Confirm that its decryption keys are recoverable

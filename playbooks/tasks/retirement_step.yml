@@ -10,6 +10,7 @@
     other_hosts: "{{ __keyops_other_hosts if __keyops_stage in ['check', 'begin'] or ansible_check_mode else [] }}"
     reason: "{{ keyops_reason }}"
     rebuilt: "{{ keyops_rebuilt | default(omit, true) }}"
+    revoke_removed: "{{ keyops_revoke_removed | default(omit, true) }}"
     found: "{{ __keyops_searched | default(omit) if __keyops_host_exists | bool else omit }}"
     expendable: >-
       {{ __keyops_keys | selectattr('destroy_unarchived', 'defined') | selectattr('destroy_unarchived', 'truthy', true) | map(attribute='key') }}

@@ -66,6 +66,13 @@ options:
     description: Whether to return a retired host name to service.
     type: bool
     default: false
+  revoke_removed:
+    description:
+      - Whether the keys that were removed from the host before its retirement end with it, so that their certificates
+        are revoked. By default they do not, because such a key may have been moved.
+    type: bool
+    default: false
+    version_added: 2.0.0
   _playbook_step:
     description: Internal. The step of the playbook. Those after V(check) reuse what it has read of the vault's history.
     type: str
@@ -156,6 +163,7 @@ ARGUMENT_SPEC = {
     "record": {"type": "bool", "default": False},
     "finish": {"type": "bool", "default": False},
     "rebuilt": {"type": "bool", "default": False},
+    "revoke_removed": {"type": "bool", "default": False},
     "_playbook_step": {"type": "str"},
 }
 

@@ -24,6 +24,7 @@ class Options(IncidentOptions, StateDirOptions):
     record: bool
     finish: bool
     rebuilt: bool
+    revoke_removed: bool
     _playbook_step: str | None
 
 

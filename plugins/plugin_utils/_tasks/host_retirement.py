@@ -8,11 +8,12 @@
    vault records as the host's. Its other keys, such as sshd's, stay and are listed in the report. So do keys
    that other hosts hold (foreign_keys.py, token_removal.py), and the keys of CAs (retiring_cas.py).
 2. Each of the host's keys to which data may be encrypted, and each key that the host has ever archived, must be
-   recoverable by the current agents, unless it is waived or written off. Otherwise nothing is changed.
+   recoverable by the current agents, unless it is waived or written off. Otherwise nothing is changed. The same holds
+   while the host has a key file whose passphrase only a team's play has.
 3. Certificates are revoked only for keys that are retired with the host (ending_keys.py, unseen_hosts.py).
 4. With ``record`` or ``finish``, the host is recorded as retired, so that no later run generates keys on it.
 5. With ``finish``, the host's state directory is removed, and the vault no longer expects any key on the host.
-   The directory stays if it may contain another host's receipts, or if a team's play has yet to remove a key.
+   The directory stays if it may contain another host's receipts.
 6. The open obligations are returned (_state/ledger/obligations.py). Only a certificate that is valid fails the run.
 
 Hosts that exist have a task each. One task retires all that have left the inventory, and searches the vault once.
@@ -103,7 +104,6 @@ class _Plan:
         kept_files: The key files that stay for other hosts.
         unlogged: Pairs of key ID and detail, for the keys that are newly, or no longer, left to other hosts.
         keeps_state: Whether the state directory stays, because it may be another host's.
-        for_plays: What to do about each key that stays because only a team's play can open its file.
         missing: The declared locations at which the search has found no key.
         ca_keys: A line for each CA's key that stays.
         people: A line for each delivery that a station leaves behind, and what to do.
@@ -122,7 +122,6 @@ class _Plan:
     kept_files: list[foreign_keys.KeptFile] = field(default_factory=list)
     unlogged: list[tuple[str, str]] = field(default_factory=list)
     keeps_state: bool = False
-    for_plays: list[Remedy] = field(default_factory=list)
     missing: list[str] = field(default_factory=list)
     ca_keys: list[Remedy] = field(default_factory=list)
     people: list[str] = field(default_factory=list)
@@ -279,8 +278,7 @@ def _retire(
             _record_host_state(task, host, host_states.RETIRED)
             changed = True
         if params["finish"]:  # 5
-            # A play needs the receipt of a key to remove it.
-            changed |= _remove_state(task, host, keeps_directory=plan.keeps_state or bool(plan.for_plays))
+            changed |= _remove_state(task, host, keeps_directory=plan.keeps_state)
 
     still_open = revoked.list_obligations(Kind.REVOKE_RETIRED_KEY)  # 6
     if params["finish"] and not task.check_mode:
@@ -302,7 +300,7 @@ def _retire(
 def _list_remedies(plan: _Plan) -> list[Remedy]:
     """Return the remedies that the report shows for the keys that stay, or that cannot be recovered."""
     of_shared = [obstacle.explain_leaving().remedy for obstacle in plan.shared.values()]
-    return [*of_shared, *plan.ca_keys, *plan.for_plays, *(error.remedy for error in plan.unrecoverable)]
+    return [*of_shared, *plan.ca_keys, *(error.remedy for error in plan.unrecoverable)]
 
 
 def _list_after_finish(
@@ -434,7 +432,7 @@ def _plan_removal(
     proven = known.proven[host]
     is_searched = params["found"] is not None
     managers = key_managers.read(task.vault if is_searched else None, host, task.list_key_locations(host) or ())
-    selection = _select_keys(search, proven, declared, params["expendable"], managers)  # 1
+    selection = _select_keys(search, proven, declared, params["expendable"], managers, task.inventory)  # 1
     sharing = _read_token_sharing(task, states, host, declared, selection.to_remove, known.on_shared_hsms[host])  # 2
     keys = _divide_keys(selection, sharing, proven, declared, task.is_issuer)
     keys = keys.keep_files(ownership.find_kept_files(keys.to_remove))  # 3
@@ -450,7 +448,6 @@ def _plan_removal(
 
     _add_keys(plan, keys, ownership)  # 5
     plan.missing += [key.path for key in search.absent] + retiring_keys.list_unfound(search, managers)
-    plan.for_plays += retiring_keys.offer_removal_by_play(keys.staying, managers, task.inventory)
     plan.omissions += selection.omissions
     plan.unrecoverable += unrecoverable
     plan.volumes += retiring_keys.describe_volumes(survey, host)
@@ -458,7 +455,14 @@ def _plan_removal(
     if is_searched:
         plan.cautions += retiring_keys.describe_unsearched_tokens(task.vault, search, host, declared)
 
-    retiring = ending_keys.RetiringHost(host, proven, keys.present, sharing.on_shared_hsms, is_searched=is_searched)
+    retiring = ending_keys.RetiringHost(
+        host,
+        proven,
+        keys.present,
+        sharing.on_shared_hsms,
+        is_searched=is_searched,
+        ends_removed_keys=params["revoke_removed"],
+    )
     return _CheckedHost(retiring, _collect_spared_ids(keys, sharing.declarations), _explain_outliving(keys, ownership))
 
 
@@ -468,10 +472,11 @@ def _select_keys(
     declared: Sequence[Declaration],
     waived: Collection[str],
     managers: KeyManagers,
+    inventory: Sequence[str],
 ) -> retiring_keys.Selection:
     """Sort the locations of a retiring host. The predecessors of an item with ``old_keys: keep`` stay."""
     kept = retiring_keys.list_items_that_keep(declared)
-    selection = retiring_keys.select(search, proven, waived, managers)
+    selection = retiring_keys.select(search, proven, waived, managers, inventory)
     predecessors = [item.key.path for item in selection.to_remove if item.is_kept_predecessor(kept)]
     to_remove = [item for item in selection.to_remove if not item.is_kept_predecessor(kept)]
     return replace(selection, to_remove=to_remove, staying=[*selection.staying, *predecessors])
@@ -597,7 +602,7 @@ def _format_report(
         ("NOT recoverable", [str(error) for error in plan.unrecoverable]),
         ("Not searched", plan.omissions),
         ("WARNING", plan.cautions),
-        ("Left to do", [*(step.text for step in plan.for_plays), *last_steps]),
+        ("Left to do", last_steps),
     ]
     return compromise_report.format_sections(sections)
 

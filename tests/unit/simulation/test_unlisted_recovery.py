@@ -68,6 +68,10 @@ def run_own_play(simulation, items, inventory_items, **variables):
         return playbooks.play(site, Run("apply", variables))
 
 
+def read_key_id(item):
+    return pki.compute_key_id(load_pem_private_key(Path(item["key"]).read_bytes(), None).public_key())
+
+
 def is_encrypted(item):
     return "ENCRYPTED" in Path(item["key"]).read_text()
 
@@ -231,15 +235,38 @@ def test_a_secret_that_is_empty_by_mistake_neither_recovers_nor_generates_a_key_
     assert not Path(item["key"]).exists() and not Path(new["key"]).exists()
 
 
-def test_the_play_removes_its_encrypted_key_from_a_retired_host(simulation):
-    (item,) = declare(simulation, "data", passphrase="a long passphrase")
-    assert run_own_play(simulation, [item], []).succeeded
+def test_the_play_removes_its_encrypted_key_before_its_host_is_retired(simulation):
+    """The play has another key too, so it would fail on a retired host."""
+    encrypted, plain = declare(simulation, "encrypted", "plain")
+    encrypted["passphrase"] = "a long passphrase"
+    assert run_own_play(simulation, [encrypted, plain], []).succeeded
     simulation.world.prove_once()
 
+    refused = play(simulation, "retire_host", REQUEST, keyops_keys=[])
+    assert not refused.succeeded and [step["action"] for step in refused.remedies] == ["move_file", "run_play"]
+    assert Path(encrypted["key"]).exists() and Path(plain["key"]).exists()
+
+    removed = run_own_play(simulation, [{**encrypted, "state": "absent"}, plain], [])
+    assert removed.succeeded, removed.message
     retired = play(simulation, "retire_host", REQUEST, keyops_keys=[])
     assert retired.succeeded, retired.message
-    assert "run_play" in [step["action"] for step in retired.remedies] and Path(item["key"]).exists()
+    assert not Path(encrypted["key"]).exists() and not Path(plain["key"]).exists()
 
-    removed = run_own_play(simulation, [{**item, "state": "absent"}], [])
-    assert removed.succeeded, removed.message
-    assert not Path(item["key"]).exists()
+
+@pytest.mark.parametrize("is_linked", [False, True])
+def test_a_retirement_removes_the_keys_of_a_play_outside_the_audited_paths(simulation, is_linked):
+    (item,) = declare(simulation, "data")
+    directory = Path(item["key"]).parent
+    if is_linked:
+        link = directory.with_name("link")
+        link.symlink_to(directory)
+        item["key"] = str(link / "data.key")
+    assert run_own_play(simulation, [item], []).succeeded
+    assert run_own_play(simulation, [item], [], keyops_rotate_key_ids=[read_key_id(item)]).succeeded
+    assert len(list(directory.glob("data.key*"))) == 2
+    simulation.world.prove_once()
+
+    retired = play(simulation, "retire_host", REQUEST, keyops_keys=[], keyops_audit_paths=[])
+
+    assert retired.succeeded, retired.message
+    assert not list(directory.glob("data.key*")) and "Not found" not in retired.screen

@@ -8,6 +8,7 @@ A host has proven possession of every key that it generated or imported, but an 
 held other people's keys. A key outlives the host if it was exported, was imported from a PKCS#12 file, was removed from
 the host before the retirement, or is also on a host in service. A host that the inventory lacks counts as in service
 until it is retired, because it may have been renamed, or belong to another inventory.
+The operator can state that the removed keys are not in use elsewhere.
 A CA's key that has vanished from a host may have been moved, so it outlives the host too.
 """
 
@@ -27,6 +28,10 @@ from ..._state.vault.contract import Vault
 
 #: The reason why a key that someone else has does not end with its host.
 DELIVERED = "the key was exported or delivered"
+_REMOVED_EARLIER = (
+    "the key was removed from the host earlier. Unless it is in use elsewhere, repeat this command with "
+    "-e keyops_revoke_removed=true"
+)
 
 
 @dataclass(frozen=True)
@@ -38,6 +43,7 @@ class RetiringHost:
         present: The IDs of the keys that the retirement removes from the host.
         on_shared_hsms: The keys that count as proven by any host that shares them (shared_hsm_keys.py).
         is_searched: Whether the host still exists, so that ``present`` has all its keys.
+        ends_removed_keys: Whether the keys that were removed from it earlier end with it too.
     """
 
     name: str
@@ -45,6 +51,7 @@ class RetiringHost:
     present: Collection[str]
     on_shared_hsms: Mapping[str, SharedKey] = field(default_factory=dict)
     is_searched: bool = False
+    ends_removed_keys: bool = False
 
 
 @dataclass(frozen=True)
@@ -129,12 +136,13 @@ def _explain_outliving(
     imported = _find_imported(KeyEvidence(vault, key_ids - used_on_host - certified, survey.archives), host.name)
     if imported:
         imported -= location_notes.find_keystore_keys(vault, host.name)
+    removed = set() if host.ends_removed_keys else (key_ids - used_on_host) & movements.removed
 
     # Of several reasons for one key, the last is shown.
     key_ids_by_reason = {
         "the CA's key may have been moved. If the CA has ended, use the module revoked_certificates": vanished_cas,
         "the host has not proven that it has the key": certified - key_ids,
-        "the key was removed from the host earlier": (key_ids - used_on_host) & movements.removed,
+        _REMOVED_EARLIER: removed,
         "the key was imported from a PKCS#12 file": imported,
         DELIVERED: key_ids & past.history.exported,
     }

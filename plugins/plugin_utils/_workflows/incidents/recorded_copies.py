@@ -76,6 +76,22 @@ def list_files_of_plays(managers: KeyManagers) -> list[str]:
     return [file for file in files if file]
 
 
+def list_near_keys_of_plays(managers: KeyManagers) -> list[dict[str, str]]:
+    """Return the items of ``search.near_keys`` that add the directories of a team's key files and their old keys."""
+    items = []
+    for manager in managers.list_plays():
+        description = manager.description
+        if description is None or not description.key.startswith("/"):
+            continue
+        item = {"key": description.key}
+        if description.match:
+            item["match"] = description.match
+        if description.files.get("rotation_dir", "").startswith("/"):
+            item["rotation_dir"] = description.files["rotation_dir"]
+        items.append(item)
+    return items
+
+
 def list_for_plays(
     evidence: KeyEvidence,
     files: Mapping[str, Collection[RecordedFile]],

@@ -119,15 +119,21 @@ class Selection:
 
 
 def select(
-    found: HostSurvey, host_key_ids: Collection[str], waived: Collection[str], managers: KeyManagers | None = None
+    found: HostSurvey,
+    host_key_ids: Collection[str],
+    waived: Collection[str],
+    managers: KeyManagers | None = None,
+    inventory: Sequence[str] = (),
 ) -> Selection:
     """Sort the locations of a host that is taken out of service.
 
     Args:
         host_key_ids: The keys whose possession the host has proven.
         waived: The paths or URIs of the keys that the user allows to be removed even if they are not archived.
-        managers: They only tell the form of a file. Its key must be one of ``host_key_ids`` in any case.
+        managers: They only tell the form of a file, or stop the retirement. A key that is removed because of them must
+            be one of ``host_key_ids``.
     """
+    managers = managers or KeyManagers(found.name)
     declared_keys: list[ObservedKey] = [key for key in found.keys if key.is_named]
     # A waiver also covers the old keys of an item whose own file is gone.
     declared_keys += [ObservedKey(found.name, path, path=path, is_named=True) for path in waived]
@@ -136,10 +142,12 @@ def select(
 
     selection = Selection()
     for location in found.locations:
-        if isinstance(location, IdentifiedKey):
+        if obstacle := _explain_encrypted_by_play(location, found, managers, inventory):
+            selection.obstacles.append(obstacle)
+        elif isinstance(location, IdentifiedKey):
             origin = _find_origin(location, declared_keys, host_key_ids)
             has_no_item = origin is location and not location.is_named
-            is_combined = has_no_item and managers is not None and _is_described_as_combined(location, managers)
+            is_combined = has_no_item and _is_described_as_combined(_find_manager(location.path, found, managers))
             if origin is None or (has_no_item and _has_certificate_inside(location) and not is_combined):
                 selection.staying.append(location.path)
                 continue
@@ -169,9 +177,39 @@ def select(
     return selection
 
 
-def _is_described_as_combined(key: ObservedKey, managers: KeyManagers) -> bool:
-    """Return whether a team's play declares the key's file as that of its certificate too."""
-    manager = managers.find(key.path)
+def _find_declared_path(path: str, found: HostSurvey) -> str:
+    """Return the path under which a play declares a file. The search reports each path without links."""
+    return next((declared for declared, real in found.real_paths.items() if real == path), path)
+
+
+def _find_manager(path: str, found: HostSurvey, managers: KeyManagers) -> Manager:
+    return managers.find(_find_declared_path(path, found))
+
+
+def _explain_encrypted_by_play(
+    location: object, found: HostSurvey, managers: KeyManagers, inventory: Sequence[str]
+) -> NotArchivedRefused | None:
+    """Return the obstacle if this is the key file of an item whose passphrase only a team's play has.
+
+    The play must remove it first: on a retired host, each of its calls that declares a key in use fails.
+    """
+    if not isinstance(location, (IdentifiedKey, UnreadableKey)) or location.is_named or not location.is_in_file:
+        return None
+    if isinstance(location, IdentifiedKey) and not location.encrypted:
+        return None
+    path = _find_declared_path(location.path, found)
+    manager = managers.find(path)
+    description = manager.description
+    if not manager.is_play or description is None or not description.is_encrypted or description.key != path:
+        return None
+    move = "If no play has its item any more, " + _offer_moving(location.path)
+    edit = f". Otherwise set state: absent in its item, for {found.name} only, and repeat retire_host after the play. "
+    cause = f"{escape_controls(path)}: only your own play has its passphrase, and can remove it"
+    return NotArchivedRefused(cause, move + edit + manager.offer_play(inventory))
+
+
+def _is_described_as_combined(manager: Manager) -> bool:
+    """Return whether a team's play declares a key's file as that of its certificate too."""
     description = manager.description
     if description is None or not manager.is_play or "certificate" not in description.files:
         return False
@@ -303,20 +341,9 @@ def describe_unsearched_tokens(
     return lines
 
 
-def offer_removal_by_play(staying: Sequence[str], managers: KeyManagers, inventory: Sequence[str]) -> list[Remedy]:
-    """Return the step for each of these files whose passphrase only a team's play has."""
-    steps = []
-    for path in staying:
-        manager = managers.find(path)
-        if manager.is_play and manager.description and manager.description.is_encrypted:
-            edit = f"Only your own play can remove {escape_controls(path)}: set state: absent in its item. "
-            steps.append(edit + manager.offer_play(inventory))
-    return steps
-
-
 def list_unfound(found: HostSurvey, managers: KeyManagers) -> list[str]:
     """Return the locations at which a team's play declares a key, and the search has found none."""
-    with_keys = {managers.find(key.path).description for key in found.keys}
+    with_keys = {_find_manager(key.path, found, managers).description for key in found.keys}
     descriptions = [manager.description for manager in managers.list_plays()]
     return [described.key for described in descriptions if described and described not in with_keys]
 

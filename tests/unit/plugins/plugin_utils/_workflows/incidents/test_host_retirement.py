@@ -110,6 +110,19 @@ def test_the_certificate_of_a_key_that_was_removed_earlier_stays_valid(site, is_
     assert "removed from the host earlier" in " ".join(result["lines"])
 
 
+@pytest.mark.parametrize("is_gone", [False, True])
+def test_the_certificate_of_a_key_that_was_removed_earlier_is_revoked_on_request(site, is_gone):
+    _key_id, serial = _add_certified_key(site, "removed")
+    site.remove_alone()
+    site.keys.clear()
+    assert "-e keyops_revoke_removed=true" in " ".join(site.retire(is_gone=is_gone)["lines"])
+
+    result = site.retire(is_gone=is_gone, revoke_removed=True)
+
+    assert site.revoked == [serial]
+    assert "Not revoked" not in " ".join(result["lines"])
+
+
 @pytest.mark.parametrize("is_listed", [True, False])
 @pytest.mark.parametrize("usage", ["key_agreement", "signature"])
 def test_a_shared_certificate_is_revoked_with_the_last_host(site, usage, is_listed):
