@@ -13,20 +13,24 @@
     __keyops_owes_verdict: true
     __keyops_required: [keyops_keys]
     __keyops_needs_policy: true  # a key that breaks an ignored policy would stay in use
+    __keyops_plans_batches: "{{ __keyops_scheduled is defined and keyops_serial is undefined }}"
 
 - name: Apply keys
-  hosts: "{{ keyops_hosts | default('all:!localhost') }}"
-  serial: "{{ keyops_serial | default(0) }}"
-  strategy: "{{ 'ansible.builtin.linear' if keyops_serial is defined else lookup('ansible.builtin.config', 'DEFAULT_STRATEGY') }}"
+  hosts: "{{ lookup('keyops.lifecycle._batches').hosts | default(keyops_hosts) | default('all:!localhost') }}"
+  serial: "{{ lookup('keyops.lifecycle._batches').serial | default(keyops_serial) | default(0) }}"
+  strategy: >-
+    {{ 'ansible.builtin.linear' if keyops_serial is defined or __keyops_scheduled is defined
+       else lookup('ansible.builtin.config', 'DEFAULT_STRATEGY') }}
   gather_facts: false
   vars:
     __keyops_role: apply
   tasks:
     - name: Run the role
-      ansible.builtin.import_tasks: tasks/{{ 'batch' if keyops_serial is defined else 'without_batches' }}.yml
+      ansible.builtin.import_tasks: >-
+        tasks/{{ 'batch' if keyops_serial is defined else 'scheduled_batch' if __keyops_scheduled is defined else 'without_batches' }}.yml
 
 - name: Finish
-  hosts: "{{ keyops_hosts | default('all:!localhost') }}"
+  hosts: "{{ lookup('keyops.lifecycle._batches').closing_hosts | default(keyops_hosts) | default('all:!localhost') }}"
   strategy: ansible.builtin.linear
   gather_facts: false
   vars:
@@ -34,4 +38,5 @@
     __keyops_main_play: Apply keys
   tasks:
     - name: Report on the batches, or on a play that has ended early
-      ansible.builtin.import_tasks: tasks/{{ 'after_batches' if keyops_serial is defined else 'after_early_end' }}.yml
+      ansible.builtin.import_tasks: >-
+        tasks/{{ 'after_batches' if keyops_serial is defined else 'after_scheduled_batches' if __keyops_scheduled is defined else 'after_early_end' }}.yml

@@ -28,5 +28,5 @@
         owes_verdict: "{{ __keyops_owes_verdict | default(false) }}"
       run_once: true
 
-    - name: Plan the batches of a scheduled rotation
+    - name: Plan the batches of a scheduled job
       ansible.builtin.import_tasks: ../tasks/{{ 'plan_batches' if __keyops_plans_batches | default(false) | bool else 'nothing' }}.yml

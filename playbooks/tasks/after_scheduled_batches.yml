@@ -5,8 +5,8 @@
 # Report on all batches of a scheduled job, and fail the hosts whose failure scheduled_batch.yml has deferred.
 - name: Summarize by key
   keyops.lifecycle._finish_run:
-    steps: [rotate]
-    result_of: rotate
+    steps: ["{{ __keyops_role }}"]
+    result_of: "{{ __keyops_role }}"
     is_part: "{{ __keyops_sets_no_result | default(false) }}"
     after_batches: scheduled
     warns_of_mistakes: true

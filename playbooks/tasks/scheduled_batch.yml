@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-# Rotate one batch of a scheduled job. As in batch.yml, a failure is only recorded, and after_scheduled_batches.yml fails the host.
+# Run the role __keyops_role on one batch of a scheduled job. As in batch.yml, a failure is only recorded, and after_scheduled_batches.yml fails the host.
 # Unlike there, a batch has all hosts of a shared key, and only the job's time limit stops the later batches.
 - name: Refuse mistakes in the inventory
   keyops.lifecycle._refuse_mistakes:
@@ -15,7 +15,7 @@
     __keyops_in_batches: true
   block:
     - name: Run the role
-      ansible.builtin.import_tasks: run_rotate.yml
+      ansible.builtin.import_tasks: run_{{ __keyops_role }}.yml
   rescue:
     - name: Record the failure
       ansible.builtin.import_tasks: record_failure.yml

@@ -19,7 +19,7 @@ from ..plugin_utils._workflows.validation.inventory_action import InventoryActio
 
 
 class ActionModule(InventoryAction):
-    """Divide the hosts of a scheduled rotation into batches."""
+    """Divide the hosts of a scheduled job into batches."""
 
     argument_spec = ARGUMENT_SPEC
     declared_guards = guards.Guards(destroys=(), policy=())

@@ -2,13 +2,13 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Return the keywords of the plays of a scheduled rotation."""
+"""Return the keywords of the plays of a scheduled job."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 name: _batches
-short_description: "Private: Return the keywords of the plays of a scheduled rotation"
+short_description: "Private: Return the keywords of the plays of a scheduled job"
 version_added: 1.6.0
 author:
   - keyops.lifecycle maintainers (@keyops)

@@ -3,13 +3,13 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Divide the hosts of a scheduled rotation into batches."""
+"""Divide the hosts of a scheduled job into batches."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: _plan_batches
-short_description: "Private: Divide the hosts of a scheduled rotation into batches"
+short_description: "Private: Divide the hosts of a scheduled job into batches"
 version_added: 1.6.0
 description:
   - Only the collection's roles and playbooks use this module. Its options and return values may change in any release.
@@ -23,7 +23,7 @@ author:
 """
 
 EXAMPLES = r"""
-- name: Divide the hosts of a scheduled rotation into batches
+- name: Divide the hosts of a scheduled job into batches
   keyops.lifecycle._plan_batches:
   run_once: true
 """

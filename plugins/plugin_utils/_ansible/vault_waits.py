@@ -18,6 +18,9 @@ from typing import Any
 from .._state.vault.servers import outages
 from . import omitted_options, scheduled_run
 
+#: In a scheduled job, these wait while the job has time, because a missed run may let a certificate expire.
+_RENEWING_PLAYBOOKS = ("apply", "rotate")
+
 
 @dataclass(frozen=True)
 class TaskOrigin:
@@ -46,8 +49,8 @@ def identify_task(origin: TaskOrigin, variables: Mapping[str, Any]) -> outages.T
         return outages.Task(name, host)
 
     run = scheduled_run.read(variables)
-    if run and variables.get("__keyops_role") == "rotate":
-        return outages.Task("scheduled rotation", job=outages.Job(run.start, run.start + run.time_limit))
+    if run and variables.get("__keyops_role") in _RENEWING_PLAYBOOKS:
+        return outages.Task("scheduled job", job=outages.Job(run.start, run.start + run.time_limit))
     if origin.is_only_playbook and omitted_options.is_own_task(str(variables.get("playbook_dir", ""))):
         return outages.Task("playbook")
     return outages.Task(name)

@@ -4,7 +4,7 @@
 ---
 argument_specs:
   main:
-    short_description: Archive keys and verify the event log on a schedule, with systemd or cron
+    short_description: Renew and archive keys, and verify the event log, on a schedule, with systemd or cron
     description:
       - Runs playbooks on the controller on a schedule, with systemd timers if systemd is PID 1, and otherwise with cron. Run the
         role on the controller, as root.
@@ -31,8 +31,8 @@ argument_specs:
             default: present
           playbook:
             description:
-              - The playbook, such as V(keyops.lifecycle.archive), V(keyops.lifecycle.people) or V(keyops.lifecycle.verify_log), or
-                the path of one of yours.
+              - The playbook, such as V(keyops.lifecycle.apply), V(keyops.lifecycle.people) or V(keyops.lifecycle.verify_log), or
+                the path of one of yours. The default only archives existing keys, and renews nothing.
             type: str
             default: keyops.lifecycle.archive
           inventory:

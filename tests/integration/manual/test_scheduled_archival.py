@@ -34,6 +34,6 @@ def test_the_jobs_archive_a_key_and_succeed(tmp_path: Path) -> None:
     jobs = [{**desk.job(job["name"], inventory), **job} for job in play["vars"]["keyops_schedule_jobs"]]
     desk.apply(jobs)
 
-    assert {job["name"]: desk.run(job["name"]) for job in jobs} == {"archive": 0, "rotate": 0, "verify-log": 0}
+    assert {job["name"]: desk.run(job["name"]) for job in jobs} == {"apply": 0, "verify-log": 0}
     assert len(read_objects(scene.vault_path, "records")) == 1
-    assert "keys: archived 1" in (desk.folder / "log/archive/archive.log").read_text()
+    assert "keys: archived 1" in (desk.folder / "log/apply/apply.log").read_text()

@@ -71,6 +71,12 @@ def test_only_a_complete_run_drops_a_key(job: ScheduledJob, status: int, statist
     assert list_watched(job) == kept
 
 
+def test_the_playbook_apply_drops_a_removed_key_although_another_host_fails(job: ScheduledJob) -> None:
+    set_playbook(job, "keyops.lifecycle.apply")
+    run(job, 2, rotation={"web": report("/shop")}, apply=calls("web", "db", failed_hosts=["db"]))
+    assert list_watched(job) == {"web /shop", "db /sql"}
+
+
 def test_a_rotation_that_skips_a_roles_list_drops_no_key(job: ScheduledJob) -> None:
     statistics = Statistics()
     result = {"outcomes": {}, "expires": {"/shop": "2027-01-15T08:00:00Z"}, "_unreadable_lists": {"msg": "missing"}}

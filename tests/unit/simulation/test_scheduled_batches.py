@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The playbook rotate in a scheduled job. Here, each batch has three hosts in addition to the CA's."""
+"""The playbooks apply and rotate in a scheduled job. Here, each batch has three hosts in addition to the CA's."""
 
 import shutil
 from pathlib import Path
@@ -29,22 +29,23 @@ def provision(fleet):
     assert outcome.succeeded, outcome.message
 
 
-def rotate(fleet, due=(), unreachable=(), time_limit=86400, **variables):
+def run_job(fleet, due=(), unreachable=(), time_limit=86400, playbook="apply", **variables):
     """Run the job after making some items due, and return its outcome and those of them that have a new key."""
     before = [key_id(Path(item["key"])) for item in due]
     for item in due:
         item["algorithm"] = "ec-p384"
     variables.update(describe_scheduled_run(fleet.directory / "history.json", time_limit))
     site = Site(fleet.directory / "inventory.json", fleet.shared, fleet.hosts, frozenset(unreachable))
-    outcome = playbooks.play(site, Run("rotate", variables))
+    outcome = playbooks.play(site, Run(playbook, variables))
     return outcome, [item for item, old in zip(due, before, strict=True) if key_id(Path(item["key"])) != old]
 
 
-def test_a_batch_of_unreachable_hosts_stops_no_later_one(fleet):
+@pytest.mark.parametrize("playbook", ["apply", "rotate"])
+def test_a_batch_of_unreachable_hosts_stops_no_later_one(fleet, playbook):
     items = [fleet.add_key(host, "www", "authentication", "ca") for host in fleet.names[3:]]
     provision(fleet)
 
-    outcome, rotated = rotate(fleet, items, unreachable=fleet.names[3:6])
+    outcome, rotated = run_job(fleet, items, unreachable=fleet.names[3:6], playbook=playbook)
 
     assert rotated == items[3:]
     assert [failure["host"] for failure in outcome.failures if failure["unreachable"]] == fleet.names[3:6]
@@ -52,11 +53,26 @@ def test_a_batch_of_unreachable_hosts_stops_no_later_one(fleet):
     assert (counts["hosts"], counts["failed_hosts"], counts["changed"]) == (8, 3, 1)
 
 
-def test_a_short_night_finishes_its_first_batch_and_names_the_other_hosts(fleet):
+@pytest.mark.parametrize("check_mode", [False, True])
+def test_a_new_ca_is_created_before_the_members_of_every_batch(fleet, check_mode):
+    fleet.hosts["ca"] = fleet.hosts.pop("ca")  # the inventory lists it last
+    items = [fleet.add_key(host, "www", "authentication", "ca") for host in ("host0", "host6")]
+    variables = describe_scheduled_run(fleet.directory / "history.json")
+
+    outcome = fleet.measure(Run("apply", variables, check_mode=check_mode)).outcome
+
+    assert outcome.succeeded, outcome.message
+    assert "Batch 3 of 3" in outcome.output
+    assert outcome.artifacts["keyops_result"]["counts"]["changed"] == 3
+    assert [Path(item["certificate"]).exists() for item in items] == [not check_mode] * 2
+
+
+@pytest.mark.parametrize("playbook", ["apply", "rotate"])
+def test_a_short_night_finishes_its_first_batch_and_names_the_other_hosts(fleet, playbook):
     items = [fleet.add_key(host, "www", "authentication", "ca") for host in ("host0", "host4")]
     provision(fleet)
 
-    outcome, rotated = rotate(fleet, items, time_limit=0.001)
+    outcome, rotated = run_job(fleet, items, time_limit=0.001, playbook=playbook)
 
     assert rotated == items[:1]
     assert "4 host(s) NOT STARTED" in outcome.screen and "host3, host4, host5, host6" in outcome.screen
@@ -71,7 +87,7 @@ def test_unarchived_decryption_keys_are_compared_although_batches_follow(fleet):
     for name in ("key", "certificate"):
         shutil.copy(shared[name], copy[name])
 
-    outcome, rotated = rotate(fleet, [own, shared])
+    outcome, rotated = run_job(fleet, [own, shared])
 
     assert rotated == [own]
     assert "host4" in outcome.message and "later batch" not in outcome.message
@@ -97,7 +113,7 @@ def test_only_hosts_that_may_share_a_key_are_tied(fleet, monkeypatch, usage, opt
     monkeypatch.setattr(planning, "plan", plan)
     for host in ("host0", "host4"):
         fleet.add_key(host, "key", usage, **options)
-    rotate(fleet)
+    run_job(fleet)
     assert bool(ties["host0"] & ties["host4"]) == is_tied
 
 
@@ -119,7 +135,7 @@ def test_notify_tasks_that_work_on_the_whole_play_get_all_hosts_in_one_batch(fle
     path.with_name("balancer.yml").write_text("- {debug: {msg: reload}, run_once: true}")
     fleet.hosts["host4"]["keyops_rotation_notify"] = str(path)
 
-    outcome, _rotated = rotate(fleet, time_limit=0.001)
+    outcome, _rotated = run_job(fleet, time_limit=0.001)
 
     assert ("NOT STARTED" not in outcome.screen) == is_one_batch
     assert "keyops_serial: 100%" not in outcome.output
@@ -139,7 +155,7 @@ def test_batches_cause_a_warning_if_notify_tasks_cannot_be_read(fleet, notify, t
     (fleet.directory / "notify.yml").write_text(f"- {task}")
     fleet.hosts["host4"]["keyops_rotation_notify"] = str(fleet.directory / notify)
 
-    outcome, _rotated = rotate(fleet, time_limit=0.001, keyops_strict=True)
+    outcome, _rotated = run_job(fleet, time_limit=0.001, keyops_strict=True)
 
     assert ("4 host(s) NOT STARTED" not in outcome.screen) == is_one_batch
     assert ("keyops_serial: 100%" not in outcome.output) == is_one_batch
@@ -147,5 +163,5 @@ def test_batches_cause_a_warning_if_notify_tasks_cannot_be_read(fleet, notify, t
 
 def test_keyops_serial_keeps_its_own_batches(fleet):
     provision(fleet)
-    outcome, _rotated = rotate(fleet, time_limit=0.001, keyops_serial=1)
+    outcome, _rotated = run_job(fleet, time_limit=0.001, keyops_serial=1)
     assert outcome.artifacts["keyops_result"]["outcome"] == "done"

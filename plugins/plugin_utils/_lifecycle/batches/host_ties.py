@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Read from the inventory which hosts must be rotated in one batch.
+"""Read from the inventory which hosts must be in one batch.
 
 A *tie* is a value that such hosts have in common. No host or vault is asked, and no secret of a key is evaluated.
 """
@@ -22,7 +22,7 @@ from ..._ansible.variable_scope import VariableScope
 from ..._items import typed
 from ..._items.declarations import Declaration
 
-#: The hosts of all CAs, which one batch rotates from the root down.
+#: The hosts of all CAs, which one batch creates and rotates from the root down.
 CAS = "CAs"
 #: The vault does not know who shares a decryption key that is not archived, so all hosts with one are compared.
 UNARCHIVED_KEYS = "unarchived decryption keys"

@@ -47,7 +47,7 @@ class NotifyFiles:
         """Warn, in a run of several batches, if some tasks could not be searched."""
         if self._gaps:
             cause = (
-                f"{_NOTIFY}: this job rotates in batches, but could not read all of your tasks beforehand: "
+                f"{_NOTIFY}: this job works in batches, but could not read all of your tasks beforehand: "
                 f"{join_first(sorted(self._gaps), _MAX_NAMED_GAPS)}"
             )
             messages.report(Message("unread-notify-tasks", cause))

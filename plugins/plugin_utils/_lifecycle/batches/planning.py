@@ -2,13 +2,14 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Divide the hosts of a scheduled rotation into batches, so that a run that ends early has done the most urgent work.
+"""Divide the hosts of a scheduled job into batches, so that a run that ends early has done the most urgent work.
 
 1. The hosts whose certificates expire first alternate with those that have waited longest for a run. So neither hosts
    that stay urgent nor a large fleet can keep a host from its turn.
 2. The hosts that did not answer in the last run come last, where they cost the run one wait together. So do all
    hosts of a shared HSM that did not answer.
-3. Hosts with a tie (host_ties.py) take the position of the first of them. The CAs' hosts precede all others.
+3. Hosts with a tie (host_ties.py) take the position of the first of them. The CAs' hosts precede all others, so
+   that a CA is created or renewed before its members need it.
 4. The first batch is small. Later ones double up to a limit, because each batch waits for its slowest host and a CA.
 """
 

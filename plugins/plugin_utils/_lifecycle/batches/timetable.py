@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The batches of the running scheduled rotation: their hosts, their pace, and whether there is time for another."""
+"""The batches of the running scheduled job: their hosts, their pace, and whether there is time for another."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from dataclasses import asdict, dataclass, field
 
 from ..._ansible import run_files
 
-_FILE = "batches of the scheduled rotation"
+_FILE = "batches of the scheduled job"
 #: The rest of a job's time limit is for one silent host's deadline, and for the summary.
 _SHARE_FOR_BATCHES = 0.85
 
@@ -88,7 +88,7 @@ class Timetable:
 
 
 def load() -> Timetable:
-    """Return the run's timetable. Outside a scheduled rotation, it has no batches."""
+    """Return the run's timetable. It has no batches unless a scheduled job has planned some."""
     stored = run_files.read(_FILE) or {}
     return Timetable(**stored)
 

@@ -138,7 +138,7 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "unread-notify-tasks",
         Kind.ADVICE,
-        "A job that rotates in batches could not read all of your notify tasks",
+        "A job that works in batches could not read all of your notify tasks",
         "If a task needs all hosts at once, for example with run_once, give the job the variable keyops_serial: 100%",
         is_about_host=False,
     ),

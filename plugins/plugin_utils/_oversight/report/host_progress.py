@@ -26,7 +26,8 @@ _START = "keyops.lifecycle._require_hosts"
 #: It stands in for a skipped start. Under the strategy ``free``, several hosts may report that for one playbook.
 _LATE_START = "keyops.lifecycle._refuse_mistakes"
 _FINISH = "keyops.lifecycle._finish_run"
-_ROTATE = "keyops.lifecycle._rotate"
+#: A host's turn in a batch begins with one of these.
+_STEPS = ("keyops.lifecycle._apply", "keyops.lifecycle._rotate")
 
 
 @dataclass
@@ -37,7 +38,7 @@ class HostProgress:
         causes: By host, why its last task that failed did so: ``unreachable``, ``silent`` if it has missed a deadline,
             an error class, or ``other``.
         awaited: The hosts with a task that has no result yet, each with its start on the monotonic clock.
-        planned: The hosts of all batches of a rotation.
+        planned: The hosts of all batches of the job.
         in_batch: Those of them whose batch is running.
         finished: Those of them whose batch has ended.
         is_out_of_time: Whether a batch was not started because of the job's time limit.
@@ -71,7 +72,7 @@ class HostProgress:
     def start_task(self, host: str, action: str) -> None:
         """Record that Ansible has started a task for a host."""
         self.awaited[host] = time.monotonic()
-        if action == _ROTATE:
+        if action in _STEPS:
             self.in_batch.add(host)
 
     def end_task(self, host: str, action: str, result: Mapping[str, Any]) -> None:

@@ -32,6 +32,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TextIO
 
+from job_apply import PLAYBOOK as APPLY_PLAYBOOK
 from job_apply import has_used_apply, remember_apply, validate_apply
 from job_check import check_job
 from job_files import (
@@ -208,7 +209,8 @@ def run_locked(job: Job, run: Run, lock: int, log: Log) -> None:
             maintain_secret_id(job, run, log)
 
     ignore_sigterm()  # the remaining steps are brief
-    run.expiry_times = update_expiry_times(job, run.statistics, has_succeeded, run.uses_apply, log)
+    has_calls = run.uses_apply and job.options["playbook"] != APPLY_PLAYBOOK
+    run.expiry_times = update_expiry_times(job, run.statistics, has_succeeded, has_calls, log)
     update_history(job, run.statistics, run.expiry_times, log)
     remember_apply(job, run.statistics)
 

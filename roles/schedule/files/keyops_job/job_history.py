@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Keep what the next rotation needs to order its hosts (plugins/plugin_utils/_lifecycle/batches/planning.py).
+"""Keep what the next run needs to order its hosts (plugins/plugin_utils/_lifecycle/batches/planning.py).
 
 The history affects only the order and the batches, so no problem with its file fails a run.
 """

@@ -212,14 +212,15 @@ def list_gone_hosts(hosts: Collection[str], statistics: dict, has_succeeded: boo
     return gone
 
 
-def update_expiry_times(job: Job, statistics: dict, has_succeeded: bool, uses_apply: bool, log: TextIO) -> ExpiryTimes:
+def update_expiry_times(job: Job, statistics: dict, has_succeeded: bool, has_calls: bool, log: TextIO) -> ExpiryTimes:
     """Combine the expiry times of this run with those of earlier runs, and save and return them.
 
-    A rotation reports all keys of its host. A call of apply reports only its own, and a later call may not have run.
+    The playbooks apply and rotate report all keys of a host. ``has_calls`` is true if the user's own play calls the
+    role apply. Each call reports only its own keys, and a later call may not have run.
     """
     earlier = read_expiry_times(job, log)
     superseded = list_gone_hosts(earlier, statistics, has_succeeded)
-    if not uses_apply:
+    if not has_calls:
         superseded.update(statistics.get("rotation", {}))
     superseded.difference_update(statistics.get("partial_hosts", ()))  # their skipped keys still expire
     expiry_times = {host: dict(keys) for host, keys in earlier.items() if host not in superseded}

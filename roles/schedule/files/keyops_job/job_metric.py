@@ -25,7 +25,7 @@ METRICS = (
     ("keys_renewed", "gauge", "Keys that the last run kept and gave a new certificate."),
     ("keys_waiting", "gauge", "Keys whose successor waits for a certificate from the operator."),
     ("keys_failed", "gauge", "Keys for which the last run failed, including lost keys."),
-    ("keys_unchanged", "gauge", "Keys that the last rotation left as they were."),
+    ("keys_unchanged", "gauge", "Keys that the last run neither replaced nor renewed."),
     ("keys_due", "gauge", "Keys that the last run would have rotated or renewed without check mode."),
     ("people_listed", "gauge", "People in the lists of the last run."),
     ("people_changed", "gauge", "People whose keys, files or certificates the last run changed."),

@@ -11,7 +11,7 @@ from dataclasses import replace
 from simulation import hosts
 from simulation.choices import Choices
 from simulation.hosts import Host
-from simulation.player.runs import Run
+from simulation.player.runs import Run, describe_scheduled_run
 from simulation.runner import Manner, Simulation
 from simulation.steps import inventory
 from simulation.steps.registry import step
@@ -75,7 +75,9 @@ class _ChosenRun:
         calls_role = simulation.world.key_layout is not None and choices.flag("from_role", 0.5)
         has_own_list = calls_role and not choices.flag("passed_on", 0.5)
         limit = host.name if host else None
-        self.command = Run("apply", limit=limit, skips_roles=not calls_role, has_own_list=has_own_list)
+        is_job = not calls_role and choices.flag("batches", 0.3)
+        variables = describe_scheduled_run(simulation.world.directory / "history.json") if is_job else {}
+        self.command = Run("apply", variables, limit=limit, skips_roles=not calls_role, has_own_list=has_own_list)
         self._manner = Manner.choose(choices)
 
     def run(self) -> None:

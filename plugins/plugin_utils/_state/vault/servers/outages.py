@@ -8,7 +8,8 @@
    in vain, the task's other hosts make one short attempt for each HTTP request.
 2. A host that has given up, and runs the same task again, starts a new round of the task. That waits again.
 3. A request that is served ends the outage for all tasks. A server that enforces a rate limit is not down.
-4. A scheduled rotation waits while it has time, unless it uses several vault servers, whose hosts it would delay.
+4. A scheduled job that renews keys waits while it has time, unless it uses several vault servers, whose hosts it would
+   delay.
 
 The shared numbers may be lost (turns.py). That changes only how long a worker waits.
 """
@@ -25,19 +26,19 @@ from .server_options import ServerOptions
 
 #: The seconds to wait for a response during an outage, because a server that hangs would delay every host.
 _OUTAGE_TIMEOUT = 5.0
-#: What a scheduled rotation keeps for the rest of its batch and for its summary, in seconds and of its time limit.
+#: What a scheduled job keeps for the rest of its batch and for its summary, in seconds and of its time limit.
 _MIN_RESERVE = 30.0
 _RESERVED_SHARE = 0.2
 
-_VAULT = "the vault of the scheduled rotation"
+_VAULT = "the vault of the scheduled job"
 _SEVERAL_VAULTS = 1 << 32  # no checksum has this value
-_WAITED = "milliseconds that the scheduled rotation has waited"
-_WAITED_UNTIL = "millisecond until which the scheduled rotation has waited"
+_WAITED = "milliseconds that the scheduled job has waited"
+_WAITED_UNTIL = "millisecond until which the scheduled job has waited"
 
 
 @dataclass(frozen=True)
 class Job:
-    """The times of a scheduled rotation, on the monotonic clock."""
+    """The times of a scheduled job, on the monotonic clock."""
 
     start: float
     end: float
@@ -55,7 +56,7 @@ class Task:
     Attributes:
         name: A text that all hosts and batches of the task share.
         host: The host, if another run of the task on that host is to wait again.
-        job: The scheduled rotation to which the task belongs.
+        job: The scheduled job to which the task belongs.
         waits: If False, no HTTP request is repeated, and no outage is recorded.
     """
 
@@ -97,7 +98,7 @@ def note_vault(url: str) -> None:
 
 
 def measure_job_wait() -> float:
-    """Return the seconds in which any worker of a scheduled rotation has waited for a server."""
+    """Return the seconds in which any worker of a scheduled job has waited for a server."""
     return turns.get_number(_WAITED) / 1000
 
 
@@ -150,7 +151,7 @@ class Outage:
         return max(self._timeout, job.end_of_waiting - start)
 
     def note_wait(self, start: float, end: float) -> None:
-        """Add the time between two attempts to a scheduled rotation's wait, unless another worker has added it."""
+        """Add the time between two attempts to a scheduled job's wait, unless another worker has added it."""
         if self._task.job is None:
             return
         end_millisecond = int(end * 1000)

@@ -8,7 +8,7 @@
   standby, restarting), with growing pauses, until the vault's ``timeout`` has passed. Any attempt may have taken effect
   although no response arrived, and a proxy or standby may repeat an attempt by itself. For an operation that is not
   idempotent, the caller must therefore recognize a repetition by its content.
-- The hosts of a task wait only once for a server that is down, and a scheduled rotation waits longer (outages.py).
+- The hosts of a task wait only once for a server that is down, and a scheduled job waits longer (outages.py).
 - A repeated attempt goes to another address of the server's name, if it has one (server_transports.py).
 - Every read is answered by the active node (server_product.py, server_connection.py).
 """

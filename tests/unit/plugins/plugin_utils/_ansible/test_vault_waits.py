@@ -8,6 +8,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import vault_waits
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.vault_waits import TaskOrigin, identify_task
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.servers.outages import Job
@@ -37,8 +39,9 @@ def test_the_plays_of_an_own_playbook_are_one_task() -> None:
     assert len({identify_task(play, {"playbook_dir": "/site"}) for play in plays}) == 2
 
 
-def test_only_the_own_tasks_of_a_scheduled_rotation_wait_longer() -> None:
-    rotation = {**SCHEDULED, "__keyops_role": "rotate"}
+@pytest.mark.parametrize("playbook", ["apply", "rotate"])
+def test_only_the_own_tasks_of_a_scheduled_rotation_wait_longer(playbook: str) -> None:
+    rotation = {**SCHEDULED, "__keyops_role": playbook}
     assert identify_task(TaskOrigin("play", (STEP,)), rotation).job == Job(7, 307)
     assert identify_task(TaskOrigin("play", ("/notify.yml:1", STEP)), rotation).job is None
     assert identify_task(TaskOrigin("play", (STEP,)), {**SCHEDULED, "__keyops_role": "provision"}).job is None

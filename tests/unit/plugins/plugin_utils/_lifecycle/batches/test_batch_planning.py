@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The order and the sizes of a scheduled rotation's batches, and when one is too late."""
+"""The order and the sizes of a scheduled job's batches, and when one is too late."""
 
 import pytest
 
