@@ -145,7 +145,7 @@ def _run_theft(task: ControllerTask[protocol.Options], history: HistoryIndex, me
     key_ids = (named_key_ids - unknown) | host_key_ids
     changed |= _ban_keys(task, key_ids, host_key_ids)
 
-    managers = key_managers.read_all(task.vault, {host: task.list_key_locations(host) or () for host in fleet})
+    managers = key_managers.read_plays(task.vault, fleet, task.list_key_locations)
     copies = {host: stolen_copies.find(search, key_ids, managers[host]) for host, search in searches.items()}
     _excuse_offline_cas(task, history, key_ids | unknown, copies)
     certificates = list(given_certificates)

@@ -14,7 +14,7 @@ from __future__ import annotations
 
 import os
 import posixpath
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Union
@@ -121,6 +121,22 @@ def read_all(vault: Vault | None, declared: Mapping[str, Collection[Coverage]]) 
     """Return the same for several hosts, by host."""
     descriptions = {} if vault is None else item_descriptions.read_all(vault, declared)
     return {host: KeyManagers(host, declared[host], descriptions.get(host, ())) for host in declared}
+
+
+def read_plays(
+    vault: Vault, hosts: Collection[str], list_declared: Callable[[str], Collection[Coverage] | None]
+) -> dict[str, KeyManagers]:
+    """Return the same as ``read_all``, for a caller that only asks which keys a team's play manages.
+
+    Reading another host's variables is slow, so ``list_declared`` is called only for a host that such a play has
+    described. For the other hosts, ``is_item`` is always false.
+    """
+    managers = {}
+    for host, descriptions in item_descriptions.read_all(vault, hosts).items():
+        has_play = any(not description.is_in_inventory for description in descriptions)
+        declared = list_declared(host) if has_play else None
+        managers[host] = KeyManagers(host, declared or (), descriptions)
+    return managers
 
 
 def read_renamed(vault: Vault, host: str, declared: Collection[Coverage], former_names: Iterable[str]) -> KeyManagers:
