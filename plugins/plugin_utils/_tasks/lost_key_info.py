@@ -135,7 +135,7 @@ def _compare(task: ControllerTask[protocol.Options]) -> TaskResult:
     unlisted_request = _offer_unlisted_request(task, unmanaged_rows)
     advice = [f"For each lost key without an item, {unlisted_request.text}"] if unlisted_request else []
     request_problem = _explain_request_problem(task, rows, lost, unknown_host, unlisted_request)
-    restore_problem = _explain_restore_problem(task.host, rows, play_rows, unlisted_request, bool(plan.request_ids))
+    restore_problem = _explain_restore_problem(task, rows, play_rows, unlisted_request, bool(plan.request_ids))
     restore_problem = restore_problem or _explain_missing_token_keys(task, play_rows, managers, reply)
     return {
         **reply.raw,
@@ -301,13 +301,14 @@ def _describe_request(request: protocol.PendingRequest, purpose: protocol.Reques
 
 
 def _explain_restore_problem(
-    host: str,
+    task: ControllerTask[protocol.Options],
     rows: list[protocol.Row],
     play_rows: list[protocol.Row],
     unlisted_request: Remedy | None,
     has_request: bool,
 ) -> KeyopsError | None:
     """Return why the host will lack archived keys even after the requested keys are restored, or None."""
+    host = task.host
     named = [row for row in rows if row["named"]]
     blocked = [row["text"] for row in named if row["state"] in ("other", "unreadable", "unsupported")]
     blocked += [row["text"] for row in play_rows if row["state"] == "other"]
@@ -323,6 +324,8 @@ def _explain_restore_problem(
     if named or has_request or not any(row["state"] == "lost" or row["problem"] == _NOT_INSPECTED for row in rows):
         return None
 
+    if unreadable := task.explain_unreadable_lists():
+        return KeyopsError(f"Nothing was restored: {unreadable.cause}", unreadable.remedy)
     locations = join_first([row["key"] for row in rows], _MAX_NAMED_KEYS)
     remedy = offer("Add them, or name them in keyops_request_places", "correct")
     return KeyopsError(f"Nothing was restored: keyops_keys of {host} has none of {locations}", remedy + ".")
@@ -379,6 +382,9 @@ def _build_rows(
     locations that only a team's play declares.
     """
     revisions_by_key = records.read_revisions(task.vault, {state["key_id"] for state in states if state["key_id"]})
+    no_item = "has no item in keyops_keys"
+    if not all(state["named"] for state in states) and task.explain_unreadable_lists():  # such a list may have its item
+        no_item = "is in none of the readable lists"
     rows: list[protocol.Row] = []
     for state in states:
         key_id = state["key_id"]
@@ -387,7 +393,7 @@ def _build_rows(
         rows.append(
             {
                 **description,
-                "text": _describe_location(description, task.host, expected, state["key"] in of_plays),
+                "text": _describe_location(description, task.host, expected, state["key"] in of_plays, no_item),
             }
         )
     return rows
@@ -618,9 +624,13 @@ def _describe_location(
     row: protocol.KeyDescription,
     host: str,
     expected: location_notes.KeyIdsByLocation,
-    is_of_play: bool = False,
+    is_of_play: bool,
+    no_item: str,
 ) -> str:
-    """Describe for the operator a key location's state, its archived key, and what blocks a recovery to it."""
+    """Describe for the operator a key location's state, its archived key, and what blocks a recovery to it.
+
+    ``no_item`` is the phrase for a key that the task does not name.
+    """
     if row["state"] == "unknown":
         suggestion = suggest(row["key"], expected)
         return (
@@ -647,7 +657,7 @@ def _describe_location(
     if row["state"] == "unreadable" and is_of_play:  # it may only lack its passphrase here
         return f"{row['key']} is present, and only your own play can check it. The vault has {key}"
     if row["state"] == "unreadable" and not row["named"]:
-        return f"{row['key']} has no item in keyops_keys, and cannot be read ({row['problem']}). The vault has {key}"
+        return f"{row['key']} {no_item}, and cannot be read ({row['problem']}). The vault has {key}"
 
     move = _offer_move(row["key"]).text
     texts_by_state = {
@@ -661,7 +671,7 @@ def _describe_location(
     if row["state"] == "lost" and is_of_play:
         text += ". Your own play declares it"
     elif row["state"] == "lost" and not row["named"]:
-        text += ". It has no item in keyops_keys, so it is requested only if you name it in keyops_request_places"
+        text += f". It {no_item}, so it is requested only if you name it in keyops_request_places"
     if row["earlier"]:
         text += f". This host also archived other keys from this location: {', '.join(row['earlier'])}"
     return text
