@@ -82,7 +82,7 @@ class Job:
             self._copy_ca(ca_host, f"{self._base}/ca")
 
     def write_our_inventory(self, vault: dict, groups: list[dict]) -> list[Path]:
-        """The inventory for ``provision`` and ``rotate``."""
+        """The inventory for the playbooks of the collection."""
         keys = [
             {
                 "key": f"{path}.key",
@@ -208,11 +208,12 @@ class FirstKeyJob:
         _configure_nginx(self.fleet, self._host, self._path)
 
     def write_our_inventory(self) -> list[Path]:
-        """The inventory for ``provision``."""
+        """The inventory for ``apply``."""
         names = [self._NAME, self._ADDRESS]
+        key = {"key": f"{self._path}.key", "purpose": "tls_server", "names": names}
         variables = {
             "keyops_issuer": "self_signed",
-            "keyops_keys": [{"key": f"{self._path}.key", "purpose": "tls_server", "names": names, "reload": "nginx"}],
+            "keyops_keys": [{**key, "reload": "nginx", "verify": {"port": 443}}],
             "keyops_state_dir": f"{self._directory}/state",
         }
         return self.fleet.write_inventory(self._folder, variables)

@@ -2,9 +2,12 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""A set-up like production, compared with community.crypto: SSH hosts, a CA on one of them, and OpenBao 20 ms away.
+"""``apply`` beside community.crypto in a set-up like production: SSH hosts, a CA on one, and OpenBao 20 ms away.
 
-    tests/tools/with-env python tests/benchmark/production.py --hosts 2 --rounds 1 --runs rerun --no-peer
+For tuning, one small fleet gives the costs of the median host. The second command profiles each worker instead:
+
+    tests/tools/with-env python tests/benchmark/production.py --hosts 3 --rounds 1 --runs idle due
+    tests/tools/with-env python tests/benchmark/production.py --hosts 3 --rounds 1 --runs due --no-peer --profile DIR
 
 docs/benchmark.md describes the method. The script requires root: it starts and stops the fleet that KEYOPS_FLEET names,
 by default ``bench``. The peer requires ``tests/tools/venv .build/venv-bench bench``.
@@ -13,6 +16,7 @@ by default ``bench``. The peer requires ``tests/tools/venv .build/venv-bench ben
 from __future__ import annotations
 
 import argparse
+import itertools
 import json
 import subprocess
 import sys
@@ -22,6 +26,7 @@ from collections.abc import Collection, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from pathlib import Path
+from statistics import median
 
 from job_fleet import SSH, FirstKeyJob, Fleet, Job, NginxJob, RoleJob, start_nginx
 from measure import (
@@ -38,9 +43,13 @@ from measure import (
     install_library,
     play,
 )
+from median_host import add_probe, read_host_cpu, read_workers
 from orphans import Orphans
 from production_table import (
     FIRST_KEY,
+    LOCAL,
+    LOCAL_HOSTS,
+    LOCAL_RUNS,
     NIGHT,
     NIGHT_SIZES,
     ROLE,
@@ -66,17 +75,14 @@ _KEYS, _CA_HOST = 2, "host1"
 _DUE_SHARE = 20
 _EVENTS = "events"
 _PING = str(PLAYS / "ping.yml")
+_APPLIED_RUNS = ("first", "idle", "due")
 _OUR_PLAYBOOKS = {
     "ping": _PING,
-    "first": "keyops.lifecycle.provision",
-    "rerun": "keyops.lifecycle.provision",
-    "idle": "keyops.lifecycle.rotate",
-    "apply": "keyops.lifecycle.apply",
     "archive": "keyops.lifecycle.archive",
-    "due": "keyops.lifecycle.rotate",
+    **dict.fromkeys(_APPLIED_RUNS, "keyops.lifecycle.apply"),
 }
 _OUR_ROLE = str(PLAYS / "role.yml")
-_PEER_PLAYBOOKS = dict.fromkeys(("first", "rerun", "due"), str(PLAYS / "peer_ca_host.yml"))
+_PEER_PLAYBOOKS = dict.fromkeys(_APPLIED_RUNS, str(PLAYS / "peer_ca_host.yml"))
 _PEER_FIRST_KEY = str(PLAYS / "peer_first_key.yml")
 
 
@@ -119,6 +125,9 @@ class Bench:
     """The CA, the recovery agents and the vault server that all rounds share. In each run, the sides take turns."""
 
     def __init__(self, server: DistantServer) -> None:
+        #: The directory that gets a subdirectory with the profiles of each measured play.
+        self.profiles: Path | None = None
+        self._plays = itertools.count(1)
         self._server = server
         self._ca = authorities.authority(FOLDER / "ca", days=900).folder
         self._groups = story.create_scene(FOLDER).groups()
@@ -137,23 +146,33 @@ class Bench:
         if "nginx" in runs:
             self._run_with_nginx(Fleet(SSH, hosts, becomes=True), contenders)
 
+    def run_locally(self, contenders: Sequence[Contender]) -> None:
+        """Add the costs of a first run and a renewal on hosts with the connection ``local``."""
+        fleet = Fleet(str(LOCAL_HOSTS))
+        entries = [self._enter(contender, Job(fleet, _KEYS, self._ca, _CA_HOST)) for contender in contenders]
+        for run, row in LOCAL_RUNS.items():
+            for entry in entries:
+                entry.contender.record(row, fleet, self._run_verified(run, entry.playbooks[run], entry))
+        for entry in entries:
+            entry.require_archived(2 * LOCAL_HOSTS)
+
     def run_first_key(self, contenders: Sequence[Contender]) -> None:
         """Add the cost of the README's first key, in a new directory."""
         for contender in contenders:
             job = FirstKeyJob()
             playbook = _PEER_FIRST_KEY if contender.is_peer else _OUR_PLAYBOOKS["first"]
             inventory = job.write_peer_inventory() if contender.is_peer else job.write_our_inventory()
-            cost = self._measure(contender.side, playbook, {}, True, inventory)
+            cost = self._measure(FIRST_KEY, job.fleet, contender.side, playbook, {}, True, inventory)
             job.verify()
             contender.record(FIRST_KEY, job.fleet, cost)
 
     def run_role(self, contenders: Sequence[Contender]) -> None:
         """Add the costs of the role's first run and re-run, in a new directory and vault."""
         entries = [self._enter(contender, RoleJob(self._ca)) for contender in contenders]
-        for run, row in (("first", ROLE), ("rerun", ROLE_RERUN)):
+        for run, row in (("first", ROLE), ("idle", ROLE_RERUN)):
             for entry in entries:
                 playbook = entry.playbooks[run] if entry.contender.is_peer else _OUR_ROLE
-                if run == "rerun" and entry.vault:  # the second run still adds the certificate to the archive
+                if run == "idle" and entry.vault:  # the second run still adds the certificate to the archive
                     play(entry.contender.side, playbook, inventory=entry.inventory)
                 entry.contender.record(row, entry.job.fleet, self._run_verified(run, playbook, entry))
         for entry in entries:
@@ -189,7 +208,7 @@ class Bench:
             contender.record("nginx", fleet, self._run_verified("first", entry.playbooks["first"], entry))
 
     def _run_night(self, entry: Entry, fleet: Fleet, due: Sequence[str]) -> Cost:
-        """Rotate as a scheduled job does, and require that exactly the due hosts have new files."""
+        """Run ``apply`` as a scheduled job does, and require that exactly the due hosts have new files."""
         idle = [host for host in fleet.hosts if host not in due]
         old_files = _hash_files(entry.job, due)
         idle_files = entry.job.hash_files(idle)
@@ -199,7 +218,7 @@ class Bench:
         if not entry.contender.is_peer:
             side, variables = _imitate_runner(side)
 
-        cost = self._measure(side, entry.playbooks["due"], variables, None, inventory)
+        cost = self._measure(NIGHT, fleet, side, entry.playbooks["due"], variables, None, inventory)
         entry.job.verify(due)
         if old_files & _hash_files(entry.job, due) or idle_files != entry.job.hash_files(idle):
             sys.exit(f"{side.name} has not replaced the files of exactly the due hosts.")
@@ -212,7 +231,7 @@ class Bench:
         old_files = _hash_files(job) if has_files else set()
         variables = _make_keys_due() if run == "due" else {}
 
-        cost = self._measure(entry.contender.side, playbook, variables, writes_files, entry.inventory)
+        cost = self._measure(run, job.fleet, entry.contender.side, playbook, variables, writes_files, entry.inventory)
         if writes_files:
             job.verify()
             if old_files & _hash_files(job):
@@ -221,11 +240,35 @@ class Bench:
             sys.exit(f"{playbook} changed a key, a CSR or a certificate although it had nothing to do.")
         return cost
 
-    def _measure(self, side: Side, playbook: str, variables: dict, changed: bool | None, inventory: list[Path]) -> Cost:
+    def _measure(
+        self,
+        run: str,
+        fleet: Fleet,
+        side: Side,
+        playbook: str,
+        variables: dict,
+        changed: bool | None,
+        inventory: list[Path],
+    ) -> Cost:
+        profiles = self.profiles / f"{next(self._plays):02}-{side.name}-{run}" if self.profiles else None
+        ssh_hosts = fleet.hosts if fleet.name == SSH else []
+        hosts_before = {host: read_host_cpu(host) for host in ssh_hosts}
         cpu_before, requests_before = self._orphans.read_cpu(), self._server.requests
-        played = play(side, playbook, variables, changed, inventory)
+
+        played = play(add_probe(side, profiles), playbook, variables, changed, inventory)
+
         orphans_cpu = self._orphans.read_cpu() - cpu_before
-        return Cost(played.seconds, played.cpu + orphans_cpu, self._server.requests - requests_before)
+        hosts_cpu = [read_host_cpu(host) - before for host, before in hosts_before.items()] or [0.0]
+        workers_cpu, workers = read_workers(fleet.hosts)
+        return Cost(
+            wall=played.seconds,
+            cpu=played.cpu + orphans_cpu,
+            hosts_cpu=sum(hosts_cpu),
+            requests=self._server.requests - requests_before,
+            cpu_for_median_host=workers_cpu + orphans_cpu / len(fleet.hosts),
+            cpu_on_median_host=median(hosts_cpu),
+            workers_for_median_host=workers,
+        )
 
 
 def _make_keys_due() -> dict:
@@ -299,12 +342,15 @@ def measure_plays(server: DistantServer, options: argparse.Namespace) -> None:
             print("Warm-up", file=sys.stderr)
             unrecorded = [Contender(contender.side) for contender in contenders]
             bench.run_round(1, ["first", "due"], unrecorded)
+        bench.profiles = options.profile
         for number in range(options.rounds):
             print(f"Round {number + 1} of {options.rounds}", file=sys.stderr)
             for hosts in sizes:
                 bench.run_round(hosts, {"first", *options.runs}, contenders)
             if has_first_key:
                 bench.run_first_key(contenders)
+            if LOCAL in options.runs:
+                bench.run_locally(contenders)
             if ROLE in options.runs:
                 bench.run_role(contenders)
         if night_sizes:
@@ -335,19 +381,19 @@ def _parse_count(text: str) -> int:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    runs = [*RUNS, FIRST_KEY, ROLE, NIGHT, _EVENTS]
-    about_runs = (
-        "idle and due are rotations, and apply is compared with idle; these imply first. "
-        "readme, role and night have their own numbers of hosts"
-    )
+    runs = [*RUNS, FIRST_KEY, LOCAL, ROLE, NIGHT, _EVENTS]
+    about_runs = "readme, local, role and night have their own numbers of hosts; the other plays imply first"
+    about_hosts = "one more host needs two sizes, and the median host at least three hosts"
+    about_profile = "write the profiles of each play's processes, for python -m pstats; this distorts all figures"
     about_warm_up = "omit the untimed run that compiles Ansible and the libraries in a new virtual environment"
-    parser.add_argument("--hosts", nargs="+", type=_parse_count, default=[2, 10], help="default: %(default)s")
+    parser.add_argument("--hosts", nargs="+", type=_parse_count, default=[2, 6], help=f"{about_hosts}; default: 2 6")
     parser.add_argument("--rounds", type=_parse_count, default=3, help="default: %(default)s")
     parser.add_argument("--runs", nargs="+", choices=runs, default=runs, help=f"{about_runs}; default: all")
     parser.add_argument("--writers", nargs="+", type=_parse_count, default=[1, 6, 50], help="default: %(default)s")
     parser.add_argument("--baseline", nargs="+", default=[], metavar="COMMIT", help="also measure these commits")
     parser.add_argument("--no-peer", dest="peer", action="store_false", help="do not run community.crypto")
     parser.add_argument("--no-warm-up", dest="warm_up", action="store_false", help=about_warm_up)
+    parser.add_argument("--profile", type=lambda text: Path(text).resolve(), metavar="DIR", help=about_profile)
     options = parser.parse_args()
     has_plays = any(run != _EVENTS for run in options.runs)
     if has_plays and options.peer and not LOOP.programs.exists():

@@ -15,41 +15,60 @@ import goals
 #: The runs of each fleet in the order of their execution, with their titles.
 RUNS = {
     "ping": "ping",
-    "first": "first `provision`",
-    "rerun": "re-run",
-    "idle": "`rotate`, nothing due",
-    "apply": "`apply`, nothing to do",
+    "first": "first `apply`",
+    "idle": "`apply`, nothing to do",
     "archive": "`archive`, nothing to do",
-    "due": "`rotate`, all due",
-    "nginx": "first `provision`, nginx is reloaded",
+    "due": "`apply`, all due",
+    "nginx": "first `apply`, nginx is reloaded",
 }
 #: The runs that always have one host, with the largest multiple of the peer's CPU time.
 FIRST_KEY, ROLE, ROLE_RERUN = "readme", "role", "role-rerun"
-_ONE_HOST_GOALS = {FIRST_KEY: 1.25, ROLE: 1.5, ROLE_RERUN: 1.5}
+_ONE_HOST_GOALS = {FIRST_KEY: 1.2, ROLE: 1.5, ROLE_RERUN: 1.5}
 #: The run whose fleets are large enough for a twentieth of the hosts to be due.
 NIGHT = "night"
 NIGHT_SIZES = [20, 40]
 _NIGHT_GOAL = 0.5
+#: The runs on hosts with the connection ``local``, with their rows, and the largest multiple of the peer's wall time.
+LOCAL, LOCAL_HOSTS = "local", 12
+LOCAL_RUNS = {"first": "local-first", "due": "local-due"}
+_LOCAL_GOAL = 1.0
 _TITLES = {
     **RUNS,
+    **{row: f"{RUNS[run]}, local" for run, row in LOCAL_RUNS.items()},
     FIRST_KEY: "the README's first key",
     ROLE: "a role with four modules, first run",
     ROLE_RERUN: "a role with four modules, re-run",
     NIGHT: "a usual night",
 }
-#: The largest fractions of the peer's CPU time for one more host, and of its wall time for the largest fleet.
-_GOALS = {"first": (0.9, 0.7), "rerun": (0.35, 0.3), "due": (1.0, 0.9)}
-#: The largest multiple of the CPU time of ``rotate`` that one more idle host may cost under ``apply``.
-_APPLY_GOAL = 1.3
+#: The largest multiples of the peer's CPU time for one more host: on the controller, and together with the host's.
+_CONTROLLER_GOALS = {"first": 1.1, "idle": 0.5, "due": 1.25}
+_TOTAL_GOAL = 0.6
+#: With fewer hosts, the median includes what a run costs only once.
+_HOSTS_FOR_MEDIAN = 3
 _MANY_WRITERS, _REQUESTS_PER_EVENT = 50, 4
 
 
 class Cost(NamedTuple):
-    """A play's wall time and the controller's CPU time in seconds, and its HTTP requests to the vault."""
+    """A play's times in seconds, and its HTTP requests to the vault. ``cpu`` is the controller's."""
 
     wall: float
     cpu: float
+    hosts_cpu: float
     requests: float
+    cpu_for_median_host: float
+    cpu_on_median_host: float
+    workers_for_median_host: float
+
+
+class _HostCost(NamedTuple):
+    """The CPU seconds that one host costs the controller, and itself."""
+
+    controller: float
+    host: float
+
+    @property
+    def total(self) -> float:
+        return self.controller + self.host
 
 
 class _Row(NamedTuple):
@@ -77,6 +96,16 @@ class Costs:
             return None
         return Cost(*((high - low) / hosts for low, high in zip(less, more)))
 
+    def find_host_costs(self, run: str, sizes: list[int]) -> dict[str, _HostCost]:
+        """Return the cost of a host by each method that the sizes allow."""
+        costs = {}
+        largest = self.find_median(run, max(sizes))
+        if largest and max(sizes) >= _HOSTS_FOR_MEDIAN:
+            costs["the median host"] = _HostCost(largest.cpu_for_median_host, largest.cpu_on_median_host)
+        if increment := self.find_increment(run, sizes):
+            costs["one more host"] = _HostCost(increment.cpu, increment.hosts_cpu)
+        return costs
+
 
 def _list_tables(ours: Costs, other: Costs, sizes: list[int]) -> dict[str, list[_Row]]:
     """Return the rows that were measured, by the title of their table."""
@@ -91,6 +120,9 @@ def _list_tables(ours: Costs, other: Costs, sizes: list[int]) -> dict[str, list[
             tables["one more host"].append(_Row(run, *increments, 1))
     for run in _ONE_HOST_GOALS:
         tables["one host"].append(_Row(run, ours.find_median(run, 1), other.find_median(run, 1), 1))
+    for run in LOCAL_RUNS.values():
+        medians = ours.find_median(run, LOCAL_HOSTS), other.find_median(run, LOCAL_HOSTS)
+        tables[f"{LOCAL_HOSTS} local hosts"].append(_Row(run, *medians, LOCAL_HOSTS))
     return {title: [row for row in rows if row.ours] for title, rows in tables.items()}
 
 
@@ -100,6 +132,8 @@ def _print_tables(ours: Costs, other: Costs, name: str, sizes: list[int]) -> Non
             _print_header(title, name)
         for row in rows:
             _print_run(*row)
+    if sizes and max(sizes) >= _HOSTS_FOR_MEDIAN:
+        _print_median_host(ours, other, name, max(sizes))
     print()
 
 
@@ -113,6 +147,7 @@ def print_plays(ours: Costs, peer: Costs, sizes: list[int]) -> None:
     if sizes:
         _print_fleet_goals(ours, peer, sizes)
     _print_one_host_goals(ours, peer)
+    _print_local_goals(ours, peer)
     own, other = ours.find_increment(NIGHT, NIGHT_SIZES), peer.find_increment(NIGHT, NIGHT_SIZES)
     if own and other:
         goals.tell_most(
@@ -156,6 +191,22 @@ def _print_run(run: str, ours: Cost | None, peer: Cost | None, hosts: int) -> No
     print(f"| {' | '.join(cells)} |")
 
 
+def _print_median_host(ours: Costs, other: Costs, name: str, hosts: int) -> None:
+    columns = ("controller's CPU time", "host's CPU time", "workers")
+    print(f"\n| the median of {hosts} hosts | " + " | ".join(f"{column} | {name}'s" for column in columns) + " |")
+    print("|---" * 7 + "|")
+    for run, title in RUNS.items():
+        if own := ours.find_median(run, hosts):
+            pairs = zip(_format_median_host(own), _format_median_host(other.find_median(run, hosts)))
+            print(f"| {title} | {' | '.join(cell for pair in pairs for cell in pair)} |")
+
+
+def _format_median_host(cost: Cost | None) -> tuple[str, str, str]:
+    if cost is None:
+        return "", "", ""
+    return f"{cost.cpu_for_median_host:.2f} s", f"{cost.cpu_on_median_host:.2f} s", f"{cost.workers_for_median_host:g}"
+
+
 def _print_one_host_goals(ours: Costs, peer: Costs) -> None:
     for run, goal in _ONE_HOST_GOALS.items():
         own, other = ours.find_median(run, 1), peer.find_median(run, 1)
@@ -163,22 +214,17 @@ def _print_one_host_goals(ours: Costs, peer: Costs) -> None:
             goals.tell_most(f"{_TITLES[run]}: CPU time, of the peer's", own.cpu / other.cpu, goal)
 
 
+def _print_local_goals(ours: Costs, peer: Costs) -> None:
+    for run in LOCAL_RUNS.values():
+        own, other = ours.find_median(run, LOCAL_HOSTS), peer.find_median(run, LOCAL_HOSTS)
+        if own and other:
+            goals.tell_most(f"{_TITLES[run]}: wall time, of the peer's", own.wall / other.wall, _LOCAL_GOAL)
+
+
 def _print_fleet_goals(ours: Costs, peer: Costs, sizes: list[int]) -> None:
-    hosts = max(sizes)
-    for run, (cpu_goal, wall_goal) in _GOALS.items():
-        own, other = ours.find_increment(run, sizes), peer.find_increment(run, sizes)
-        if own and other:
-            goals.tell_most(f"{RUNS[run]}: CPU time for one more host, of the peer's", own.cpu / other.cpu, cpu_goal)
-        own, other = ours.find_median(run, hosts), peer.find_median(run, hosts)
-        if own and other:
-            ratio = own.wall / other.wall
-            goals.tell_most(f"{RUNS[run]}: wall time for {hosts} hosts, of the peer's", ratio, wall_goal)
-    rerun = ours.find_median("rerun", hosts)
-    for run in ("idle", "archive"):
-        cost = ours.find_median(run, hosts)
-        if cost and rerun:
-            goals.tell_most(f"{RUNS[run]}: CPU time for {hosts} hosts, of a re-run's", cost.cpu / rerun.cpu, 1)
-    applied, rotated = ours.find_increment("apply", sizes), ours.find_increment("idle", sizes)
-    if applied and rotated:
-        title = f"{RUNS['apply']}: CPU time for one more host, of `rotate`'s"
-        goals.tell_most(title, applied.cpu / rotated.cpu, _APPLY_GOAL)
+    for run, goal in _CONTROLLER_GOALS.items():
+        own_costs = ours.find_host_costs(run, sizes)
+        for method, other in peer.find_host_costs(run, sizes).items():
+            own, subject = own_costs[method], f"CPU time for {method}, of the peer's"
+            goals.tell_most(f"{RUNS[run]}: controller's {subject}", own.controller / other.controller, goal)
+            goals.tell_most(f"{RUNS[run]}: controller's and host's {subject}", own.total / other.total, _TOTAL_GOAL)
