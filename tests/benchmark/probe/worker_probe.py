@@ -72,8 +72,14 @@ class CallbackModule(CallbackBase):
         self._profile = _Profile() if _PROFILES else None
         if self._profile:
             atexit.register(self._profile.save, "00-main")
-        WorkerProcess.start = lambda worker: self._start_worker(worker)
-        WorkerProcess._bootstrap = lambda worker, **options: self._run_worker(worker, options)
+
+        def start(worker: WorkerProcess) -> None:
+            self._start_worker(worker)
+
+        def bootstrap(worker: WorkerProcess, **options: Any) -> Any:
+            return self._run_worker(worker, **options)
+
+        WorkerProcess.start, WorkerProcess._bootstrap = start, bootstrap
 
     def v2_playbook_on_stats(self, stats: object) -> None:
         self._charge_latest_worker()
@@ -89,7 +95,7 @@ class CallbackModule(CallbackBase):
         self._number += 1
         _start(worker)
 
-    def _run_worker(self, worker: WorkerProcess, options: dict[str, Any]) -> Any:
+    def _run_worker(self, worker: WorkerProcess, **options: Any) -> Any:
         if self._profile:
             self._profile.stop()
         profile = _Profile() if _PROFILES else None
