@@ -30,6 +30,7 @@ from ansible.module_utils.basic import AnsibleModule
 
 from . import _vault_match
 from ._base import (
+    call_memory,
     fips,
     masking,
     messages,
@@ -164,7 +165,8 @@ def run_flow(flow: Callable[[HostTask[Any]], AnyFlowResult], task: HostTask[Any]
     """Return ``flow(task)``, a module's host-side logic; on an exception, return the arguments for ``fail_json``."""
     try:
         require_libraries()
-        return _vault_match.run_guarded(flow, task)
+        with call_memory.use():
+            return _vault_match.run_guarded(flow, task)
     except KeyopsError as error:
         return _describe_failure(error)
     except MemoryError:

@@ -82,7 +82,7 @@ def _add_facts(keys: _Keys, facts: protocol.OldKeyFacts) -> _Keys:
 
 def _report(task: _Task, keys: _Keys, state_dir: str) -> FlowResult[protocol.InspectionReply, protocol.InspectionRow]:
     """Describe the keys for the controller."""
-    rows = [key_inspection.build_row(store, rotation, state_dir) for store, rotation in keys]
+    rows = key_inspection.build_rows(keys, state_dir)
     reply = rotation_relay.build_inspection_reply(task, rows, state_dir)
     return FlowResult(False, rows, relay=reply)
 
@@ -108,5 +108,5 @@ def _finish(keys: _Keys, request: protocol.AnnouncedRequest, state_dir: str) -> 
     for store, rotation in keys:
         key_switch.check_may_finish(store, rotation)
 
-    rows = [key_switch.finish(store, rotation, state_dir, request) for store, rotation in keys]
+    rows = key_switch.finish(keys, state_dir, request)
     return FlowResult(any(row["changed"] for row in rows), rows)

@@ -18,7 +18,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 
-from .. import portability
+from .. import call_memory, portability
 from ..errors import FileError
 from . import extended_attributes, file_owners, safe_directories, selinux_labels
 from .safe_directories import explain_error
@@ -171,7 +171,7 @@ def create_drafts(files: Sequence[NewFile]) -> Iterator[tuple[list[Draft], list[
             if parent not in directories:
                 safe_directories.create_if_missing(parent)
                 directories[parent] = stack.enter_context(safe_directories.open_directory(parent, for_writing=True))
-                safe_directories.remove_abandoned_files(directories[parent])
+                _remove_abandoned_files_once(parent, directories[parent])
 
             owner_ids = file_owners.find_owner_ids(file.owner, file.group)
             try:
@@ -186,6 +186,11 @@ def create_drafts(files: Sequence[NewFile]) -> Iterator[tuple[list[Draft], list[
             if draft.file.is_read_back:
                 draft.read_back()
         yield drafts, list(directories.values())
+
+
+def _remove_abandoned_files_once(path: str, directory: int) -> None:
+    """Clean up a directory before a call's first write to it. Listing it for each key would take quadratic time."""
+    call_memory.recall(("abandoned files", path), lambda: safe_directories.remove_abandoned_files(directory))
 
 
 def sync(descriptors: list[int]) -> None:

@@ -14,6 +14,7 @@ import secrets
 from collections.abc import Iterable
 from dataclasses import dataclass
 
+from ..._base import call_memory
 from ..._base.errors import FormatError, WrongPassphrase
 from ..._pki.keys import der
 from ..._pki.keys.containers import pkcs12_kdf
@@ -144,7 +145,9 @@ def _read_pbmac1(algorithm: list[der.Element], password: str) -> tuple[Mac, Iter
     _check_iteration_count(iterations)
     if not 20 <= size <= 64:  # RFC 9879 section 9: shorter keys are weak
         raise FormatError("the PKCS#12 file's MAC has a key of an unreasonable size")
-    key = hashlib.pbkdf2_hmac(_HMACS[prf_oid], password.encode("utf-8"), salt, iterations, size)
+    key = call_memory.compute_once(
+        hashlib.pbkdf2_hmac, _HMACS[prf_oid], password.encode("utf-8"), salt, iterations, size
+    )
     return Mac(PBMAC1, _HMACS[hmac_oid], iterations), [key]
 
 

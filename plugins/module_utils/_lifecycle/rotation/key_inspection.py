@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import os
+from collections.abc import Sequence
 from dataclasses import replace
 
 from ..._base import messages, receipt_files, remedies
@@ -45,8 +46,15 @@ def inspect(store: RotatingStore, item: KeyItem, state_dir: str) -> Rotation:
     return replace(rotation, problem=problem)
 
 
-def build_row(store: RotatingStore, rotation: Rotation, state_dir: str) -> InspectionRow:
-    """Describe the key in use, its successor and its predecessors."""
+def build_rows(keys: Sequence[tuple[RotatingStore, Rotation]], state_dir: str) -> list[InspectionRow]:
+    """Describe each key in use, its successor and its predecessors."""
+    found = predecessors.inspect(keys, state_dir)
+    return [_build_row(store, rotation, old_keys, state_dir) for (store, rotation), old_keys in zip(keys, found)]
+
+
+def _build_row(
+    store: RotatingStore, rotation: Rotation, old_keys: Sequence[predecessors.Predecessor], state_dir: str
+) -> InspectionRow:
     item = rotation.item
     current = rotation.current
     successor = rotation.successor
@@ -98,7 +106,7 @@ def build_row(store: RotatingStore, rotation: Rotation, state_dir: str) -> Inspe
         "has_fixed_name": current is not None and store.has_fixed_name(rotation),
         "is_lost_at_switch": unkept is not None,
         "is_ca": unkept is not None and predecessors.inspect_removal(unkept, item, state_dir).is_ca,
-        "old": predecessors.build_rows(store, rotation, replacements, state_dir),
+        "old": predecessors.build_rows(rotation, old_keys, replacements, state_dir),
     }
 
 

@@ -30,7 +30,7 @@ kept.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 
 from ..._base import messages, receipt_files
 from ..._base.errors import KeyExists, NotArchivedRefused
@@ -39,7 +39,7 @@ from ..._base.locations.location import KeyLocation, build_predecessor_name
 from ..._base.messages import Message
 from ..._base.remedies import Remedy, offer
 from ..._protocol.key_rotation import AnnouncedRequest, Row
-from ..key_access import removal_reasons
+from ..key_access import key_removal, removal_reasons
 from ..key_access.removal_evidence import ProvenSuccessor
 from . import (
     key_inspection,
@@ -186,29 +186,52 @@ def check_may_finish(store: RotatingStore, rotation: Rotation) -> None:
         store.validate_rotated_key(rotation, rotation.current)
 
 
-def finish(store: RotatingStore, rotation: Rotation, state_dir: str, request: AnnouncedRequest) -> Row:
-    """End a pending switch whose new key the services use, and remove the old key if it has only signed."""
-    pending = rotation.active_switch
-    if pending is None:
-        return _build_unchanged_row(rotation)
-    if _has_lost_files(store, rotation, pending):
-        return _end_in_store(store, rotation, pending)
-
-    if pending == rotation.agreed_switch:
-        _record_switch(store, rotation, pending, state_dir)
-    _complete_switch(store, rotation, pending)  # the switch or a restore may have been interrupted
-    old = store.read_predecessor(rotation, pending.old_key_id)
-    is_left_to_sharers = bool(rotation.item["shared_hsm"]) and pending.old_key_id in request.get("shared", ())
-    if old is not None and rotation.item["old_keys"] != "keep" and not is_left_to_sharers:
-        reason = _find_reason_to_keep(pending, old.facts.key_id, state_dir, request)
-        if reason is not None:
-            _report_kept_key(rotation, old, reason)
+def finish(keys: Sequence[tuple[RotatingStore, Rotation]], state_dir: str, request: AnnouncedRequest) -> list[Row]:
+    """End the pending switches whose new keys the services use, and remove each old key that has only signed."""
+    rows = {}
+    completed = {}
+    for index, (store, rotation) in enumerate(keys):
+        pending = rotation.active_switch
+        if pending is None:
+            rows[index] = _build_unchanged_row(rotation)
+        elif _has_lost_files(store, rotation, pending):
+            rows[index] = _end_in_store(store, rotation, pending)
         else:
+            if pending == rotation.agreed_switch:
+                _record_switch(store, rotation, pending, state_dir)
+            _complete_switch(store, rotation, pending)  # the switch or a restore may have been interrupted
+            completed[index] = (pending, store.read_predecessor(rotation, pending.old_key_id))
+
+    # All old keys are assessed together, because that reads every file in their directories.
+    removable = {}
+    for index, (pending, old) in completed.items():
+        _store, rotation = keys[index]
+        if old is not None and _may_remove(rotation, pending, old, state_dir, request):
+            removable[index] = (old, rotation.item)
+    removals = dict(zip(removable, predecessors.inspect_removals(list(removable.values()), state_dir)))
+
+    for index, (pending, old) in completed.items():
+        store, rotation = keys[index]
+        has_old_key = old is not None
+        if old is not None and index in removals:
             successor = ProvenSuccessor(pending.old_key_id, pending.key_id)  # check_may_finish has validated it
-            if _remove_signing_key(store, rotation, old, successor, state_dir):
-                old = None
-    rotation_files.remove_pending_switch(state_dir, pending.key)
-    return _build_changed_row(rotation, "current", pending, old is not None)
+            has_old_key = not _remove_signing_key(store, rotation, old, successor, removals[index])
+        rotation_files.remove_pending_switch(state_dir, pending.key)
+        rows[index] = _build_changed_row(rotation, "current", pending, has_old_key)
+    return [rows[index] for index in range(len(keys))]
+
+
+def _may_remove(
+    rotation: Rotation, pending: PendingSwitch, old: StoredKey, state_dir: str, request: AnnouncedRequest
+) -> bool:
+    """Return whether an old key is removed if it has only signed. Report an unexpected reason to keep it."""
+    is_left_to_sharers = bool(rotation.item["shared_hsm"]) and pending.old_key_id in request.get("shared", ())
+    if rotation.item["old_keys"] == "keep" or is_left_to_sharers:
+        return False
+    reason = _find_reason_to_keep(pending, old.facts.key_id, state_dir, request)
+    if reason is not None:
+        _report_kept_key(rotation, old, reason)
+    return reason is None
 
 
 def _find_reason_to_keep(pending: PendingSwitch, key_id: str, state_dir: str, request: AnnouncedRequest) -> str | None:
@@ -238,10 +261,9 @@ def _remove_signing_key(
     rotation: Rotation,
     old: StoredKey,
     successor: ProvenSuccessor,
-    state_dir: str,
+    removal: key_removal.Removal,
 ) -> bool:
     """Remove a replaced key and its CSR if that is permitted, and return whether they are removed."""
-    removal = predecessors.inspect_removal(old, rotation.item, state_dir)
     if removal.reason is not None:
         _report_kept_key(rotation, old, removal.reason)
         return False

@@ -11,8 +11,8 @@ rotation (plugin_utils/_lifecycle/rotation/inherited_keys.py).
 from __future__ import annotations
 
 import os
-from collections.abc import Mapping
-from dataclasses import replace
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
 
 from ..._base import messages, receipt_files
 from ..._base.errors import StateError
@@ -34,20 +34,44 @@ HOW_TO_REMOVE = Remedy(
 UNKNOWN_TIME = "1970-01-01T00:00:00Z"
 
 
+@dataclass(frozen=True)
+class Predecessor:
+    """An old key, and either the digest of its sealed key in this host's receipt or the assessment of its removal."""
+
+    key: StoredKey
+    sealed_key: str | None
+    removal: key_removal.Removal | None
+
+
+def inspect(keys: Sequence[tuple[RotatingStore, Rotation]], state_dir: str) -> list[list[Predecessor]]:
+    """Return the predecessors of each key."""
+    found = []
+    unarchived = []
+    for store, rotation in keys:
+        listed = [(old, read_sealed_key_digest(old.facts, state_dir)) for old in store.list_predecessors(rotation)]
+        found.append(listed)
+        # An archived key may have encrypted data, so the evidence need not be searched for each of many.
+        unarchived += [(old, rotation.item) for old, sealed_key in listed if not sealed_key]
+
+    removals = iter(inspect_removals(unarchived, state_dir))
+    inspected = []
+    for listed in found:
+        inspected.append([Predecessor(old, digest, None if digest else next(removals)) for old, digest in listed])
+    return inspected
+
+
 def build_rows(
-    store: RotatingStore,
     rotation: Rotation,
+    found: Sequence[Predecessor],
     replacements: Mapping[str, Replacement],
     state_dir: str,
 ) -> list[PredecessorRow]:
     """Describe each predecessor. ``replacements`` has, by key ID, those that this host has recorded."""
     needs_record = not KeyLocation.of_item(rotation.item).capabilities.holds_key_history
     rows = []
-    for old in store.list_predecessors(rotation):
+    for predecessor in found:
+        old, sealed_key, removal = predecessor.key, predecessor.sealed_key, predecessor.removal
         replaced = replacements.get(old.facts.key_id)
-        sealed_key = read_sealed_key_digest(old.facts, state_dir)
-        # An archived key may have encrypted data, so the evidence need not be searched for each of many.
-        removal = None if sealed_key else inspect_removal(old, rotation.item, state_dir)
         is_ca = removal is not None and removal.is_ca
         # The host of a shared HSM may have joined later, and the controller names a CA's key.
         lacks_record = replaced is None and needs_record and not rotation.item["shared_hsm"] and not is_ca
@@ -94,25 +118,50 @@ def _report_hidden_ca_key(item: KeyItem, key_id: str) -> None:
     messages.report(Message("hidden-former-ca-key", cause, remedy, item["key"], key_id))
 
 
-def inspect_removal(old: StoredKey, item: KeyItem, state_dir: str) -> key_removal.Removal:
-    """Check whether data may be encrypted to a key that a rotation replaces, so that deleting it would lose the data.
+def inspect_removals(old_keys: Sequence[tuple[StoredKey, KeyItem]], state_dir: str) -> list[key_removal.Removal]:
+    """Check whether data may be encrypted to each replaced key, so that deleting it would lose the data.
 
-    The result's ``reason`` says why that may be so, and is None if the key has only signed. A rotation keeps more keys
+    A result's ``reason`` says why that may be so, and is None if the key has only signed. A rotation keeps more keys
     than ``state: absent`` does, because the operator has not asked for their removal.
+
+    Keys in the same directories share one search. Others do not, so that one directory's files cannot use up the limits
+    of the search in another.
     """
-    facts = old.facts
-    certificates = rotation_files.list_old_public_files(item, facts.key_id)
+    removals = {}
+    by_directories: dict[tuple[str, ...], dict[int, key_removal.Candidate]] = {}
+    for index, (old, item) in enumerate(old_keys):
+        key_id = old.facts.key_id
+        try:
+            receipt_files.read_receipt(state_dir, key_id)
+        except StateError as error:  # even a damaged receipt shows that the key was archived
+            removals[index] = key_removal.Removal(
+                old.location, key_id, str(error), None, is_signing_key=False, is_waived=False
+            )
+            continue
+        candidate = _build_candidate(old, item)
+        by_directories.setdefault(tuple(map(os.path.dirname, candidate.paths)), {})[index] = candidate
+
+    for candidates in by_directories.values():
+        for index, removal in zip(candidates, key_removal.inspect(list(candidates.values()), state_dir)):
+            removals[index] = _add_reason_to_keep(removal, *old_keys[index])
+    return [removals[index] for index in range(len(old_keys))]
+
+
+def inspect_removal(old: StoredKey, item: KeyItem, state_dir: str) -> key_removal.Removal:
+    """Do as ``inspect_removals`` does, for one key in a store that has no directory to search."""
+    return inspect_removals([(old, item)], state_dir)[0]
+
+
+def _build_candidate(old: StoredKey, item: KeyItem) -> key_removal.Candidate:
+    certificates = rotation_files.list_old_public_files(item, old.facts.key_id)
     paths = [location for location in (old.location, item["key"]) if KeyLocation.parse(location).file]
     if not paths:
         # A store that cannot rename the key destroys it at the switch, when its certificate still has the name in use.
         certificates += [path for path in (item["certificate"], item["request"]) if path]
+    return key_removal.Candidate(old.location, old.facts, item["usage"], paths, certificates)
 
-    candidate = key_removal.Candidate(old.location, facts, item["usage"], paths, certificates)
-    try:
-        removal = key_removal.inspect([candidate], state_dir)[0]
-    except StateError as error:  # even a damaged receipt shows that the key was archived
-        return key_removal.Removal(old.location, facts.key_id, str(error), None, is_signing_key=False, is_waived=False)
 
+def _add_reason_to_keep(removal: key_removal.Removal, old: StoredKey, item: KeyItem) -> key_removal.Removal:
     if removal.reason:
         return removal
     if item["old_keys"] == "keep":

@@ -115,38 +115,46 @@ def list_old_public_files(item: KeyPaths, key_id: str) -> list[str]:
     return paths
 
 
-def list_predecessor_candidates(item: KeyPaths) -> list[tuple[str, str]]:
-    """Return the files that are named like a rotated key's old versions, as pairs of path and path without suffix.
+class PredecessorFiles:
+    """The files that are named like rotated keys' old versions. Each directory is listed once, for all of its keys."""
 
-    The suffix is a key ID prefix. The files' content is not checked.
-    """
-    base_paths = [os.path.normpath(item["key"])]
-    rotation_path = build_base_path(item, "key")
-    if rotation_path not in base_paths:
-        base_paths.append(rotation_path)
+    def __init__(self) -> None:
+        self._by_directory: dict[str, dict[str, set[str]]] = {}
 
-    candidates = []
-    for base_path in base_paths:
-        for path in _list_suffixed_files(base_path):
-            candidates.append((path, base_path))
-    return candidates
+    def list_candidates(self, item: KeyPaths) -> list[tuple[str, str]]:
+        """Return an item's files, as pairs of path and path without suffix. Their content is not checked."""
+        candidates = []
+        for base_path in dict.fromkeys([os.path.normpath(item["key"]), build_base_path(item, "key")]):
+            for path in sorted(self._find(base_path)):
+                if os.path.lexists(path):  # it may have been removed since the listing
+                    candidates.append((path, base_path))
+        return candidates
+
+    def add(self, path: str) -> None:
+        """Include a predecessor that the caller has created, possibly after its directory was listed."""
+        self._find(path.rpartition(".")[0]).add(path)
+
+    def _find(self, base_path: str) -> set[str]:
+        directory, name = os.path.split(base_path)
+        if directory not in self._by_directory:
+            self._by_directory[directory] = _list_suffixed_files(directory)
+        return self._by_directory[directory].setdefault(name, set())
 
 
-def _list_suffixed_files(path: str) -> list[str]:
-    """Return the existing paths that consist of ``path``, a dot and 16 hex digits."""
-    directory, name = os.path.split(path)
+def _list_suffixed_files(directory: str) -> dict[str, set[str]]:
+    """Return the paths in a directory that end in a dot and 16 hex digits, by the file name without that suffix."""
     try:
         entries = os.listdir(directory)
     except FileNotFoundError:
-        return []
+        return {}
     except OSError as error:
         raise safe_directories.explain_error(error, directory) from error
 
-    prefix = f"{name}."
-    paths = []
-    for entry in sorted(entries):
-        if entry.startswith(prefix) and _SHORT_KEY_ID.fullmatch(entry[len(prefix) :]):
-            paths.append(os.path.join(directory, entry))
+    paths: dict[str, set[str]] = {}
+    for entry in entries:
+        name, _dot, suffix = entry.rpartition(".")
+        if _SHORT_KEY_ID.fullmatch(suffix):
+            paths.setdefault(name, set()).add(os.path.join(directory, entry))
     return paths
 
 

@@ -54,8 +54,9 @@ def run(task: HostTask[StateDirOptions]) -> FlowResult[None, Row]:
     """Change the passphrase of each requested key. One key's problem blocks no other key."""
     rows = []
     with rotation_lock.hold(receipt_files.choose_state_dir(task.params["state_dir"]), task.check_mode):
+        old_files = rotation_files.PredecessorFiles()
         for change in task.read_relay(CHANGE_PASSPHRASES):
-            rows.append(_apply(change, task.check_mode))
+            rows.append(_apply(change, old_files, task.check_mode))
     return FlowResult(any(row["files"] for row in rows), rows)
 
 
@@ -63,19 +64,20 @@ def run(task: HostTask[StateDirOptions]) -> FlowResult[None, Row]:
 def predict(changes: Sequence[Change]) -> Iterator[None]:
     """Let the steps of check mode read the key files as a real run would have left them."""
     contents = {}
+    old_files = rotation_files.PredecessorFiles()
     for change in changes:
         with messages.hold():  # the step that changes passphrases has reported them
-            rewrites = _plan(change)
+            rewrites = _plan(change, old_files)
         for rewrite in rewrites:
             contents[rewrite.old.content] = rewrite.content
     with safe_files.substitute_contents(contents):
         yield
 
 
-def _apply(change: Change, check_mode: bool) -> Row:
+def _apply(change: Change, old_files: rotation_files.PredecessorFiles, check_mode: bool) -> Row:
     row = Row(key=change["key"], files=[], error=None)
     try:
-        for rewrite in _plan(change):
+        for rewrite in _plan(change, old_files):
             if not check_mode:
                 _write(rewrite)
             row["files"].append(rewrite.old.path)
@@ -84,14 +86,14 @@ def _apply(change: Change, check_mode: bool) -> Row:
     return row
 
 
-def _plan(change: Change) -> list[_Rewrite]:
+def _plan(change: Change, old_files: rotation_files.PredecessorFiles) -> list[_Rewrite]:
     """Return the files to rewrite, with the key in use last. Raise a KeyopsError if one of them cannot be."""
     check_new_passphrase(change["passphrase"])
     key_path = reference.parse_path(change["key"]).path
     key_in_use = _plan_file(key_path, change)
 
     rewrites = []
-    for path, base_path in [*rotation_files.list_predecessor_candidates(change), *_list_waiting_files(change)]:
+    for path, base_path in [*old_files.list_candidates(change), *_list_waiting_files(change)]:
         try:
             rewrites.append(_plan_file(path, change, base_path))
         except KeyUnreadable as error:

@@ -47,6 +47,7 @@ class FileRotation(RotatingStore):
         if any(item.get("pin") is not None for item in context.items):
             raise OptionError("pin: a key file has a passphrase, not a PIN: give passphrase")
         self._state_dir = context.state_dir
+        self._old_files = rotation_files.PredecessorFiles()
 
     def inspect_rotation(
         self, item: KeyItem, pending: PendingSwitch | None
@@ -83,7 +84,7 @@ class FileRotation(RotatingStore):
     def list_predecessors(self, rotation: Rotation) -> list[StoredKey]:
         """Return the files whose names end in the first digits of their own key ID, and report similar files."""
         keys = []
-        for path, base_path in rotation_files.list_predecessor_candidates(rotation.item):
+        for path, base_path in self._old_files.list_candidates(rotation.item):
             try:
                 with explain_passphrase_change(rotation.item["passphrase"]):
                     key = read_key(path, rotation.item["passphrase"])
@@ -99,16 +100,16 @@ class FileRotation(RotatingStore):
             mismatch = f"holds another key ({key.facts.key_id[:16]}...)" if key else "no key can be read from it"
             cause = f"{path}: it is named like an old key of {rotation.location}, but {mismatch}; it is left alone"
             messages.report(Message("file-named-like-old-key", cause, place=path))
-        return _mark_ssh_keys(keys, rotation.item)
+        return _mark_ssh_keys(keys, rotation.item, self._old_files)
 
     def list_predecessor_ids(self, rotation: Rotation) -> set[str]:
         """Take the IDs from the file names, so that no key is decrypted."""
-        return {path[-16:] for path, _base_path in rotation_files.list_predecessor_candidates(rotation.item)}
+        return {path[-16:] for path, _base_path in self._old_files.list_candidates(rotation.item)}
 
     def read_predecessor(self, rotation: Rotation, key_id: str) -> StoredKey | None:
         """Read only this predecessor's file."""
         key = read_key(rotation.locate_predecessor(key_id), rotation.item["passphrase"])
-        return _mark_ssh_keys([key], rotation.item)[0] if key else None
+        return _mark_ssh_keys([key], rotation.item, self._old_files)[0] if key else None
 
     def validate_rotated_key(self, rotation: Rotation, key: StoredKey) -> None:
         """Load the key with full validation."""
@@ -142,7 +143,9 @@ class FileRotation(RotatingStore):
 
     def activate_successor(self, rotation: Rotation, switch: PendingSwitch) -> None:
         """Link the old key to its predecessor's name, and rename the successor over it."""
-        rotation_files.create_hard_link(rotation.location, rotation.locate_predecessor(switch.old_key_id))
+        old_path = rotation.locate_predecessor(switch.old_key_id)
+        rotation_files.create_hard_link(rotation.location, old_path)
+        self._old_files.add(old_path)
         rotation_files.move(rotation.successor_location, rotation.location)
 
     def complete_activation(self, rotation: Rotation, switch: PendingSwitch) -> None:
@@ -189,23 +192,23 @@ def _has_other_protection(path: str, item: KeyItem, is_keystore: bool) -> bool:
         return True
 
 
-def _mark_ssh_keys(keys: list[StoredKey], item: KeyItem) -> list[StoredKey]:
+def _mark_ssh_keys(keys: list[StoredKey], item: KeyItem, old_files: rotation_files.PredecessorFiles) -> list[StoredKey]:
     """Return an item's predecessors, with a reason to keep each RSA key if the item is for SSH."""
     rsa_ids = {key.facts.key_id for key in keys if key.facts.algorithm.startswith("rsa-")}
-    if not rsa_ids or not _is_for_ssh(item):
+    if not rsa_ids or not _is_for_ssh(item, old_files):
         return keys
     reason = "it is an RSA key for SSH, to which age may have encrypted data"
     return [replace(key, reason_to_keep=reason) if key.facts.key_id in rsa_ids else key for key in keys]
 
 
-def _is_for_ssh(item: KeyItem) -> bool:
+def _is_for_ssh(item: KeyItem, old_files: rotation_files.PredecessorFiles) -> bool:
     """Return whether a key file has an SSH public key file for RSA, or a predecessor in OpenSSH format.
 
     A key's own format is not enough: its successors are in PKCS#8, which ssh and age read too.
     """
     if _file_contains(f"{item['key']}.pub", b"ssh-rsa "):
         return True
-    candidates = rotation_files.list_predecessor_candidates(item)
+    candidates = old_files.list_candidates(item)
     return any(_file_contains(path, b"BEGIN OPENSSH PRIVATE KEY") for path, _base_path in candidates)
 
 

@@ -68,7 +68,7 @@ class Trial:
         self._generate_key()
         state_dir = self.workspace.state_dir
         with self._open_rotation() as (store, rotation), messages.hold():  # they are about the trial's own key
-            obstacle = key_inspection.build_row(store, rotation, state_dir)["obstacle"]
+            obstacle = key_inspection.build_rows([(store, rotation)], state_dir)[0]["obstacle"]
         if obstacle:
             raise RotationRefused(obstacle)
 
@@ -80,7 +80,7 @@ class Trial:
             key_switch.switch(store, rotation, state_dir)
         with self._open_rotation() as (store, rotation):
             key_switch.check_may_finish(store, rotation)
-            key_switch.finish(store, rotation, state_dir, {"recorded": []})
+            key_switch.finish([(store, rotation)], state_dir, {"recorded": []})
         self._check_usable(key_id)
         return None
 

@@ -16,7 +16,7 @@ import secrets
 from collections.abc import Callable
 from typing import Any
 
-from ...._base import fips
+from ...._base import call_memory, fips
 from ...._base.errors import FormatError, WrongPassphrase, record_missing_library
 from .. import der, legacy_ciphers
 
@@ -64,7 +64,7 @@ def encrypt(pkcs8: bytes, passphrase: str, iterations: int = ITERATIONS) -> byte
     """Encrypt a DER PrivateKeyInfo, and return the DER EncryptedPrivateKeyInfo."""
     salt = secrets.token_bytes(_SALT_SIZE)
     iv = secrets.token_bytes(16)
-    key = hashlib.pbkdf2_hmac("sha256", passphrase.encode("utf-8"), salt, iterations, 32)
+    key = call_memory.compute_once(hashlib.pbkdf2_hmac, "sha256", passphrase.encode("utf-8"), salt, iterations, 32)
 
     padder = padding.PKCS7(128).padder()
     encryptor = Cipher(algorithms.AES(key), modes.CBC(iv)).encryptor()
@@ -166,7 +166,9 @@ def _read_pbkdf2(fields: list[der.Element], key_size: int, max_iterations: int) 
         raise UnknownScheme(f"the key derivation PBKDF2 with {prf}")
     if not 1 <= iterations <= max_iterations:
         raise FormatError("the encrypted key asks for an unreasonable number of iterations")
-    return lambda passphrase: hashlib.pbkdf2_hmac(_HASHES[prf], passphrase, salt, iterations, key_size)
+    return lambda passphrase: call_memory.compute_once(
+        hashlib.pbkdf2_hmac, _HASHES[prf], passphrase, salt, iterations, key_size
+    )
 
 
 def _read_scrypt(
@@ -184,8 +186,15 @@ def _read_scrypt(
     is_power_of_two = cost >= 2 and not cost & (cost - 1)
     if not is_power_of_two or not block_size or not 1 <= parallel <= max_parallel or memory > max_memory:
         raise FormatError("the encrypted key asks for an unreasonable amount of memory or work")
-    return lambda passphrase: hashlib.scrypt(
-        passphrase, salt=salt, n=cost, r=block_size, p=parallel, dklen=key_size, maxmem=memory + 1024 * 1024
+    return lambda passphrase: call_memory.compute_once(
+        hashlib.scrypt,
+        passphrase,
+        salt=salt,
+        n=cost,
+        r=block_size,
+        p=parallel,
+        dklen=key_size,
+        maxmem=memory + 1024 * 1024,
     )
 
 

@@ -10,6 +10,8 @@ from __future__ import annotations
 
 import hashlib
 
+from ...._base import call_memory
+
 #: The purposes of derived bytes (appendix B.3).
 KEY = 1
 IV = 2
@@ -48,7 +50,8 @@ class Derivation:
         derived = b""
         current = self._input
         while len(derived) < size:
-            digest = self._hash_repeatedly(bytes([purpose]) * block_size + current)
+            data = bytes([purpose]) * block_size + current
+            digest = call_memory.compute_once(_hash_repeatedly, self._hash_name, self._iterations, data)
             derived += digest
 
             addend = int.from_bytes(self._repeat_to_block_size(digest), "big") + 1
@@ -60,17 +63,17 @@ class Derivation:
             current = b"".join(blocks)
         return derived[:size]
 
-    def _hash_repeatedly(self, data: bytes) -> bytes:
-        """Hash the data as many times as the KDF's iteration count."""
-        function = getattr(hashlib, self._hash_name)
-        digest: bytes = function(data, usedforsecurity=False).digest()
-        for _round in range(1, self._iterations):
-            digest = function(digest, usedforsecurity=False).digest()
-        return digest
-
     def _repeat_to_block_size(self, data: bytes) -> bytes:
         """Repeat the data up to the next multiple of the hash's block size."""
         if not data:
             return b""
         size = len(data) + -len(data) % self._block_size
         return (data * (size // len(data) + 1))[:size]
+
+
+def _hash_repeatedly(hash_name: str, iterations: int, data: bytes) -> bytes:
+    function = getattr(hashlib, hash_name)
+    digest: bytes = function(data, usedforsecurity=False).digest()
+    for _round in range(1, iterations):
+        digest = function(digest, usedforsecurity=False).digest()
+    return digest

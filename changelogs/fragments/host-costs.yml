@@ -1,0 +1,4 @@
+---
+minor_changes:
+  - A host derives the key of an encrypted key file once in a call, instead of once for each read of the file.
+  - The time to replace or inspect the key files of one directory grows with their number, instead of with its square.
