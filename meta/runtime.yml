@@ -19,6 +19,7 @@ action_groups:
     - _host_needs
     - _check_sudo
     - _warn
+    - _report
     - _finish_run
     - _start_result
     - _require_hosts

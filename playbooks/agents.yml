@@ -39,7 +39,7 @@
       register: __keyops_agents
 
     - name: Show the progress
-      ansible.builtin.debug:
+      keyops.lifecycle._report:
         msg: "{{ __keyops_agents.lines }}"
 
     - name: Write deposits that are out of date

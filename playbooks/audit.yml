@@ -33,7 +33,7 @@
             __keyops_has_warned_of_inventory: true
 
         - name: Show the findings
-          ansible.builtin.debug:
+          keyops.lifecycle._report:
             msg: "{{ __keyops_lines.splitlines() }}"
           vars:
             __keyops_lines: |-

@@ -55,7 +55,7 @@
       when: __keyops_job is defined  # only in the test of the role schedule
 
     - name: Show the result
-      ansible.builtin.debug:
+      keyops.lifecycle._report:
         msg: >-
           {{ 'The vault can be read with the credential that is set for the duty ' ~ __keyops_duty ~ '.' if __keyops_has_vault | bool
              else 'No host has keyops_vault, so nothing was checked.' }}

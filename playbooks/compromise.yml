@@ -120,7 +120,7 @@
         __keyops_step: report
 
     - name: Show the report
-      ansible.builtin.debug:
+      keyops.lifecycle._report:
         msg: "{{ __keyops_compromise.lines + ([] if ansible_check_mode else ['This report is in ' ~ __keyops_report]) }}"
 
 - name: Give the members the new CRLs

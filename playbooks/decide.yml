@@ -56,7 +56,7 @@
       when: keyops_decision_id is not defined
 
     - name: Show what to tell the agents
-      ansible.builtin.debug:
+      keyops.lifecycle._report:
         msg: >-
           Decision ID: {{ __keyops_decision.decision_id | default('(none in check mode)', true) }}, about {{ __keyops_decision.key_count }} key(s) of
           {{ __keyops_decision.key_owners | join(', ') }}. Run the playbook agents for the letters, and tell the agents this code by
@@ -85,11 +85,11 @@
       when: keyops_decision_id is defined and keyops_purpose == 'lift_hold'
 
     - name: List the keys
-      ansible.builtin.debug:
+      keyops.lifecycle._report:
         msg: "{{ [__keyops_decision, __keyops_destruction, __keyops_released] | map(attribute='summary', default=[]) | flatten }}"
 
     - name: Count the keys
-      ansible.builtin.debug:
+      keyops.lifecycle._report:
         msg: >-
           {{ __keyops_done | length }} of {{ __keyops_destruction.results | length }} key(s) {{ 'would be' if ansible_check_mode else 'are' }}
           {{ 'protected' if keyops_purpose == 'protect' else 'destroyed' }}.

@@ -46,7 +46,7 @@
       when: keyops_deposit_file | default('') != ''
 
     - name: Show what was written
-      ansible.builtin.debug:
+      keyops.lifecycle._report:
         msg: >-
           {{ __keyops_written.dest }} {{ ('would be written' if ansible_check_mode else 'was written') if __keyops_written is changed else 'is up to date' }},
           with {{ __keyops_written.key_count }} key(s). The agency verifies it with the playbook verify_deposit, and returns a receipt.
@@ -62,7 +62,7 @@
       when: keyops_deposit_receipt | default('') != ''
 
     - name: Show what the agency does not have yet
-      ansible.builtin.debug:
+      keyops.lifecycle._report:
         msg: >-
           The agency has the deposit of {{ __keyops_received.deposited }}, with {{ __keyops_received.key_count }} key(s). Archived or changed since:
           {{ __keyops_received.results | map(attribute='key_owner') | unique | sort | join(', ') or 'none' }}.

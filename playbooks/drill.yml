@@ -115,7 +115,7 @@
 
         - name: Show the result
           when: not ansible_check_mode
-          ansible.builtin.debug:
+          keyops.lifecycle._report:
             msg: >-
               The drill has succeeded: a key that was lost at {{ __keyops_drill.last_archived }} was recovered at
               {{ '%Y-%m-%dT%H:%M:%SZ' | strftime(utc=true) }}, within {{ __keyops_minutes }} minute(s).

@@ -40,11 +40,11 @@
       register: __keyops_held
 
     - name: List the keys
-      ansible.builtin.debug:
+      keyops.lifecycle._report:
         msg: "{{ __keyops_held.summary }}"
 
     - name: Count the held keys
-      ansible.builtin.debug:
+      keyops.lifecycle._report:
         msg: >-
           {{ __keyops_held.results | length }} key(s) {{ 'would be' if ansible_check_mode else 'are' }} held,
           {{ __keyops_held.results | selectattr('changed') | length }} of them by this run,

@@ -46,7 +46,7 @@
       failed_when: __keyops_imported is failed and __keyops_imported.error_class | default('') != 'ImportIncomplete'
 
     - name: Summarize
-      ansible.builtin.debug:
+      keyops.lifecycle._report:
         msg: "{{ __keyops_imported.lines }}"
 
     - name: Warn of mistakes in the inventory

@@ -45,12 +45,12 @@
       register: __keyops_merged
 
     - name: List what was restored, and what was not
-      ansible.builtin.debug:
+      keyops.lifecycle._report:
         msg: "{{ __keyops_merged.summary }}"
       when: __keyops_merged.summary | length > 0
 
     - name: Show whose statements are new
-      ansible.builtin.debug:
+      keyops.lifecycle._report:
         msg: >-
           {{ __keyops_merged.results | map(attribute='statements') | sum }} statement(s) {{ 'would be' if ansible_check_mode else 'are' }}
           new in the vault, signed by:

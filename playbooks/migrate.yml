@@ -43,7 +43,7 @@
       register: __keyops_migration
 
     - name: Show what was copied
-      ansible.builtin.debug:
+      keyops.lifecycle._report:
         msg: "{{ __keyops_lines.splitlines() }}"
       vars:
         __keyops_lines: |-

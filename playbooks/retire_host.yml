@@ -110,7 +110,7 @@
         __keyops_stage: finish
 
     - name: Show the report
-      ansible.builtin.debug:
+      keyops.lifecycle._report:
         msg: "{{ __keyops_retirement.lines or ['There is nothing to remove or revoke.'] }}"
 
     - name: Account for every host, and warn of mistakes in the inventory

@@ -32,7 +32,7 @@
           register: __keyops_status
 
         - name: Show the status
-          ansible.builtin.debug:
+          keyops.lifecycle._report:
             msg: "{{ __keyops_status.lines }}"
 
         - name: Warn of mistakes in the inventory

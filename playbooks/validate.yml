@@ -33,10 +33,10 @@
       register: __keyops_validated
 
     - name: Show the result
-      ansible.builtin.debug:
-        msg:
-          mistakes: "{{ __keyops_validated.mistakes }}"
-          not checked: "{{ __keyops_validated.unchecked }}"
+      keyops.lifecycle._report:
+        msg: >-
+          {{ ['Mistakes:' if __keyops_validated.mistakes else 'No mistake was found.'] + __keyops_validated.mistakes
+             + ['Not checked:'] + __keyops_validated.unchecked }}
 
     - name: Fail if there is a mistake
       keyops.lifecycle._fail:

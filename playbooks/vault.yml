@@ -38,7 +38,7 @@
       when: keyops_vault_admin is not defined
 
     - name: Show where the vault is
-      ansible.builtin.debug:
+      keyops.lifecycle._report:
         msg: >-
           {{ 'A vault already exists' if __keyops_vault_file is not changed
              else 'A new, empty vault would be created' if ansible_check_mode else 'A new, empty vault was created' }} at {{ __keyops_vault_file.path }}.
@@ -50,7 +50,7 @@
       when: keyops_vault_admin is defined
 
     - name: Summarize the changes
-      ansible.builtin.debug:
+      keyops.lifecycle._report:
         msg: "{{ [headline, changes[:10], 'and %d more' % (changes | length - 10) if changes | length > 10 else []] | flatten }}"
       vars:
         settings: "{{ __keyops_vault_audited.results | default([]) + __keyops_vault_engine.results + __keyops_vault_duties_result.results }}"

@@ -46,7 +46,7 @@
       register: __keyops_verified
 
     - name: Show the contents of the deposit
-      ansible.builtin.debug:
+      keyops.lifecycle._report:
         msg: >-
           The deposit is intact: {{ __keyops_verified.key_count }} key(s) of {{ __keyops_verified.key_owners | join(', ') }}, written
           {{ __keyops_verified.created }}. Send {{ keyops_deposit_receipt }} to the owner.

@@ -40,7 +40,7 @@
           keyops_log_head: "{{ __keyops_log.head }}"
 
     - name: Summarize the verification
-      ansible.builtin.debug:
+      keyops.lifecycle._report:
         msg:
           - "The log verifies. Its head is event {{ __keyops_log.head.number }}, {{ __keyops_log.head.digest }}."
           - >-

@@ -32,7 +32,7 @@
   register: __keyops_adopted
 
 - name: Summarize
-  ansible.builtin.debug:
+  keyops.lifecycle._report:
     msg: >-
       {{ ['%d key(s) adopted, %d commented out, %d location(s) not searched. %s %s' | format(
             __keyops_adopted.adopted | length, __keyops_adopted.not_adopted | length, __keyops_adopted.not_looked_at | length,

@@ -11,7 +11,7 @@
   when: inventory_hostname in keyops_audit.audit.repairs and query('keyops.lifecycle._unreadable_lists') == []
 
 - name: Show what was fixed
-  ansible.builtin.debug:
+  keyops.lifecycle._report:
     msg: >-
       {{ item.key }}: {{ ('not changed: ' ~ item.error) if item.error
          else ('%s %s:%s is now %s %s:%s' | format(item.before.mode, item.before.owner, item.before.group,

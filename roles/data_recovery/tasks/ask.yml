@@ -27,7 +27,7 @@
   register: __keyops_data_source_stats
 
 - name: Show what to tell the agents
-  ansible.builtin.debug:
+  keyops.lifecycle._report:
     msg: >-
       {{ __keyops_data_lines + __keyops_data_letter_lines + [__keyops_data_next]
          + __keyops_data_absent | map('regex_replace', '^', 'Not on this host yet, so copy it or correct its src: ') | list }}

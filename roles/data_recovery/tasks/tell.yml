@@ -10,7 +10,7 @@
   register: __keyops_data_sealed
 
 - name: Show what was recovered
-  ansible.builtin.debug:
+  keyops.lifecycle._report:
     msg:
       - "Sealed output: {{ keyops_data_folder }} ({{ folder.outputs }} files)"
       - "Decrypted:     {{ folder.sources | sum(attribute='decrypted') }} of {{ folder.sources | sum(attribute='items') }}; failed: {{ folder.failed }}"

@@ -21,7 +21,7 @@
       when: __keyops_people.waits is defined
 
 - name: Summarize
-  ansible.builtin.debug:
+  keyops.lifecycle._report:
     msg: "{{ __keyops_people.lines }}"
 
 - name: Warn of mistakes in the inventory

@@ -7,7 +7,7 @@
   register: __keyops_needs
 
 - name: Report that the host does without pycryptodomex
-  ansible.builtin.debug:
+  keyops.lifecycle._report:
     msg: "{{ __keyops_sharing_absence }} To install its wheel, set keyops_wheels or keyops_package_index."
   when: not __keyops_tries_sharing_wheel | bool
 

@@ -26,7 +26,7 @@
   register: keyops_request
 
 - name: Show what to tell the agents
-  ansible.builtin.debug:
+  keyops.lifecycle._report:
     msg: "{{ __keyops_request_lines + __keyops_agent_files_lines + __keyops_letter_lines + __keyops_first_steps + __keyops_last_step }}"
   vars:
     __keyops_request_lines:

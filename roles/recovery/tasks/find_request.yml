@@ -23,7 +23,7 @@
     - __keyops_has_request | bool or __keyops_known.lost | length > 0 or __keyops_known.restore_problem is not none or __keyops_known.unknown_host is not none
 
 - name: Show that there is nothing to recover
-  ansible.builtin.debug:
+  keyops.lifecycle._report:
     msg: >-
       Nothing to recover: {{ inventory_hostname }} has no open recovery request, and none of its keys is lost. If a request for other keys has
       expired, run the playbook request again.

@@ -13,7 +13,7 @@
   register: __keyops_known
 
 - name: Show the state of each key
-  ansible.builtin.debug:
+  keyops.lifecycle._report:
     msg: >-
       {{ __keyops_known.results | map(attribute='text') | list + __keyops_known.omitted_disks + __keyops_known['_unlisted_advice']
          or [__keyops_known.unknown_host or 'No archived key belongs on this host.'] }}

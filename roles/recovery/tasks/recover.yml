@@ -68,6 +68,6 @@
     - __keyops_without_destination | length > 0
 
 - name: Show how to use the recovered disk keys
-  ansible.builtin.debug:
+  keyops.lifecycle._report:
     msg: "{{ __keyops_recovery.next_steps }}"
   when: __keyops_has_request | bool and __keyops_recovery.next_steps | length > 0

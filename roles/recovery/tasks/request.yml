@@ -26,7 +26,7 @@
   register: __keyops_selected
 
 - name: Show the state of each key
-  ansible.builtin.debug:
+  keyops.lifecycle._report:
     msg: >-
       {{ __keyops_selected.results | map(attribute='text') | list + __keyops_selected.omitted_disks + __keyops_selected['_unlisted_advice']
          or [__keyops_selected.unknown_host or 'No archived key belongs on this host.'] }}

@@ -16,7 +16,7 @@
          | map('regex_replace', '^', 'auth/' ~ keyops_vault_auth_mount ~ '/role/' ~ keyops_vault_prefix ~ '-') | list }}
 
 - name: Show the lifetime of secret IDs
-  ansible.builtin.debug:
+  keyops.lifecycle._report:
     msg: >-
       {{ 'A new secret ID never expires.' if __keyops_vault_duties_result.secret_id_seconds == 0 else
          'A new secret ID is valid for %g %s.' % ((__keyops_vault_duties_result.secret_id_seconds / unit.value) | round(1), unit.key) }}

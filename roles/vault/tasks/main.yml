@@ -43,7 +43,7 @@
   ansible.builtin.import_tasks: duties.yml
 
 - name: Show the agents' AppRoles
-  ansible.builtin.debug:
+  keyops.lifecycle._report:
     msg: "{{ lines }}"
   vars:
     lines: >-

@@ -32,7 +32,7 @@ def run_twice(firm: company.Company, host: story.Machine, playbook: str, variabl
     output = controller.playbook(host, playbook, variables)
 
     post = Post(firm)
-    post.codes["the requester"] = re.search(r'"Code: +([^"]+)"', output)[1]
+    post.codes["the requester"] = re.search(r"Code: +([0-9 -]+[0-9])", output)[1]
     letters = sorted(post.outbox.glob("*-approve-*"))
     assert len(letters) == 3 and all(letter.name in output for letter in letters)
     for letter in letters[:2]:

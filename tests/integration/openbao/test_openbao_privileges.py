@@ -114,7 +114,7 @@ def _trier(cluster: Cluster) -> PermissionTester:
     # A check run shows everything and makes nothing.
     shown = role(cluster, "--check", "--diff")
     assert "status=0" in shown and f'path "keyops/data/shares/{OWN}/*"' in shown and '"token_ttl": "1h"' in shown
-    assert f'"carol: keyops-agent-{OWN}"' in shown and f'"dave: keyops-agent-{OTHER}"' in shown
+    assert f"carol: keyops-agent-{OWN}" in shown and f"dave: keyops-agent-{OTHER}" in shown
     assert "approle/" not in cluster.root("GET", "sys/auth")["data"]
     made = role(cluster, **ALL)
     # It has found out how long a secret ID is good with one that is gone again.
@@ -261,7 +261,7 @@ def test_the_vault_says_how_its_keys_are_opened(cluster: Cluster, trier: Permiss
     gone = {"keyops_vault_removed_agents": ["3" * 64]}
     output = " ".join(role(cluster, **ALL, **gone, keyops_vault_admin=admin).split())
     assert 'add to its policy: path "keyops/data/README"' in output and "changed=0" in output and "status=0" in output
-    assert '"0 of ' in output.split("Summarize the changes")[1]
+    assert "0 of " in output.split("Summarize the changes")[1]
 
 
 def test_a_secret_id_is_good_for_90_days(cluster: Cluster, trier: PermissionTester) -> None:

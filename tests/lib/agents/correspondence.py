@@ -7,7 +7,6 @@
 from __future__ import annotations
 
 import contextlib
-import json
 import os
 import pty
 import re
@@ -114,8 +113,7 @@ class Office:
             if done.returncode == 0:
                 return
 
-            message = re.search(r'"msg": (\[\n.*?\n +\])', done.stdout, re.DOTALL)
-            lines = "\n".join(json.loads(message[1])) if message else ""
+            lines = done.stdout.partition("TASK [Show the progress]")[2].partition("\nTASK [")[0]
             pending = re.findall(r"^(\w+) is asked to .*(?:\n  sen[dt]: (.*))?", lines, re.MULTILINE)
             assert pending, self.runs[-1]
             self.codes["the officer"] = "".join(re.findall(CODE, lines)[:1])

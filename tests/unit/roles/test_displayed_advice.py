@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""A real Ansible displays advice once with any display setting, and ``no_log`` hides its details."""
+"""A real Ansible displays advice and reports once with any display setting, and ``no_log`` hides their details."""
 
 import json
 import os
@@ -13,12 +13,14 @@ import pytest
 TASKS = [
     {"keyops.lifecycle._warn": {"id": "timer-never-starts", "details": {"jobs": "nightly"}}},
     {"keyops.lifecycle._warn": {"id": "timer-never-starts", "details": {"jobs": "confidential"}}, "no_log": True},
+    {"keyops.lifecycle._report": {"msg": ["Code: 123456"]}},
+    {"keyops.lifecycle._report": {"msg": "confidential"}, "no_log": True},
 ]
 
 
 @pytest.mark.system
 @pytest.mark.parametrize("displays_ok_hosts", ["true", "false"])
-def test_advice_appears_once(tmp_path, displays_ok_hosts):
+def test_advice_and_reports_appear_once(tmp_path, displays_ok_hosts):
     (tmp_path / "play.json").write_text(json.dumps([{"hosts": "all", "gather_facts": False, "tasks": TASKS}]))
     done = subprocess.run(
         ["ansible-playbook", "-i", "web1,", "-c", "local", str(tmp_path / "play.json")],
@@ -30,4 +32,5 @@ def test_advice_appears_once(tmp_path, displays_ok_hosts):
     )
 
     output = " ".join((done.stdout + done.stderr).split())
-    assert [output.count(text) for text in ("nightly", "no_log hides the details", "confidential")] == [1, 1, 0]
+    texts = ("nightly", "no_log hides the details", "Code: 123456", "confidential")
+    assert [output.count(text) for text in texts] == [1, 1, 1, 0]

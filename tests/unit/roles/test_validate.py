@@ -70,11 +70,11 @@ def validate(repository: Path) -> tuple[list[str], str]:
     done = subprocess.run(
         command, cwd=repository, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False
     )
-    shown = re.search(r"^ok: \[localhost\] => (\{$.*?^\})", done.stdout, re.DOTALL | re.MULTILINE)
+    shown = re.search(r"\n(?:Mistakes:|No mistake was found\.)\n(.*)Not checked:\n(.*?)\nok: ", done.stdout, re.DOTALL)
     assert shown, done.stdout + done.stderr
-    result = json.loads(shown[1])["msg"]
-    assert (done.returncode != 0) == ("InventoryMistake" in done.stdout) == bool(result["mistakes"]), done.stdout
-    return result["mistakes"], "\n".join(result["not checked"])
+    mistakes = shown[1].splitlines()
+    assert (done.returncode != 0) == ("InventoryMistake" in done.stdout) == bool(mistakes), done.stdout
+    return mistakes, shown[2]
 
 
 def test_eight_mistakes_are_reported_in_one_run(repository: Path) -> None:

@@ -36,6 +36,6 @@ def test_how_long_a_secret_id_is_good(tmp_path: Path) -> None:
     done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False, timeout=120)
     text = done.stdout + done.stderr
     assert done.returncode == 0, text
-    assert [line.split('"')[3] for line in text.splitlines() if '"msg"' in line] == [
+    assert [line for line in text.splitlines() if line.startswith("A new secret ID")] == [
         f"A new secret ID {words}." for words in WORDS.values()
     ]

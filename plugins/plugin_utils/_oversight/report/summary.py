@@ -30,11 +30,7 @@ _AFTER_ERROR = {
     KeyLost.__name__: "recover or replace the lost keys, as described above",
     QuorumNotReached.__name__: "when enough agents have approved, run this playbook again",
 }
-#: A repeated run finds the pending request, and describes it again.
-_AFTER_REQUEST = (
-    "ask the agents to approve the request, as described above. If the request ID and the code are hidden, run this "
-    "playbook again with the environment variable ANSIBLE_DISPLAY_OK_HOSTS=true"
-)
+_AFTER_REQUEST = "ask the agents to approve the request, as described above"
 _AFTER_ANY_ERROR = "correct the errors above, and run this playbook again"
 
 #: A host and a key. The key is empty for what concerns a whole host.

@@ -399,6 +399,8 @@ class _Player:
         call = modules.Call(self.site, action, options, variables, self._play_variables, check_mode, delegate_to, task)
         call.directory = scope.directory
         result = {"changed": False, **modules.run(call)}
+        if action == f"{_PREFIX}_report":  # it has displayed its message, which is no warning
+            del result["displayed"]
         self._output += [f"{host} {name} (within {action})" for name in call.nested]
         self._output.append(f"{host} {action} {json.dumps(result)}")
         displayed = result.get("displayed")
