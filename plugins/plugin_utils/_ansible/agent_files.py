@@ -14,6 +14,8 @@ from pathlib import Path
 import yaml
 
 _REQUIRED_MEMBERS = frozenset(("name", "encryption_certificate", "signing_certificate"))
+#: PyYAML has the faster loader only if it was built with libyaml.
+_Loader = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 
 
 @dataclass(frozen=True)
@@ -37,7 +39,7 @@ def read(path: Path) -> AgentFile:
 @functools.lru_cache(maxsize=1024)
 def parse(content: bytes) -> AgentFile:
     """Return a parsed YAML document, which all callers share."""
-    loader = yaml.SafeLoader(content)
+    loader = _Loader(content)
     document = loader.get_single_node()
     if not isinstance(document, yaml.MappingNode):
         return AgentFile(None)

@@ -71,6 +71,7 @@ from .._state.vault.named import rename_option_in_errors
 from .._state.vault.open import describe_missing, find_path_to_create, open_vault, report_network_storage
 from .._state.vault.required import MISSING_VAULT
 from .._state.vault.servers import outages
+from .._state.vault.task_clients import TaskClients
 from . import (
     advisory_policy,
     apply_calls,
@@ -204,6 +205,8 @@ class LifecycleAction(ModuleRunner):
     entry: Callable[[ControllerTask[Any, Any]], TaskResult] | None = None
     #: Whether a routine or an errand runs this action. That learns how far it came, and decides whether its host fails.
     is_called = False
+    #: What the vault of this action shares with those of the others that the same task runs.
+    vault_clients: TaskClients | None = None
 
     #: The options as the user gave them. The task itself keeps only a masked copy.
     _user_options: dict[str, Any]
@@ -641,11 +644,11 @@ class LifecycleAction(ModuleRunner):
         is_read_only = check_mode or self.only_reads_vault
         allow_missing = self.accepts_missing_vault and not make
         try:
-            return open_vault(options, is_read_only, make, allow_missing, command)
+            return open_vault(options, is_read_only, make, allow_missing, command, self.vault_clients)
         except VaultError:
             if is_read_only or not self.accepts_read_only_vault or options.get("url"):  # a server refuses only writes
                 raise
-            return open_vault(options, True, make, allow_missing, command)
+            return open_vault(options, True, make, allow_missing, command, self.vault_clients)
 
     def _record_ids(self, result: TaskResult) -> TaskResult:
         """Append the IDs that the task returns to a file on the controller, because Ansible may mask them in output.

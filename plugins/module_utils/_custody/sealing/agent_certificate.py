@@ -57,16 +57,23 @@ def read_certificate(
             public_keys.load_from_certificate(encoded)
     except FormatError as error:
         raise OptionError(f"{option}: is not a readable certificate; export it as PEM, with a named curve") from error
-    if now and now < get_validity_time(certificate, "not_valid_before"):
+    if now:
+        check_validity(encoded, option, now, of_agent)
+    return encoded
+
+
+def check_validity(encoded: bytes, option: str, now: datetime.datetime, of_agent: bool) -> None:
+    """Raise OptionError unless a DER certificate is valid at ``now``. See ``read_certificate`` for the arguments."""
+    certificate = x509_loading.load_certificate(encoded)
+    if now < get_validity_time(certificate, "not_valid_before"):
         remedy = offer("check this machine's clock, or wait", "correct_clock")
         raise OptionError(f"{option}: is not valid yet", remedy)
-    if now and now > get_validity_time(certificate, "not_valid_after"):
+    if now > get_validity_time(certificate, "not_valid_after"):
         remedy = Remedy("give the current certificate")
         if of_agent:
             replace = offer("replace the agent if their keys are lost", "replace_agent")
             remedy = offer(remedy.text, "renew_agent") + ", or " + replace
         raise OptionError(f"{option}: has expired", remedy)
-    return encoded
 
 
 def read_certificates(texts: Iterable[pem.Text], option: str) -> list[bytes]:

@@ -15,6 +15,7 @@ from __future__ import annotations
 
 import datetime
 from collections.abc import Mapping, Sequence
+from functools import lru_cache
 from typing import Any
 
 from ..._base.errors import FormatError, OptionError, RecoveryGroupError
@@ -23,7 +24,7 @@ from ..._base.remedies import offer
 from ..._pki.keys.identity import key_id_of_certificate
 from ..._protocol.common import AgentOption, GroupOption
 from . import share_text
-from .agent_certificate import check_can_encrypt, check_can_sign, check_can_wrap, read_certificate
+from .agent_certificate import check_can_encrypt, check_can_sign, check_can_wrap, check_validity, read_certificate
 from .sealed_keys import RecoveryAgent, RecoveryGroup
 
 
@@ -132,30 +133,51 @@ def parse_agent(where: str, option: AgentOption, now: datetime.datetime | None) 
     """
     where = f"{where}, agent {option['name'][:200]!r}"
     names.check_name(option["name"], f"{where}: its name")
+    agent = _read_agent(
+        where,
+        option["name"],
+        option["encryption_certificate"],
+        option["signing_certificate"],
+        option.get("wrapping_certificate"),
+    )
+    certificates = {
+        "encryption_certificate": agent.encryption_certificate,
+        "signing_certificate": agent.signing_certificate,
+        "wrapping_certificate": agent.wrapping_certificate,
+    }
+    for member, certificate in certificates.items():
+        if now and certificate:
+            check_validity(certificate, f"{where}: {member}", now, of_agent=True)
+    return agent
+
+
+@lru_cache(maxsize=256)  # each operation of a task validates the same few agents; nothing cached is secret
+def _read_agent(
+    where: str, name: str, encryption_pem: str, signing_pem: str, wrapping_pem: str | None
+) -> RecoveryAgent:
+    """Validate all that does not depend on the time, and return the agent."""
     encryption_option = f"{where}: encryption_certificate"
     signing_option = f"{where}: signing_certificate"
-    encryption = read_certificate(option["encryption_certificate"], encryption_option, now, of_agent=True)
-    signing = read_certificate(option["signing_certificate"], signing_option, now, of_agent=True)
+    encryption = read_certificate(encryption_pem, encryption_option, None)
+    signing = read_certificate(signing_pem, signing_option, None)
     check_can_encrypt(encryption, encryption_option)
     check_can_sign(signing, signing_option)
     return RecoveryAgent(
-        name=option["name"],
+        name=name,
         agent_id=key_id_of_certificate(encryption),
         signer_id=key_id_of_certificate(signing),
         encryption_certificate=encryption,
         signing_certificate=signing,
-        wrapping_certificate=_read_wrapping_certificate(where, option, now),
+        wrapping_certificate=_read_wrapping_certificate(wrapping_pem, f"{where}: wrapping_certificate"),
     )
 
 
-def _read_wrapping_certificate(where: str, option: AgentOption, now: datetime.datetime | None) -> bytes:
+def _read_wrapping_certificate(pem: str | None, option: str) -> bytes:
     """Validate and return the DER certificate to which tokens wrap keys for an agent; empty if there is none."""
-    pem = option.get("wrapping_certificate")
-    where = f"{where}: wrapping_certificate"
     if not pem:
         return b""
-    certificate = read_certificate(pem, where, now, of_agent=True)
-    check_can_wrap(certificate, where)
+    certificate = read_certificate(pem, option, None)
+    check_can_wrap(certificate, option)
     return certificate
 
 

@@ -6,6 +6,7 @@
 
 from __future__ import annotations
 
+from contextlib import closing
 from typing import Any, ClassVar
 
 from ....module_utils._base.errors import KeyopsError
@@ -14,6 +15,7 @@ from ..._ansible import module_runner
 from ..._ansible.failures import Failure
 from ..._ansible.lifecycle_action import LifecycleAction
 from ..._ansible.play_access import Entry, PlayAccess, StatResult
+from ..._state.vault.task_clients import TaskClients
 from . import routine
 
 
@@ -38,7 +40,9 @@ class CallingAction(LifecycleAction):
     def _run_and_catch_errors(self) -> TaskResult:
         try:
             module_runner.require_evaluated(self._user_options)
-            return self.work(self._access_play(self._variables), self._user_options)
+            self.vault_clients = TaskClients()
+            with closing(self.vault_clients):
+                return self.work(self._access_play(self._variables), self._user_options)
         except KeyopsError as error:
             return {"changed": False, "failed": True, **Failure.of_error(error).dump()}
 
@@ -49,6 +53,7 @@ class CallingAction(LifecycleAction):
             def configure(action: LifecycleAction) -> None:
                 action.entry = entry
                 action.is_called = True
+                action.vault_clients = self.vault_clients
                 action.fails_if_unreachable |= fails_if_unreachable
 
             return self.run_action(name, options, variables, configure)

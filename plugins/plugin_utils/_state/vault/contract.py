@@ -66,12 +66,14 @@ class Vault(ABC):
     Attributes:
         address: The vault's backend and location, without any credential (see backends.py). It is empty if unknown.
         tolerated_refusal: What to catch around a read that some duty is denied by design.
+        task_cache: The cache that ``cache_reads`` continues, if the vault shares one with its task's other modules.
     """
 
     address = ""
     #: Whether each operation waits for the network, so that ``prefetch`` saves time.
     is_remote = False
     tolerated_refusal: tuple[type[VaultForbidden], ...] = (VaultForbidden,)
+    task_cache: ReadCache | None = None
     _cache: ReadCache | None = None
 
     @property
@@ -91,7 +93,8 @@ class Vault(ABC):
 
     def cache_reads(self) -> None:
         """Answer repeated questions from memory until the vault is closed, by the rules of read_cache.py."""
-        self._cache = ReadCache()
+        self._cache = self.task_cache or ReadCache()
+        self._cache.renew()
 
     @contextmanager
     def scanning(self, stores_contents: bool) -> Iterator[None]:

@@ -18,6 +18,7 @@ from .contract import Paths, Vault
 from .named import describe_address
 from .servers.server_options import read_server_options
 from .sqlite import SqliteVault
+from .task_clients import TaskClients
 
 # The server client is slow to import, and the workers share one login, so it is imported before Ansible forks.
 # Only the workers know which backend is configured, so an installed hvac is taken to mean that a server is used.
@@ -31,6 +32,7 @@ def open_vault(
     may_create: bool = True,
     allow_missing: bool = False,
     create_command: str = "",
+    clients: TaskClients | None = None,
 ) -> Vault:
     """Open and return the vault that the option ``vault`` specifies.
 
@@ -42,6 +44,7 @@ def open_vault(
             that a mistyped path is not mistaken for an empty vault.
         allow_missing: Return an ``EmptyVault`` for a missing SQLite vault instead of creating it.
         create_command: The command that creates this vault, for the error if it is missing.
+        clients: What the vault shares with the others that its task opens. By default, it shares nothing.
 
     Raises:
         OptionError: The option is missing or incomplete.
@@ -51,7 +54,7 @@ def open_vault(
     if not options:
         raise OptionError("vault: this needs a vault; set for example vault: {backend: sqlite, path: /absolute/path}")
     if backends.select(options) is backends.OPENBAO:
-        vault = _open_openbao(options, check_mode)
+        vault = _open_openbao(options, check_mode, clients)
     elif options.get("url"):
         raise OptionError("vault.url: it is for a vault server; set vault.backend to openbao, or remove it")
     elif not portability.IS_POSIX:
@@ -59,15 +62,19 @@ def open_vault(
     else:
         vault = _open_sqlite(options, check_mode, may_create, allow_missing, create_command)
     vault.address = describe_address(options)
+    if clients:
+        vault.task_cache = clients.get_cache(options)
     return vault
 
 
-def _open_openbao(options: Mapping[str, object], check_mode: bool) -> Vault:
+def _open_openbao(options: Mapping[str, object], check_mode: bool, clients: TaskClients | None) -> Vault:
     """Open a vault on an OpenBao or HashiCorp Vault server."""
     # Imported here because it needs the optional library hvac.
     from .servers.openbao import OpenBaoVault
 
-    return OpenBaoVault(read_server_options(options, os.environ), writable=not check_mode)
+    server_options = read_server_options(options, os.environ)
+    shared_server = clients.connect(server_options) if clients else None
+    return OpenBaoVault(server_options, writable=not check_mode, shared_server=shared_server)
 
 
 def find_path_to_create(options: Mapping[str, object]) -> str | None:

@@ -32,7 +32,7 @@ _ENTRY_SIZE = 250
 
 
 class ReadCache:
-    """The answers of one open vault. ``fetch`` asks that vault about the paths that the cache cannot answer."""
+    """The answers of one vault. ``fetch`` asks that vault about the paths that the cache cannot answer."""
 
     def __init__(self) -> None:
         #: The content of each permanent object that exists, or None if it was not read.
@@ -97,6 +97,10 @@ class ReadCache:
     def forget_missing(self, prefix: str) -> None:
         """Do the same for everything below a prefix that is about to be listed."""
         self.note_listed([path for path in self._recent if path.startswith(prefix)])
+
+    def renew(self) -> None:
+        """Forget every answer that can change."""
+        self._recent.clear()
 
     def clear(self) -> None:
         """Forget everything."""

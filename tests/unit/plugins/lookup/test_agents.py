@@ -13,7 +13,7 @@ from unittest import mock
 import pytest
 
 from ansible_collections.keyops.lifecycle.plugins.lookup.agents import LookupModule
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import agent_doubts
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import agent_doubts, agent_files
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.plugin_errors import LookupFailed
 
 
@@ -78,7 +78,7 @@ def test_a_file_is_parsed_again_only_when_it_changes(tmp_path: Path) -> None:
     file.write_text("name: anna\n")
     before = file.stat()
     LookupModule().run([str(tmp_path)])[0][0]["name"] = "changed by the caller"
-    with mock.patch("yaml.SafeLoader", side_effect=AssertionError("parsed again")):
+    with mock.patch.object(agent_files, "_Loader", side_effect=AssertionError("parsed again")):
         assert names(tmp_path) == ["anna"]
 
     file.write_text("name: cleo\n")

@@ -52,14 +52,18 @@ class OpenBaoVault(Vault):
 
     is_remote = True
 
-    def __init__(self, options: ServerOptions, writable: bool = True) -> None:
+    def __init__(self, options: ServerOptions, writable: bool = True, shared_server: Server | None = None) -> None:
         """Prepare a client for a vault on an OpenBao or HashiCorp Vault server. It connects at the first operation.
 
+        Args:
+            shared_server: A client with these options to use instead. Its owner closes it.
+
         Raises:
-            OptionError: The library hvac is missing.
+            OptionError: The library hvac is missing, or ``ca_cert`` is malformed.
         """
         outages.note_vault(options.url)
-        self._server = Server(options)
+        self._server = shared_server or Server(options)
+        self._owns_server = shared_server is None
         self._listing = Listing(self._server, self._fetch_names)
         self._rare = RareObjects(self._listing.read_level)
         self._scanned = ScannedReads(self._server, self._qualify(""))
@@ -73,8 +77,9 @@ class OpenBaoVault(Vault):
         return self._server
 
     def close(self) -> None:
-        """Close all connections to the vault server."""
-        self._server.close()
+        """Close all connections to the vault server, unless the client is shared."""
+        if self._owns_server:
+            self._server.close()
 
     @contextmanager
     def scanning(self, stores_contents: bool) -> Iterator[None]:

@@ -15,15 +15,13 @@ import ipaddress
 import json
 import os
 import re
-import ssl
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from functools import cached_property
 from pathlib import Path
 from urllib.parse import urlsplit
 
-from .....module_utils._base.errors import FormatError, OptionError
-from .....module_utils._pki.keys import pem
+from .....module_utils._base.errors import OptionError
 
 #: By option, the environment variables that provide its default, in order of precedence.
 _ENVIRONMENT_VARIABLES = {
@@ -222,26 +220,7 @@ def _read_tls_verification(options: Mapping[str, object]) -> bool | str:
     path = str(options["ca_cert"])
     if not os.path.exists(path):
         raise OptionError("vault.ca_cert: there is no such file or directory")
-    if os.path.isfile(path):
-        _check_ca_bundle(path)
     return path
-
-
-def _check_ca_bundle(path: str) -> None:
-    """Raise OptionError, with the cause, if the TLS library cannot parse the CA certificates in a file."""
-    try:
-        ssl.create_default_context(cafile=path)
-    except ssl.SSLError as error:
-        try:
-            pem.read_contents(Path(path).read_bytes(), pem.CERTIFICATE)
-        except FormatError as cause:
-            raise OptionError(f"vault.ca_cert: {path}: {cause}") from cause
-        raise OptionError(
-            f"vault.ca_cert: {path} has certificates in a form that the TLS library cannot read (UTF-16, CR line "
-            "endings, or indented); save it as UTF-8 with LF line endings and no indentation"
-        ) from error
-    except OSError:
-        return  # An unreadable file is reported when the server is contacted.
 
 
 def _read_client_certificate_paths(options: Mapping[str, object]) -> tuple[str, str] | None:

@@ -13,6 +13,10 @@ import os
 import ssl
 import threading
 from contextlib import suppress
+from pathlib import Path
+
+from .....module_utils._base.errors import FormatError, OptionError
+from .....module_utils._pki.keys import pem
 
 with suppress(ImportError):  # server.py reports that hvac, which depends on requests, is missing.
     from requests.utils import DEFAULT_CA_BUNDLE_PATH
@@ -20,7 +24,7 @@ with suppress(ImportError):  # server.py reports that hvac, which depends on req
 
 
 class SharedContext:
-    """The TLS context of connections that have the same options. The first connection builds it.
+    """The TLS context of connections that have the same options. Each of its files is parsed once.
 
     Attributes:
         verify, certificate: As in ``ServerOptions``.
@@ -31,15 +35,31 @@ class SharedContext:
         self.certificate = certificate
         self._lock = threading.Lock()
         self._context: ssl.SSLContext | None = None
+        self._has_certificate = False
+
+    def load_ca_file(self, path: str) -> None:
+        """Parse the file ``verify``, which is the option ``ca_cert``, now. Raise OptionError if it is malformed."""
+        try:
+            self._context = self._build()
+        except ssl.SSLError as error:
+            raise _explain_ca_file(path) from error
+        except OSError:
+            return  # An unreadable file is reported when the server is contacted.
 
     def load(self) -> ssl.SSLContext:
         """Return the context, or raise OSError if one of its files is unusable."""
         with self._lock:
             if self._context is None:
                 self._context = self._build()
+            if self.certificate and not self._has_certificate:
+                certificate, key = map(_require_file, self.certificate)
+                # Without a password, OpenSSL would prompt for that of an encrypted key.
+                self._context.load_cert_chain(certificate, key, password="")
+                self._has_certificate = True
             return self._context
 
     def _build(self) -> ssl.SSLContext:
+        """Return a context that trusts the CAs, and has no client certificate yet."""
         context = create_urllib3_context(cert_reqs=ssl.CERT_REQUIRED if self.verify else ssl.CERT_NONE)
         if self.verify:
             context.check_hostname = True  # urllib3 1.x turns this off, and compares the name itself
@@ -48,11 +68,19 @@ class SharedContext:
                 context.load_verify_locations(capath=trusted)
             else:
                 context.load_verify_locations(_require_file(trusted))
-        if self.certificate:
-            certificate, key = map(_require_file, self.certificate)
-            # Without a password, OpenSSL would prompt for that of an encrypted key.
-            context.load_cert_chain(certificate, key, password="")
         return context
+
+
+def _explain_ca_file(path: str) -> OptionError:
+    """Return the error, with the cause, for a file of CA certificates that the TLS library cannot parse."""
+    try:
+        pem.read_contents(Path(path).read_bytes(), pem.CERTIFICATE)
+    except FormatError as cause:
+        return OptionError(f"vault.ca_cert: {path}: {cause}")
+    return OptionError(
+        f"vault.ca_cert: {path} has certificates in a form that the TLS library cannot read (UTF-16, CR line "
+        "endings, or indented); save it as UTF-8 with LF line endings and no indentation"
+    )
 
 
 def _require_file(path: str) -> str:

@@ -77,11 +77,14 @@ class Transport(Protocol):
 
 
 def prepare_tls(options: ServerOptions) -> SharedContext:
-    """Return the TLS settings for all of a client's transports."""
+    """Return the TLS settings for all of a client's transports. Raise OptionError if ``ca_cert`` is malformed."""
     verify = options.verify
     if verify is True and is_remote(options):
         verify = os.environ.get("REQUESTS_CA_BUNDLE") or os.environ.get("CURL_CA_BUNDLE") or True
-    return SharedContext(verify, options.certificate)
+    context = SharedContext(verify, options.certificate)
+    if isinstance(options.verify, str) and os.path.isfile(options.verify):
+        context.load_ca_file(options.verify)
+    return context
 
 
 def create(options: ServerOptions, url: str, tls: SharedContext) -> Transport:

@@ -543,12 +543,12 @@ def test_right_tls(certificate, options):
 def test_connections_share_the_parsed_ca_certificates(certificate, monkeypatch):
     loads = []
     load = ssl.SSLContext.load_verify_locations
+    monkeypatch.setattr(ssl.SSLContext, "load_verify_locations", lambda *args: loads.append(load(*args)))
     ca_cert = str(certificate("here")[0])
     with (
         ScriptedServer(in_turn(None, METADATA), certificate("here")) as server,
         opened(server, 300, ca_cert=ca_cert) as vault,
     ):
-        monkeypatch.setattr(ssl.SSLContext, "load_verify_locations", lambda *args: loads.append(load(*args)))
         assert len(vault.exists(f"events/{number}" for number in range(8))) == 8
     assert len(loads) == 1
 

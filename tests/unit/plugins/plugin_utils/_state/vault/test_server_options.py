@@ -11,6 +11,7 @@ import subprocess
 import pytest
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.servers.server import Server
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.servers.server_options import (
     read_server_options,
 )
@@ -128,6 +129,6 @@ def test_a_bundle_that_tls_does_not_read_is_told_before_anything_is_connected(tm
     ):
         bundle.write_bytes(content)
         with pytest.raises(OptionError, match=hint):
-            made(url=URL, token="t", ca_cert=str(bundle))
+            Server(made(url=URL, token="t", ca_cert=str(bundle)))
     bundle.write_bytes(b"\xef\xbb\xbf" + text.encode().replace(b"\n", b"\r\n"))
-    assert made(url=URL, token="t", ca_cert=str(bundle)).verify == str(bundle)
+    assert Server(made(url=URL, token="t", ca_cert=str(bundle))).options.verify == str(bundle)
