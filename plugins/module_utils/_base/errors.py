@@ -71,7 +71,7 @@ def explain_lack_of_memory(machine: str) -> str:
 
 
 class OptionError(KeyopsError):
-    """An option or a combination of options is invalid; nothing was changed."""
+    """An option or a combination of options is invalid."""
 
 
 class RecoveryGroupError(OptionError):

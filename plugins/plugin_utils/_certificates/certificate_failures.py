@@ -92,14 +92,14 @@ def _explain_clocks(refused_plans: Sequence[CertificatePlan]) -> CertificateRefu
     paths = ", ".join(plan.item["certificate"] for plan in refused_plans)
     return CertificateRefused(
         f"{paths}: the issued certificate is valid on the host's clock ({refused_plans[0].inspection['now']}), but "
-        f"not on the controller's, so the existing files are unchanged",
+        "not on the controller's, so it is not installed",
         clocks.offer_correction(),
     )
 
 
 def _explain_faulty_certificates(refused_plans: Sequence[CertificatePlan]) -> CertificateRefused:
     reasons = "; ".join(describe_refusal(plan) for plan in refused_plans)
-    cause = f"the issued certificate was rejected, and the existing files are unchanged: {reasons}"
+    cause = f"the issued certificate was rejected, and is not installed: {reasons}"
     remedy = "Have it revoked, and " + offer("correct the request or the issuer's configuration", "correct")
     inspection = refused_plans[0].inspection
     if do_clocks_differ(inspection):

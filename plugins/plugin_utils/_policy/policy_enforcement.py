@@ -51,7 +51,7 @@ def refuse_violations(violations: Iterable[tuple[str, Violation]]) -> list[Messa
     refusals = [text for text, (_location, violation) in distinct.items() if violation.enforced]
     if refusals:
         count = f"{len(refusals)} times: " if len(refusals) > 1 else ""
-        raise PolicyRefused(f"refused by the policy, and nothing was changed: {count}{'. '.join(refusals)}")
+        raise PolicyRefused(f"refused by the policy: {count}{'. '.join(refusals)}")
     return [_describe_advisory(location, violation) for location, violation in distinct.values()]
 
 

@@ -291,7 +291,7 @@ def _read_settings(task: _Task, obstacles: Obstacles) -> Settings:
 def _require_current_vault(task: _Task) -> None:
     """Raise an error if the vault may lack deliveries, or cannot record changes."""
     event_log.require_not_migrated(task.vault)
-    known_heads.require_current(task.vault, refused="changed")
+    known_heads.require_current(task.vault, outcome="the task was refused")
     if not task.check_mode:
         task.vault.require_writable()
 

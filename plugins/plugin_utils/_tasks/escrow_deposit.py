@@ -63,7 +63,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         raise OptionError("dest: is not an absolute path")
 
     event_log.require_not_migrated(task.vault)
-    known_heads.require_current(task.vault, refused="deposited")
+    known_heads.require_current(task.vault, outcome="nothing was deposited")
     signing_key = read_private_key(task.params["signing_key"], task.params["signing_key_passphrase"], "signing_key")
     previous = _read_existing_manifest(dest, group)
     head = event_log.read_head(task.vault)

@@ -198,7 +198,7 @@ def run(task: ControllerTask[protocol.Options], inventory: foreign_keys.Inventor
         raise OptionError("host: name one host, or several without found")
     check_reason(params["reason"])
     event_log.require_not_migrated(task.vault)
-    known_heads.require_current(task.vault, refused="changed")
+    known_heads.require_current(task.vault, outcome="the task was refused")
     if task.check_mode:
         task = replace(task, vault=PredictedVault.of(task.vault))
 
@@ -256,7 +256,7 @@ def _retire(
     if params["found"] is not None and task.host == hosts[0] and not params["finish"]:
         # The first call of a task compares the vault with the host's receipts.
         task.call(protocol.CHECK_VAULT, None, found=None)
-        known_heads.require_current(task.vault, refused="changed")
+        known_heads.require_current(task.vault, outcome="the task was refused")
 
     groups = params["recovery_groups"]
     known = retiring_survey.read(task.vault, history, groups, hosts, search, task.hosts, task.read_shared_keys)

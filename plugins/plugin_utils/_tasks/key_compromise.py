@@ -102,7 +102,7 @@ def run(
     params = task.params
     _check_options(params)
     event_log.require_not_migrated(task.vault)
-    known_heads.require_current(task.vault, refused="changed")
+    known_heads.require_current(task.vault, outcome="the task was refused")
     if task.check_mode:
         task = replace(task, vault=PredictedVault.of(task.vault))
     if params["departed_owner"]:

@@ -323,7 +323,7 @@ def test_the_playbook_retires_a_host(fleet):
     web1.plant("ssh")
     refused = fleet.play("retire_host", {"web1": [*items, unarchived]}, keyops_host="web1")
     assert refused.returncode == 2, refused.stdout[-3000:]
-    assert re.search(r"Nothing was changed. \S+/disk.key: .* it is not archived", refused.stdout), refused.stdout[
+    assert re.search(r"The host keeps its keys. \S+/disk.key: .* it is not archived", refused.stdout), refused.stdout[
         -3000:
     ]
     assert Path(items[0]["key"]).exists()

@@ -51,7 +51,7 @@ def require_room(volume: Volume) -> None:
     if not volume["has_room"]:
         remedy = offer("Remove a slot that you do not need, and run again", "repeat")
         command = headers.build_command("luksKillSlot", volume["device"], volume["uuid"], "NUMBER")
-        raise DiskError("its table of keyslots is full, so nothing was changed", remedy + f": {command}")
+        raise DiskError("its table of keyslots is full", remedy + f": {command}")
 
 
 def require_removable(item: DiskItem, volume: Volume, obsolete: Sequence[Slot]) -> None:
@@ -68,12 +68,12 @@ def require_removable(item: DiskItem, volume: Volume, obsolete: Sequence[Slot]) 
         remedy = offer("Add a passphrase, and set it in keyops_disks", "set_credential", device=item["device"])
         command = headers.build_command("luksAddKey", item["device"], volume["uuid"])
         raise DiskError(
-            "the configured credential is the old disk key itself, so nothing was changed", remedy + f": {command}"
+            "the configured credential is the old disk key itself", remedy + f": {command}"
         )
     option = "key_file" if item["key_file"] else "passphrase"
     remedy = offer("Correct it in keyops_disks", "set_credential", device=item["device"])
     raise DiskError(
-        f"its {option} opens no keyslot, so nothing was changed", remedy + "; a final line feed counts as part of it"
+        f"its {option} opens no keyslot", remedy + "; a final line feed counts as part of it"
     )
 
 
@@ -121,7 +121,7 @@ def _require_recorded(volume: Volume, recorded: Slot) -> None:
         command = headers.build_command("luksKillSlot", volume["device"], volume["uuid"], str(present["number"]))
         raise DiskError(
             f"the vault lists keyslot {present['number']} as a disk key, but no token in the header confirms that, so "
-            f"nothing was changed. If it is none of your passphrases, remove it, and run again: {command}"
+            f"it is not removed. If it is none of your passphrases, remove it, and run again: {command}"
         )
 
 

@@ -50,12 +50,12 @@ def _read_sealed_key(relayed: RelayedKey, key_owner: str, groups: tuple[Recovery
     """Decode a key that the host encrypted for the archive, and check its digest and that each agent has a share."""
     message = canonical.decode_base64(relayed["message"])
     if canonical.hash_bytes(message) != relayed["digest"] or len(relayed["groups"]) != len(groups):
-        raise DigestMismatch("a sealed key does not match its digest or its recovery groups; nothing was stored")
+        raise DigestMismatch("a sealed key does not match its digest or its recovery groups, so it is not stored")
 
     sealed_groups = []
     for group, relayed_group in zip(groups, relayed["groups"]):
         if len(relayed_group["shares"]) != len(group.agents):
-            raise DigestMismatch("a sealed key does not have a share for every agent: nothing was stored")
+            raise DigestMismatch("a sealed key does not have a share for every agent, so it is not stored")
         shares = []
         for agent, share in zip(group.agents, relayed_group["shares"]):
             shares.append(SealedShare(agent, share["share_digest"], canonical.decode_base64(share["message"])))

@@ -278,8 +278,7 @@ def _require_match(vault: Vault, heads: Sequence[Head], host: str, inventory: Se
     doubts = known_heads.list_doubts(vault)
     if doubts:
         raise WrongVault(
-            f"vault: it has none of the events that the receipts of {escape_controls(host)} name, so nothing was "
-            f"changed: {doubts[0].cause}",
+            f"vault: it has none of the events that the receipts of {escape_controls(host)} name: {doubts[0].cause}",
             doubts[0].remedy,
         )
     if not acceptances.is_recorded(vault):
@@ -292,7 +291,7 @@ def _explain_mismatch(host: str, inventory: Sequence[str], finding: str) -> Wron
     ``finding`` is a clause that says what is wrong with this vault.
     """
     return WrongVault(
-        f"vault: {escape_controls(host)} has receipts for archived keys, but {finding}. Nothing was changed",
+        f"vault: {escape_controls(host)} has receipts for archived keys, but {finding}",
         _describe_remedies(inventory),
     )
 

@@ -161,7 +161,8 @@ def _format_totals(hosts: Sequence[Host], keys: Keys, steps: Sequence[str], chec
 
     of_hosts = f"{len(hosts)} host(s), {failed} failed."
     if not keys:
-        return f"{of_hosts} {_describe_no_change(check_mode)}"
+        # A host that has failed in the middle of a step could not report what it had changed.
+        return of_hosts if failed else f"{of_hosts} {_describe_no_change(check_mode)}"
     verb = "processed" if _STEPS_WITHOUT_CHANGE.intersection(steps) else "changed"
     if check_mode:
         verb = f"would be {verb}"

@@ -156,25 +156,24 @@ def list_doubts(vault: Vault) -> list[Message]:
     return [Message("vault-rolled-back", rollback.cause, rollback.remedy, place=vault.address)] if rollback else []
 
 
-def require_current(vault: Vault, expected: Collection[Head] = (), refused: str = "destroyed") -> None:
+def require_current(vault: Vault, expected: Collection[Head] = (), outcome: str = "nothing was destroyed") -> None:
     """Raise VaultRolledBack if the vault's log lacks an event that it is known to have had.
-
-    The message begins with "nothing was" and the verb ``refused``.
 
     Args:
         expected: The heads that a task names before it destroys archives. No acceptance covers their loss, because
             anyone who can restore a backup can also forge that event.
+        outcome: The beginning of the message. It must also be true if an earlier task of the run has made changes.
     """
     rollback = find_rollback(vault, expected)
     if rollback:
-        raise VaultRolledBack(f"nothing was {refused}, because {rollback.cause}", rollback.remedy)
+        raise VaultRolledBack(f"{outcome}, because {rollback.cause}", rollback.remedy)
 
     lost = event_log.find_missing_heads(vault, expected) if expected else []
     if lost:
         digests = ", ".join(head.digest for head in lost)
         remedy = offer("add these digests to keyops_known_lost_heads, or take them out of expected_heads", "correct")
         raise VaultRolledBack(
-            f"nothing was {refused}, because the vault was rolled back: its log lacks the expected heads {digests}",
+            f"{outcome}, because the vault was rolled back: its log lacks the expected heads {digests}",
             "If you have accepted that rollback, " + remedy,
         )
 

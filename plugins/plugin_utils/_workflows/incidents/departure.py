@@ -205,7 +205,7 @@ class Departure:
                 "the item"
             )
             raise OptionError(
-                f"departed_owner: a service or CA depends on a key of {self.owner!r}, so nothing was changed: "
+                f"departed_owner: a service or CA depends on a key of {self.owner!r}: "
                 f"{escape_controls(', '.join(blocking))}",
                 offer(remedy, "correct"),
             )

@@ -380,7 +380,7 @@ def require_recoverable(
     refusals += obstacles
     if refusals:
         joined = removal_check.join_refusals(refusals)
-        raise NotArchivedRefused(f"Nothing was changed. {joined.cause}", joined.remedy)
+        raise NotArchivedRefused(f"The host keeps its keys. {joined.cause}", joined.remedy)
 
 
 def _add_play(refusal: KeyopsError, manager: Manager, inventory: Sequence[str]) -> KeyopsError:

@@ -38,7 +38,7 @@ def write_off(vault: Vault, log: TaskLog, survey: Survey, selectors: Sequence[st
     if not reason:
         raise OptionError("reason: is required with write_off; add -e keyops_reason=REASON")
     check_reason(reason)
-    known_heads.require_current(vault, refused="written off")
+    known_heads.require_current(vault, outcome="nothing was written off")
 
     new_keys = {}
     for selector in selectors:

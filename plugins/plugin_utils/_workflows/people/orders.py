@@ -84,7 +84,7 @@ def _select(name: str, ids_by_name: Mapping[str, set[str]], variable: str) -> st
     else:
         problem = f"no person has the id or the address {name!r}{suggest(normalize(name), ids_by_name)}"
     remedy = offer("Give the person's id", "correct")
-    raise OptionError(f"{variable}: {problem}, so nothing was changed", remedy)
+    raise OptionError(f"{variable}: {problem}, so no person of this station is processed", remedy)
 
 
 def find_repeated(person: Person, kind: Cause, reason: str, now: datetime.datetime) -> Order | None:

@@ -67,6 +67,6 @@ def is_reached(step: Transition, member: Host) -> bool:
     is_obstructed = step.fault is not None and step.fault.has_struck and step.fault.detail != "ca"
     if step.run.check_mode or is_obstructed or step.run.limit not in (None, member.name):
         return False
-    if "nothing was changed, because the vault was rolled back" in step.outcome.message:
+    if "the task was refused, because the vault was rolled back" in step.outcome.message:
         return False
     return member.is_reachable and not member.manager.read(MEMBER_SERVICE).fault

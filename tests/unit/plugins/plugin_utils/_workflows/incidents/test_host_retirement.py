@@ -197,7 +197,7 @@ def test_nothing_is_revoked_or_recorded_if_one_key_must_stay(site):
     _add_certified_key(site, "mail")
     site.lose_quorum()
     before = site.read_files()
-    with pytest.raises(NotArchivedRefused, match="Nothing was changed"):
+    with pytest.raises(NotArchivedRefused, match="The host keeps its keys"):
         site.retire()
     assert site.revoked == []
     assert _read_state(site) == ""

@@ -38,7 +38,7 @@ def _report(site: Site, key_id: str) -> dict:
 def test_a_rolled_back_vault_is_refused_until_the_rollback_is_accepted(site, check_mode):
     key_id = site.generate()
     site.roll_back()
-    with pytest.raises(VaultRolledBack, match=r"^nothing was changed, .*keyops_accept_rollback=REASON"):
+    with pytest.raises(VaultRolledBack, match=r"^the task was refused, .*keyops_accept_rollback=REASON"):
         site.compromise(key_ids=[key_id], check_mode=check_mode)
     assert _list_banned(site) == set()
     site.firm.controller.run("vault_merge", accept_rollback="disk failure", recovery_groups=site.firm.groups())
