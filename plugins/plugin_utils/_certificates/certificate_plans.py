@@ -7,7 +7,6 @@
 from __future__ import annotations
 
 import datetime
-from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
 
@@ -18,7 +17,7 @@ from ...module_utils._base.remedies import Remedy, offer
 from ...module_utils._lifecycle.rotation import issued_files, rotation_files
 from ...module_utils._pki.discovery import describe
 from ...module_utils._pki.usage import ca_limits
-from ...module_utils._protocol.common import Diff, ErrorRow
+from ...module_utils._protocol.common import ErrorRow
 from ...module_utils._protocol.key_certificate import (
     CertificateSummary,
     HeldNote,
@@ -318,7 +317,7 @@ def build_row(plan: CertificatePlan, check_mode: bool, error: ErrorRow | None, h
 
 
 def _summarize_certificate(certificate: IssuedCertificate) -> CertificateSummary:
-    """Return a certificate's subject, issuer, serial number, validity period and key usages, for results and diffs."""
+    """Return a certificate's subject, issuer, serial number, validity period and key usages, for results."""
     description = certificate.description
     return {
         "subject": description["subject"],
@@ -329,18 +328,3 @@ def _summarize_certificate(certificate: IssuedCertificate) -> CertificateSummary
         "key_usage": description["key_usage"],
         "extended_key_usage": description["extended_key_usage"],
     }
-
-
-def build_diff(plan: CertificatePlan) -> Diff:
-    """Return the Ansible diff from a key's current certificate to its new one, or to its CSR if none is issued yet."""
-    path = plan.item["certificate"]
-    before = _summarize_certificate(plan.current_certificate) if plan.current_certificate else ""
-
-    after: Mapping[str, object]
-    if plan.new_certificate:
-        after = _summarize_certificate(plan.new_certificate)
-    elif plan.csr:
-        after = plan.csr.content.describe()
-    else:
-        after = {"key_id": "of a key that is not generated yet"}
-    return {"before_header": path, "after_header": path, "before": before, "after": after}

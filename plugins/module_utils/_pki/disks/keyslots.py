@@ -67,14 +67,10 @@ def require_removable(item: DiskItem, volume: Volume, obsolete: Sequence[Slot]) 
     if any(_opens(item["device"], number, credential) for number in leaving):
         remedy = offer("Add a passphrase, and set it in keyops_disks", "set_credential", device=item["device"])
         command = headers.build_command("luksAddKey", item["device"], volume["uuid"])
-        raise DiskError(
-            "the configured credential is the old disk key itself", remedy + f": {command}"
-        )
+        raise DiskError("the configured credential is the old disk key itself", remedy + f": {command}")
     option = "key_file" if item["key_file"] else "passphrase"
     remedy = offer("Correct it in keyops_disks", "set_credential", device=item["device"])
-    raise DiskError(
-        f"its {option} opens no keyslot", remedy + "; a final line feed counts as part of it"
-    )
+    raise DiskError(f"its {option} opens no keyslot", remedy + "; a final line feed counts as part of it")
 
 
 def add(item: DiskItem, text: bytes, key_id: str) -> None:

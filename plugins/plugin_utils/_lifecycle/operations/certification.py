@@ -56,6 +56,7 @@ from ..._ansible.host_reply import HostReply, explain_malformed_reply
 from ..._ansible.managed_host import KeyJob, ManagedHost
 from ..._ansible.outcomes import Outcome
 from ..._certificates import (
+    certificate_diffs,
     certificate_failures,
     certificate_plans,
     email_addresses,
@@ -572,7 +573,7 @@ def _build_outcome(host: ManagedHost, plans: Sequence[CertificatePlan]) -> Certi
             issued_path = issued_files.build_path(plan.item)
             waiting.append({**row, "batch": batch, "issued_path": issued_path, "is_renewal": plan.is_renewal})
         if row["changed"]:
-            diff.append(certificate_plans.build_diff(plan))
+            diff.append(certificate_diffs.build(plan))
         if not plan.error:
             messages.report(*plan.advice)
 

@@ -143,6 +143,42 @@ def test_what_is_as_requested_is_put_there_once(case: Certified) -> None:
     assert not again["changed"] and body(case.read_pem("mail") or "") == body(issued["mail"])
 
 
+def list_changes(result: dict) -> dict:
+    """Return the fields that differ in a certificate's diff, without those that every renewal changes."""
+    (diff,) = result["diff"]
+    before, after = diff["before"], diff["after"]
+    assert before.keys() == after.keys() and before["serial"] != after["serial"]
+    fields = before.keys() - {"serial", "not_before", "not_after"}
+    return {name: (before[name], after[name]) for name in fields if before[name] != after[name]}
+
+
+@pytest.mark.parametrize(
+    ("edit", "changes"),
+    [
+        ({"renew": True}, {}),
+        ({"subject": "CN=new"}, {"subject": ("CN=tls", "CN=new")}),
+        ({"subject_alt_name": ["DNS:new.test"]}, {"subject_alt_name": (["DNS:tls.example.com"], ["DNS:new.test"])}),
+        ({"extended_key_usage": ["clientAuth"]}, {"extended_key_usage": (["serverAuth"], ["clientAuth"])}),
+        ({"tls_feature": ["status_request"]}, {"extensions": ({}, {"1.3.6.1.5.5.7.1.24": "3003020105"})}),
+    ],
+)
+def test_diff_has_only_changes(case: Certified, edit: dict, changes: dict) -> None:
+    case.run(case.item("tls", issued=case.issue("tls")))
+    case.request("tls", **edit)
+
+    assert list_changes(case.run(case.item("tls", **edit), check_mode=True)) == changes
+    assert list_changes(case.run(case.item("tls", issued=case.issue("tls"), **edit))) == changes
+
+
+def test_diff_keeps_a_purpose_that_the_issuer_adds(case: Certified) -> None:
+    added = ("extendedKeyUsage=serverAuth,clientAuth", "subjectAltName=DNS:tls.example.com")
+    case.run(case.item("tls", issued=case.issue("tls", "keyUsage=critical,digitalSignature", *added)))
+    edit = {"subject_alt_name": ["DNS:new.test"]}
+    case.request("tls", **edit)
+
+    assert list(list_changes(case.run(case.item("tls", **edit), check_mode=True))) == ["subject_alt_name"]
+
+
 GOOD = {
     "mail": ("keyUsage=critical,keyEncipherment", "extendedKeyUsage=emailProtection"),
     "tls": ("keyUsage=critical,digitalSignature", "extendedKeyUsage=serverAuth"),
