@@ -7,11 +7,13 @@
 - Bytecode is used only if it has the hash of its source (PEP 552). Python's default, the source's size and time, misses
   an edit within one second, and an installation that gives all files the same time.
 - Where nothing can be written, the sources are compiled in each run.
+- The garbage collector runs less often from here on, since most of a short run is spent on imports.
 - Only the controller runs this file. Ansible sends hosts an empty one, and the wheel of keyops-agent lacks it.
 """
 
 from __future__ import annotations
 
+import gc
 import glob
 import importlib.util
 import os
@@ -26,6 +28,9 @@ _CHECKED_HEADER = importlib.util.MAGIC_NUMBER + (0b11).to_bytes(4, "little")
 _OUTDATED_BYTECODE = _CHECKED_HEADER + bytes(8)
 #: The directories whose files Ansible loads with Python's ordinary loader, and not through any finder.
 _PLUGIN_DIRECTORIES = ("action", "callback", "doc_fragments", "filter", "lookup", "test")
+#: The new objects after which Python looks for garbage. Imports create many and no garbage, so that Python's default
+#: of 700 or 2,000 makes them about a tenth slower.
+_GC_THRESHOLD = 100_000
 
 
 def _has_checked_hash(bytecode_path: str) -> bool:
@@ -81,5 +86,11 @@ def _outdate_unchecked_plugins() -> None:
                 SourceFileLoader(__name__, source).set_data(bytecode_path, _OUTDATED_BYTECODE)
 
 
+def _collect_garbage_less_often() -> None:
+    if 0 < gc.get_threshold()[0] < _GC_THRESHOLD:  # 0 turns the collector off
+        gc.set_threshold(_GC_THRESHOLD)
+
+
+_collect_garbage_less_often()
 _install_finder()
 _outdate_unchecked_plugins()

@@ -134,3 +134,10 @@ def test_the_manuals_command_compiles_an_installation_beforehand(installation):
     installation.run_python(*shlex.split(command))
 
     assert installation.load(PYTHONDONTWRITEBYTECODE="1") == "old cached"
+
+
+@pytest.mark.parametrize(("before", "after"), [(700, 100_000), (500_000, 500_000), (0, 0)])
+def test_garbage_is_collected_less_often_but_never_more_often(installation, before, after):
+    program = f"import gc; gc.set_threshold({before})\n{PROGRAM}\nprint(gc.get_threshold()[0])"
+    output = installation.run_python("-c", program, str(installation.directory))
+    assert output.splitlines()[-1] == str(after)

@@ -7,13 +7,17 @@
 Ansible parses each file, and then searches for every imported name in case it is a file. These files use only relative
 imports among themselves, each at the start of a line, so a regular expression finds them. A file that imports Ansible,
 or something that does not exist, is left to Ansible. ``test_import_lists.py`` compares both ways for every module.
+
+The modules that one worker packs share most of their files, so it examines each file only once.
 """
 
 from __future__ import annotations
 
 import ast
+import functools
 import os
 import re
+from collections.abc import Callable
 from pathlib import Path
 
 _PACKAGE = "ansible_collections.keyops.lifecycle.plugins.module_utils"
@@ -24,6 +28,7 @@ _ANSIBLE_IMPORT = re.compile(r"^ *(from|import) ansible", re.MULTILINE)
 _COMMENT = re.compile(r"#.*")
 
 
+@functools.cache
 def list_imports(module: str, source: str) -> list[str] | None:
     """Return the full names of the Python modules that a file needs, or None if Ansible must find them."""
     if not module.startswith(f"{_PACKAGE}.") or _ANSIBLE_IMPORT.search(source):
@@ -50,9 +55,16 @@ def _list_members(text: str) -> list[str]:
     return [member.split()[0] for member in members if member.strip()]
 
 
+@functools.cache
 def _is_file(module: str) -> bool:
     relative_path = module.removeprefix(_PACKAGE).replace(".", os.sep)
     return os.path.isfile(f"{_DIRECTORY}{relative_path}.py")
+
+
+@functools.cache
+def parse_once(parse: Callable[[str, str | bytes], ast.Module], module: str, source: str | bytes) -> ast.Module:
+    """Return the syntax tree that Ansible's ``parse`` gives for a file. Ansible only reads it."""
+    return parse(module, source)
 
 
 class ImportTrees:

@@ -774,7 +774,7 @@ def _supply_import_lists() -> Iterator[None]:
     trees = import_lists.ImportTrees()
 
     def list_or_parse(module_name: str, source_code: str | bytes) -> ast.Module:
-        return trees.build(module_name, source_code) or parse(module_name, source_code)
+        return trees.build(module_name, source_code) or import_lists.parse_once(parse, module_name, source_code)
 
     module_common._compile_module_ast = list_or_parse
     try:

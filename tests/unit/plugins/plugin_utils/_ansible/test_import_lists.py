@@ -105,6 +105,23 @@ def test_other_files_and_unknown_imports_are_left_to_ansible(module, source):
     assert import_lists.ImportTrees().build(module, source.encode()) is None
 
 
+def test_a_file_that_is_left_to_ansible_is_parsed_once_for_all_modules(monkeypatch):
+    parsed = []
+
+    def parse(_module, source):
+        parsed.append(source)
+        return ast.parse(source)
+
+    monkeypatch.setattr(release, "__version__", "2.19.0")
+    monkeypatch.setattr(module_common, "_compile_module_ast", parse)
+    for source in (b"import os", b"import os", b"import sys"):
+        with module_runner._supply_import_lists():
+            tree = module_common._compile_module_ast("ansible.module_utils.basic", source)
+        assert ast.unparse(tree) == source.decode()
+
+    assert parsed == [b"import os", b"import sys"]
+
+
 @pytest.mark.parametrize(("version", "is_replaced"), [("2.18.9", False), ("2.19.0", True), ("2.23.0", False)])
 def test_ansibles_parser_is_replaced_only_on_tested_releases_and_always_restored(monkeypatch, version, is_replaced):
     monkeypatch.setattr(release, "__version__", version)
