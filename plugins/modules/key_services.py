@@ -16,6 +16,7 @@ description:
     observed with it. It is never pending while its certificate is missing or belongs to another key.
   - If a key's files have a problem, the other keys are processed before the task fails.
   - A key that this module sees for the first time is pending if this collection installed its certificate.
+  - A key that M(keyops.lifecycle.key_recovery) has restored to an item of C(keyops_keys) is pending.
   - To reload and verify services, use the role P(keyops.lifecycle.services#role).
 options:
   changed_keys:

@@ -12,9 +12,9 @@ Step ``recover``:
 3. For each key, m approvals of one group verify, and their shares decrypt the sealed key to exactly this key ID.
 4. All keys are decrypted before the first one is written, and a file with another key is never overwritten. A key that
    cannot be decrypted is reported in its row, and does not stop the others.
-5. The receipts are written, then the keys with their usage, then the certificate files (recovered_certificates.py).
-   Wherever a run is interrupted, the next one continues. A disk key gets no receipt, so its file is never expected.
-   A file that cannot be written does not stop the other keys either.
+5. The receipts are written, then the notes for the keys' services (pending_reloads.py), then the keys with their usage,
+   then the certificate files (recovered_certificates.py). Wherever a run is interrupted, the next one continues. A disk
+   key gets no receipt, so its file is never expected. A file that cannot be written does not stop the other keys.
 
 Step ``close`` follows when the controller has written the event. It records the recovered keys in the pending request.
 When all keys are recovered, it removes the ephemeral key. It also removes the ephemeral keys of expired requests.
@@ -53,6 +53,7 @@ from .._lifecycle.recovery import (
     destinations,
     expected_locations,
     in_memory_recovery,
+    pending_reloads,
     recovered_certificates,
 )
 from .._lifecycle.recovery.disk_key_files import DiskKeyFiles
@@ -258,6 +259,8 @@ def _recover(
     unclosed = in_memory_recovery.list_unrecorded_keys(state_dir, task.params["request_id"], plan.present_ids)
     stores = {target.key_id: target.store for target in targets}
     rows = [_finish_key(item, stores, plan) for item in items]
+    if not task.check_mode:  # a store that holds certificates may just have got one
+        _record_pending_reloads(task, state_dir, {row["key_id"] for row in rows if row["changed"]})
 
     changed = any(row["changed"] for row in rows)
     diff = _build_diff(plan.to_write) + recovered_certificates.build_diff(plan.certificates)
@@ -316,7 +319,7 @@ def _write(
     new_directory: str,
     refused: dict[str, KeyopsError],
 ) -> dict[str, approved_keys.RecoveredKey]:
-    """Write the receipts, then the keys, and then the certificate files. Add the keys that fail to ``refused``.
+    """Write the receipts and notes, the keys, and then the certificate files. Add the keys that fail to ``refused``.
 
     Returns:
         The written keys by key ID.
@@ -325,6 +328,8 @@ def _write(
     expected = [target for target in plan.to_write if target.key_id not in relay["disk_key_ids"]]
     receipts = [_build_receipt(plan.recovered[target.key_id], relay["head"]) for target in expected]
     _write_receipts(task, state_dir, receipts, [_get_location(target.options) for target in expected])
+    changing = {*plan.recovered, *(key_id for key_id, planned in plan.certificates.items() if planned.is_changed)}
+    _record_pending_reloads(task, state_dir, changing)
     if new_directory:
         inside = [target.options for target in plan.to_write if os.path.dirname(target.path) == new_directory]
         with destinations.refuse_on_error(inside, refused):
@@ -342,6 +347,11 @@ def _write(
             with destinations.refuse_on_error([item], refused):
                 recovered_certificates.write(plan.certificates[item["key_id"]])
     return written
+
+
+def _record_pending_reloads(task: HostTask[protocol.Options], state_dir: str, key_ids: Collection[str]) -> None:
+    declared = task.params.get("_listed_keys") or task.read_relay(protocol.RECOVER).get("declared", [])
+    pending_reloads.record([item for item in _list_items(task) if item["key_id"] in key_ids], declared, state_dir)
 
 
 def _finish_key(item: protocol.KeyItem, stores: Mapping[str, InstallingStore], plan: RecoveryPlan) -> protocol.Row:

@@ -48,7 +48,6 @@
         tasks_from: update.yml
       vars:
         __keyops_duty: restorer
-        __keyops_changed_keys: "{{ __keyops_recovery.results | default([]) | selectattr('changed') | map(attribute='key') | list }}"
       when: __keyops_keys | keyops.lifecycle.key_options('key_services', none, keyops_rotation_notify is defined) | length > 0
 
 - name: Fail if a key has no destination on this host

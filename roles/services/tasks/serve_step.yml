@@ -11,7 +11,6 @@
       notifies: "{{ keyops_rotation_notify is defined }}"
       settling_time: "{{ keyops_settling_time | default(omit) }}"
       duty: "{{ __keyops_duty | default(omit) }}"
-      changed_keys: "{{ __keyops_changed_keys | default(omit) }}"
       distributes_after: "{{ __keyops_distributes_after | default(omit) }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
   register: __keyops_served

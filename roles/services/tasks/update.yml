@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-# An including file may set __keyops_changed_keys and __keyops_duty, or __keyops_distributes_after for ca_file and crl_file.
+# An including file may set __keyops_duty, or __keyops_distributes_after for ca_file and crl_file.
 - name: Take the first step
   ansible.builtin.import_tasks: serve_step.yml
 

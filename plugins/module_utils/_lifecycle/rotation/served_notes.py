@@ -43,6 +43,13 @@ class ServedNote:
     running: tuple[str, ...] | None = ()
     actions: Mapping[str, ActionRecord] = field(default_factory=dict)
 
+    def remove_stamps(self) -> ServedNote:
+        """Return a note whose actions can no longer count as successful, because they may have read outdated files."""
+        actions = {unit: action.copy() for unit, action in self.actions.items()}
+        for action in actions.values():
+            action["stamp"] = ""
+        return replace(self, actions=actions)
+
 
 def compute_version(key_id: str, certificates: Sequence[bytes]) -> str:
     """Return the digest of a key ID and the key's DER certificates."""

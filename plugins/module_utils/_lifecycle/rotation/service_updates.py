@@ -117,7 +117,7 @@ def _plan_note(
         if not (is_outdated or is_listed_as_changed):
             return loaded
         note = replace(old_note, key_id=key.switch.old_key_id if key.switch else old_note.key_id, pending=True)
-        return _remove_stamps(note) if has_new_copies else note
+        return note.remove_stamps() if has_new_copies else note
 
     if key.switch:  # 4
         return ServedNote(key.switch.old_key_id, "", pending=True)
@@ -127,14 +127,6 @@ def _plan_note(
     if installed:
         return ServedNote("", "", pending=True)
     return loaded
-
-
-def _remove_stamps(note: ServedNote) -> ServedNote:
-    """Return a note whose actions can no longer count as successful, because they may have read outdated files."""
-    actions = {unit: action.copy() for unit, action in note.actions.items()}
-    for action in actions.values():
-        action["stamp"] = ""
-    return replace(note, actions=actions)
 
 
 def _build_row(item: protocol.KeyItem) -> protocol.Row:

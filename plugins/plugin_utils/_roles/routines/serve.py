@@ -30,8 +30,6 @@ class Inputs(TypedDict, total=False):
     settling_time: object
     #: The login for the vault.
     duty: str
-    #: The keys whose change the host's files may not show.
-    changed_keys: list[str]
     #: ``rotate`` or ``compromise``: write ``ca_file`` and ``crl_file``, and notify only the services of these files.
     distributes_after: str
     #: Whether the play's handlers are notified of those files.
@@ -56,7 +54,7 @@ class Serve(Routine[Inputs]):
     def proceed(self) -> None:
         inputs = self.inputs
         if "distributes_after" not in inputs:
-            self._services.notify(None, inputs.get("changed_keys", []))
+            self._services.notify(None, [])
             return
         replaced = rotation_results.list_replaced(inputs.get("outcomes", {}))
         trust = self._services.update_trust(inputs["distributes_after"], replaced)
