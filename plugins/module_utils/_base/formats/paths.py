@@ -18,6 +18,7 @@ HOLDS = "holds/"
 DESTROYED = "destroyed/"
 RECORDS = "records/"
 LOCATIONS = "places/"
+LOCATION_SUMMARIES = "places/summary/"
 REQUESTS = "requests/"
 DECISIONS = "decisions/"
 APPROVALS = "approvals/"
@@ -82,7 +83,7 @@ def key_locations(host_digest: str, number: int) -> str:
 
 def location_summary(host_digest: str, number: int) -> str:
     """Return the vault path of a summary of a host's lists of expected keys, which saves reading the earlier lists."""
-    return f"places/summary/{host_digest}/{number}"
+    return f"{LOCATION_SUMMARIES}{host_digest}/{number}"
 
 
 def key_holder(key_id: str, number: int) -> str:

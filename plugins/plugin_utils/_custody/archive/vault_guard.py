@@ -120,7 +120,7 @@ class VaultGuard:
             The IDs of the archived keys that the vault expects on the host, by path or PKCS#11 URI.
         """
         vault.cache_reads()
-        prefetching.fetch_host(vault, self._host)
+        prefetching.fetch_locations(vault, self._host)
         expected = location_notes.find_expected(vault, self._host)
         self._expected = expected
         self._unchecked_vault = vault

@@ -21,6 +21,12 @@ from .entries import notes
 _FIRST_PROBES = (1, 2, 3, 4)
 
 
+def fetch_locations(vault: Vault, host: str) -> None:
+    """Fetch which archived keys a host should have."""
+    digest = notes.hash_host(host)
+    vault.prefetch([paths.location_summary(digest, 1)], [partial(paths.key_locations, digest)])
+
+
 def fetch_host(vault: Vault, host: str) -> None:
     """Fetch whether a host is in service, and which archived keys it should have."""
     digest = notes.hash_host(host)

@@ -50,10 +50,15 @@ def remember(vault: Vault, head: Head, binds_copies: bool = False) -> None:
     Raises:
         StateError: The state directory cannot be written.
     """
-    directory = _find_heads_directory(vault)
-    if directory is None:
+    # A log that has grown since this task's last head still has the same first event.
+    last_number, log_id = vault.evidence.last_remembered or (0, "")
+    if not log_id or head.number <= last_number or vault.evidence.vanished_event:
+        log_id = _identify_log(vault)
+    if not log_id:
         return
+    vault.evidence.last_remembered = (head.number, log_id)
 
+    directory = _locate_heads(log_id)
     scope = _ALL_COPIES_SCOPE if binds_copies else _hash_vault_address(vault)
     try:
         get_state_directory().mkdir(mode=0o700, parents=True, exist_ok=True)
@@ -187,18 +192,20 @@ def forget(vault: Vault, heads: Iterable[Head]) -> None:
         raise _build_state_error(error) from error
 
 
-def _find_heads_directory(vault: Vault) -> Path | None:
-    """Return the controller's directory that records this vault's latest audit log events, to detect a rollback.
+def _identify_log(vault: Vault) -> str:
+    """Return the digest of the log's first event, which all copies of a vault share.
 
-    Return None if the vault has no events, or is only the excerpt in a letter, which has no address.
+    It is empty if the vault has no events, or is only the excerpt in a letter, which has no address.
     """
     if not vault.address:
-        return None
-
+        return ""
     first_event = vault.read([paths.event(1)]).get(paths.event(1))
-    if first_event is None:
-        return None
-    return get_state_directory() / "heads" / canonical.hash_bytes(first_event)
+    return "" if first_event is None else canonical.hash_bytes(first_event)
+
+
+def _locate_heads(log_id: str) -> Path:
+    """Return the controller's directory that records a log's latest events, to detect a rollback."""
+    return get_state_directory() / "heads" / log_id
 
 
 def _hash_vault_address(vault: Vault) -> str:
@@ -211,12 +218,12 @@ def _read_stored_heads(vault: Vault) -> Mapping[Path, Head]:
 
     Each is saved as one file, whose path is its key in the result.
     """
-    directory = _find_heads_directory(vault)
-    if directory is None:
+    log_id = _identify_log(vault)
+    if not log_id:
         return {}
 
     try:
-        return _list_head_files(directory, [_ALL_COPIES_SCOPE, _hash_vault_address(vault)])
+        return _list_head_files(_locate_heads(log_id), [_ALL_COPIES_SCOPE, _hash_vault_address(vault)])
     except (FileNotFoundError, NotADirectoryError):
         return {}
     except OSError as error:

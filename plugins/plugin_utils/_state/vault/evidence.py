@@ -25,6 +25,7 @@ class RollbackEvidence:
         is_first_contact: The controller remembered no head of this vault until this task stored one.
         announce_first_contact: Reports that to the run's other tasks, before they can find the stored head.
         last_seen: The last head that this task has written or checked, which is evidence for later jobs.
+        last_remembered: The number of the last head that this task has stored, and the digest of its log's first event.
         vanished_event: The number of an event that the log has lost during this run, or 0.
         is_authentic: Returns whether a stored event has a known signature, or needs none.
         other_vault: Why no key is sealed: the task's host has archived its other keys elsewhere (vault_guard.py).
@@ -36,6 +37,7 @@ class RollbackEvidence:
     is_first_contact: bool = False
     announce_first_contact: Callable[[], None] = lambda: None
     last_seen: Head | None = None
+    last_remembered: tuple[int, str] | None = None
     vanished_event: int = 0
     is_authentic: Callable[[bytes], bool] = lambda _event: True
     other_vault: Message | None = None

@@ -7,6 +7,7 @@
 - Records and notes never change and are never destroyed. One that exists is remembered for the whole task.
 - That an object is missing, or that any other object exists, is remembered only until the next synchronization point
   (_base/sync_points.py). So code that writes and then checks for a conflict (ADR 0005) gets the vault's own answer.
+- A summary of location notes only saves reading them, so that one is missing is remembered for the whole task.
 - Listings, events and the contents of destructible objects are never remembered.
 - Of the task's own writes, only notes are remembered. An archive is confirmed from what the vault returns.
 """
@@ -17,7 +18,7 @@ import time
 from collections.abc import Callable, Iterable, Mapping
 
 from ....module_utils._base import sync_points
-from ....module_utils._base.formats.paths import EVENTS, FREEZES, LOCATIONS, RECORDS, SIGNING
+from ....module_utils._base.formats.paths import EVENTS, FREEZES, LOCATION_SUMMARIES, LOCATIONS, RECORDS, SIGNING
 
 _NOTES = (SIGNING, FREEZES, LOCATIONS)
 #: The prefixes of the permanent objects.
@@ -40,6 +41,7 @@ class ReadCache:
         self._size = 0
         #: For other paths, whether the object has existed since the last synchronization point.
         self._recent: dict[str, bool] = {}
+        self._missing_summaries: set[str] = set()
         self._sync_count = -1
         self._expires = 0.0
 
@@ -47,7 +49,7 @@ class ReadCache:
         """Return the paths whose objects exist."""
         self._expire()
         known = frozenset(path for path in paths if path in self._permanent or self._recent.get(path))
-        unknown = [path for path in paths if path not in known and path not in self._recent]
+        unknown = [path for path in paths if path not in known and not self._is_missing(path)]
         if not unknown:
             return known
         found = fetch(unknown)
@@ -63,7 +65,7 @@ class ReadCache:
             content = self._permanent.get(path)
             if content is not None:
                 contents[path] = content
-            elif self._recent.get(path) is not False:
+            elif not self._is_missing(path):
                 unknown.append(path)
         if unknown:
             found = fetch(unknown)
@@ -78,6 +80,7 @@ class ReadCache:
         notes = {path for path in objects if path.startswith(_NOTES)}
         taken = {path for path in notes if path in self._permanent}
         new = {path: content for path, content in objects.items() if path not in taken}
+        self._missing_summaries.difference_update(new)
         created = store(new) if new else frozenset()
         self._remember(created & notes, new)
         return created
@@ -93,20 +96,25 @@ class ReadCache:
         """Forget that these objects were missing, so that no later answer is older than their listing."""
         for path in paths:
             self._recent.pop(path, None)
+            self._missing_summaries.discard(path)
 
     def forget_missing(self, prefix: str) -> None:
         """Do the same for everything below a prefix that is about to be listed."""
-        self.note_listed([path for path in self._recent if path.startswith(prefix)])
+        self.note_listed([path for path in (*self._recent, *self._missing_summaries) if path.startswith(prefix)])
 
     def renew(self) -> None:
-        """Forget every answer that can change."""
+        """Forget the answers that a synchronization point would expire."""
         self._recent.clear()
 
     def clear(self) -> None:
         """Forget everything."""
         self._permanent.clear()
         self._recent.clear()
+        self._missing_summaries.clear()
         self._size = 0
+
+    def _is_missing(self, path: str) -> bool:
+        return self._recent.get(path) is False or path in self._missing_summaries
 
     def _expire(self) -> None:
         now = time.monotonic()
@@ -120,7 +128,9 @@ class ReadCache:
             if path in found and path.startswith(PERMANENT):
                 self._permanent[path] = found[path]
                 self._size += _ENTRY_SIZE + len(found[path] or b"")
+            elif path.startswith(LOCATION_SUMMARIES):
+                self._missing_summaries.add(path)
             elif not path.startswith(EVENTS):  # the log is read to detect rollbacks and stale servers
                 self._recent[path] = path in found
-            if self._size > MAX_SIZE or len(self._recent) > _MAX_RECENT:
+            if self._size > MAX_SIZE or len(self._recent) + len(self._missing_summaries) > _MAX_RECENT:
                 self.clear()

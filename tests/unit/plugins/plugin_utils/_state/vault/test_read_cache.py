@@ -99,6 +99,15 @@ def test_changes_are_seen_after_a_synchronization_point(vault, other, tmp_path, 
         assert vault.exists([BAN, SEALED]) == {BAN}
 
 
+def test_a_missing_summary_is_asked_for_again_only_after_losing_its_name(vault, other):
+    summary = "places/summary/1/1"
+    assert not vault.exists([summary])
+    other.create({summary: b"winner"})
+    assert not vault.read([summary])
+    assert not vault.create({summary: b"loser"})
+    assert vault.read([summary]) == {summary: b"winner"}
+
+
 def test_answers_that_can_change_expire(vault, other, monkeypatch):
     monkeypatch.setattr(read_cache, "MAX_AGE", 0)
     assert not vault.read([BAN])
