@@ -35,6 +35,10 @@ TARGETS = (
     f"{_CONTROLLER}/_lifecycle/removal/token_removal.py",
     # Archiving, generation and the status
     f"{_CONTROLLER}/_lifecycle/operations/archiving.py",
+    f"{_CONTROLLER}/_lifecycle/operations/archive_checks.py",
+    f"{_CONTROLLER}/_lifecycle/operations/archive_reading.py",
+    f"{_CONTROLLER}/_lifecycle/operations/archive_storage.py",
+    f"{_CONTROLLER}/_lifecycle/operations/archive_writing.py",
     f"{_CONTROLLER}/_custody/archive/archive_plans.py",
     f"{_CONTROLLER}/_lifecycle/operations/generation.py",
     f"{_CONTROLLER}/_lifecycle/operations/generation_plans.py",

@@ -4,8 +4,8 @@
 
 """Decide what key_archive does with each key, from the host's facts, the vault's facts, the options and the policy.
 
-The checks that refuse the whole task are in archiving.py: an agent's own key, and the policy's rules for recovery
-groups.
+The checks that refuse the whole task are in archive_checks.py: an agent's own key, and the policy's rules for
+recovery groups.
 
 Nothing in this file calls a vault or a host. ``decide`` gets the facts of both, and applies the first rule that
 matches:

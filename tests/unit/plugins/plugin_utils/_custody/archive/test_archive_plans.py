@@ -8,33 +8,40 @@ from __future__ import annotations
 
 import pytest
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.messages import Message
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._custody.archive import archive_plans
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._custody.archive.archive_decisions import (
     ArchiveDecision,
+    ArchiveSpec,
     predict_new_key,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._custody.archive.archive_plans import Obstacles
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._custody.archive.keys_in_vault import KeysInVault
 
 FILE = {"key": "/keys/a.key", "format": None}
 AGE = {"key": "/keys/age.txt", "format": "age"}
+UNRECORDED = Message("unrecorded-group", "No key is sealed to the group")
 
 
 def build_row(key, key_id="1" * 64, **members):
-    return {"key": key, "key_id": key_id, "lost": False, "container": "pkcs8", **members}
+    return {"key": key, "key_id": key_id, "lost": False, "container": "pkcs8", "signing_usage": None, **members}
 
 
 def build_further(key, index=0, certificate=None):
     return {"index": index, "certificate": certificate, "row": build_row(key)}
 
 
-def plan(items, states, declared_count=None, on_refusal="fail", **members):
+def plan(items, states, declared_count=None, on_refusal="fail", obstacles=None, listed_count=None, **members):
     rows = [build_row(item["key"], **{"key_id": str(index) * 64, **members}) for index, item in enumerate(items)]
     refusal = {"class": "SigningUsageRefused", "message": "it signs"}
     decisions = [
         ArchiveDecision(index, rows[index], state, refusal if state == "refused" else None)
         for index, state in enumerate(states)
     ]
-    keys = archive_plans.ReportedKeys(items, rows, declared_count or len(items), len(items))
-    return archive_plans.plan_task(keys, decisions, on_refusal)
+    keys = archive_plans.ReportedKeys(items, rows, declared_count or len(items), listed_count or len(items))
+    in_vault = KeysInVault(frozenset(), {}, {row["key_id"]: () for row in rows}, frozenset())
+    facts = archive_plans.Facts(keys, [], {}, in_vault, ArchiveSpec("alice", ()))
+    return archive_plans.plan_task(facts, decisions, obstacles or Obstacles(), on_refusal)
 
 
 def test_only_the_keys_that_a_real_run_would_generate_are_presumed():
@@ -99,3 +106,33 @@ def test_only_an_archived_original_is_expected_at_its_location(state, members, i
     planned = plan([FILE], [state], **members)
 
     assert (bool(planned.refused), bool(planned.to_seal), bool(planned.located)) == (is_refused, is_sealed, is_located)
+
+
+@pytest.mark.parametrize(("on_refusal", "problems"), [("fail", []), ("skip", [UNRECORDED])])
+def test_an_obstacle_refuses_its_keys_and_is_reported_once_unless_they_fail_the_task(on_refusal, problems):
+    obstacles = Obstacles(refusals={0: UNRECORDED, 2: UNRECORDED})
+
+    planned = plan([FILE] * 3, ["seal"] * 3, on_refusal=on_refusal, obstacles=obstacles)
+
+    assert [decision.state for decision in planned.decisions] == ["refused", "seal", "refused"]
+    assert planned.problems == problems
+
+
+def test_a_doubt_is_reported_although_no_key_is_due():
+    doubt = Message("ambiguous-agents", "No key is sealed")
+
+    assert plan([FILE], ["archived"], obstacles=Obstacles(doubt=doubt)).problems == [doubt]
+
+
+def test_the_refusal_of_a_match_is_logged_but_not_that_of_a_predecessor():
+    planned = plan([FILE] * 3, ["seal", "refused", "refused"], declared_count=1, listed_count=2)
+
+    assert [decision.index for decision in planned.to_log] == [1]
+    assert [decision.index for decision in planned.refused_predecessors] == [2]
+
+
+def test_a_key_at_an_omitted_location_is_sealed_but_not_located():
+    planned = archive_plans.omit_locations(plan([FILE, AGE], ["seal", "seal"]), [FILE["key"]])
+
+    assert len(planned.to_seal) == 2
+    assert [decision.row["key"] for decision in planned.located] == [AGE["key"]]

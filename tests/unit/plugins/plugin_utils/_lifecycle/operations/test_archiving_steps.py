@@ -26,7 +26,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import h
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import Placement
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._custody.archive.sealer import Sealer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.operations import archiving
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.operations import archive_reading, archiving
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import (
     destroyed_archives,
     location_notes,
@@ -35,6 +35,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger imp
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.entries import (
     absences,
+    bans,
     handover_notes,
     host_states,
     key_holders,
@@ -228,7 +229,7 @@ def test_lost_agents_are_recorded_although_no_key_can_be_archived_without_them(s
 
 @pytest.mark.parametrize(("expected", "fetches"), [(None, 1), ({}, 0)])
 def test_the_hosts_notes_are_fetched_together_unless_the_caller_has_them(archive, host, key_id, expected, fetches):
-    with mock.patch.object(archiving, "prefetching", wraps=archiving.prefetching) as prefetching:
+    with mock.patch.object(archive_reading, "prefetching", wraps=archive_reading.prefetching) as prefetching:
         archive(host, job={"placement": Placement(expected)}, check_mode=True)
     assert prefetching.fetch_host.call_count == fetches
 
@@ -287,6 +288,18 @@ def test_a_pattern_leaves_out_the_keys_that_are_declared_elsewhere(scene, archiv
 def test_a_refused_match_fails_the_task_if_asked(archive, host, on_refusal, fails):
     add_signing_key(host)
     assert bool(archive(host, build_pattern(host), on_refusal=on_refusal).get("failed")) == fails
+
+
+def test_the_other_keys_are_archived_after_a_banned_key_was_deleted(scene, archive, host, vault, key_id):
+    archive(host)
+    bans.add(vault, {key_id: ""}, "stolen")
+    (host.folder / "mail.key").unlink()
+    other_id = scene.generate(host, "other.key")
+
+    result = archive(host, "mail.key", "other.key")
+
+    assert [(row["key_id"], row["state"]) for row in result["results"]] == [(other_id, "archived")]
+    assert has_warning(result, "its banned key is gone") and not result.get("failed")
 
 
 # --- the signing register ---
@@ -441,7 +454,7 @@ def test_a_key_whose_approved_destruction_has_begun_is_not_archived_again(scene,
     archive(host)
     destroyed_archives.mark(vault, [key_id], "d" * 64)
     replace_first_agent(scene)
-    with mock.patch.object(archiving, "find_approved_for_destruction", return_value=[key_id]):
+    with mock.patch.object(archive_reading, "find_approved_for_destruction", return_value=[key_id]):
         assert archive(host)["error_class"] == "DestroyedRefused"
 
 
