@@ -39,7 +39,6 @@ action_groups:
     - private_key
     - private_key_info
     - private_key_permissions
-    - provisioned_keys
     - fleet_audit
     - fleet_report
     - key_adoption
@@ -55,7 +54,7 @@ action_groups:
     - issuer_revocation
     - signed_certificates
     - revoked_certificates
-    - rotated_keys
+    - applied_keys
     - vault_certificates
     - vault_revocation
     - key_certificate
@@ -103,8 +102,7 @@ action_groups:
     - signed_certificates
     - revoked_certificates
     - issuer_revocation
-    - provisioned_keys
-    - rotated_keys
+    - applied_keys
     - key_services
     - csr
     - vault_certificates
@@ -158,8 +156,7 @@ action_groups:
     - key_rotation
     - key_rotation_info
     - private_key
-    - provisioned_keys
     - recovery_agents
     - recovery_request
-    - rotated_keys
+    - applied_keys
     - signed_certificates

@@ -8,7 +8,7 @@
   ansible.builtin.include_tasks: switch_shared.yml
   when: >-
     (__keyops_role == 'rotate' and keyops_rotation.progress.needs_pass | default(false))
-    or (__keyops_role == 'apply' and keyops_provisioned._rotation.progress.needs_pass | default(false))
+    or (__keyops_role == 'apply' and keyops_provisioned.progress.needs_pass | default(false))
 
 - name: Summarize by key
   keyops.lifecycle._finish_run:

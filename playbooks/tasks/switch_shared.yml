@@ -13,6 +13,11 @@
 - name: Switch, and defer a failure
   when: not (__keyops_were_stopped | bool)
   block:
+    - name: Continue from the result of apply
+      ansible.builtin.set_fact:
+        keyops_rotation: "{{ keyops_provisioned }}"
+      when: __keyops_role == 'apply'
+
     - name: Run the remaining passes of the role
       ansible.builtin.include_role:
         name: keyops.lifecycle.rotate
@@ -32,5 +37,5 @@
   always:
     - name: Add the switch to the result of apply
       ansible.builtin.set_fact:
-        keyops_provisioned: "{{ keyops_provisioned | combine({'_rotation': keyops_rotation}) }}"
+        keyops_provisioned: "{{ keyops_provisioned | combine(keyops_rotation) }}"
       when: __keyops_role == 'apply'

@@ -21,4 +21,4 @@ class ActionModule(StepAction):
     argument_spec = ARGUMENT_SPEC
     declared_guards = guards.Guards(destroys=(), policy=())  # the modules that it runs have their own
     routine_class = Apply
-    usual_modules = ("rotated_keys", "provisioned_keys")
+    usual_modules = ("applied_keys",)

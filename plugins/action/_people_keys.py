@@ -12,7 +12,7 @@ from ..module_utils._base.errors import OptionError
 from ..module_utils._protocol import _people_keys as protocol
 from ..module_utils._protocol.common import ArgumentSpec
 from ..module_utils._protocol.vault_match import MATCH_VAULT
-from ..modules import provisioned_keys
+from ..modules import applied_keys
 from ..modules._people_keys import ARGUMENT_SPEC
 from ..plugin_utils._ansible import guards
 from ..plugin_utils._ansible.lifecycle_action import LifecycleAction
@@ -52,7 +52,7 @@ class ActionModule(LifecycleAction):
         return {**params, **{name: options.get(name) for name in _READ_LATER}}
 
     def _select_module(self, step: str | None) -> tuple[str, ArgumentSpec]:
-        """Have provisioned_keys generate, archive, certify and remove the keys."""
+        """Have applied_keys generate, archive, certify and remove the keys."""
         if step in _OWN_STEPS:
             return self._action_name, _STATION_OPTIONS
-        return "keyops.lifecycle.provisioned_keys", provisioned_keys.ARGUMENT_SPEC
+        return "keyops.lifecycle.applied_keys", applied_keys.ARGUMENT_SPEC

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from ..modules._provision import ARGUMENT_SPEC
 from ..plugin_utils._ansible import guards
-from ..plugin_utils._roles.routines.provision import Provision
+from ..plugin_utils._roles.routines.apply import Provision
 from ..plugin_utils._roles.routines.step_action import StepAction
 
 
@@ -18,4 +18,4 @@ class ActionModule(StepAction):
     argument_spec = ARGUMENT_SPEC
     declared_guards = guards.Guards(destroys=(), policy=())  # the modules that it runs have their own
     routine_class = Provision
-    usual_modules = ("provisioned_keys",)
+    usual_modules = ("applied_keys",)

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from ..modules._rotate import ARGUMENT_SPEC
 from ..plugin_utils._ansible import guards
-from ..plugin_utils._roles.routines.rotate import Rotate
+from ..plugin_utils._roles.routines.apply import Rotate
 from ..plugin_utils._roles.routines.step_action import StepAction
 
 
@@ -18,4 +18,4 @@ class ActionModule(StepAction):
     argument_spec = ARGUMENT_SPEC
     declared_guards = guards.Guards(destroys=(), policy=())  # the modules that it runs have their own
     routine_class = Rotate
-    usual_modules = ("rotated_keys", "provisioned_keys")
+    usual_modules = ("applied_keys",)

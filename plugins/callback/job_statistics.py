@@ -23,8 +23,8 @@ description:
   - If the run is terminated, the file names the hosts for which it was waiting.
   - For the playbook C(people), it has the numbers of people who are listed, have a change or have a problem.
   - Only numbers, key references, error classes and a digest are read from M(keyops.lifecycle.key_archive),
-    M(keyops.lifecycle.disk_keys), M(keyops.lifecycle.provisioned_keys), M(keyops.lifecycle.private_key),
-    M(keyops.lifecycle.rotated_keys), M(keyops.lifecycle.fleet_audit) and M(keyops.lifecycle.lifecycle_log_info).
+    M(keyops.lifecycle.disk_keys), M(keyops.lifecycle.private_key),
+    M(keyops.lifecycle.applied_keys), M(keyops.lifecycle.fleet_audit) and M(keyops.lifecycle.lifecycle_log_info).
     Tasks with C(no_log) are not counted.
 requirements:
   - Enable it with C(callbacks_enabled = keyops.lifecycle.job_statistics), and set O(path).

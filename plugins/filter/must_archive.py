@@ -29,7 +29,7 @@ options:
   recovery_groups:
     description:
       - If given, only the keys that would not be archived with these groups are returned.
-      - An invalid item is then left out, because M(keyops.lifecycle.provisioned_keys) refuses it and generates no key.
+      - An invalid item is then left out, because M(keyops.lifecycle.applied_keys) refuses it and generates no key.
     type: list
     elements: dict
 """

@@ -17,7 +17,7 @@ description:
     C(keyops_keys), it returns only that list.
   - C(names), C(subject) or C(subject_alt_name) of an item may use facts that the play lacks. Such an option has a
     placeholder, for which no CSR can be written.
-  - M(keyops.lifecycle.provisioned_keys) and M(keyops.lifecycle.rotated_keys) gather the facts for the placeholders.
+  - M(keyops.lifecycle.applied_keys) gathers the facts for the placeholders.
 options:
   _terms:
     description: The hosts whose variable is returned. The default is the current host.

@@ -13,7 +13,7 @@ short_description: "Private: Take one step of the role rotate"
 version_added: 1.4.0
 description:
   - Only the collection's roles and playbooks use this module. Its options and return values may change in any release.
-  - C(plugins/plugin_utils/_roles/routines/rotate.py) has its steps and inputs.
+  - C(plugins/plugin_utils/_roles/routines/apply.py) has its steps and inputs.
 extends_documentation_fragment:
   - keyops.lifecycle.routine_step
   - keyops.lifecycle.options.policy

@@ -17,7 +17,7 @@ description:
   - Later runs compare the keyslot with the one that was tested, which needs no credential.
   - A key is replaced if it is stale or compromised, or if M(keyops.lifecycle.key_archive) would archive it again. Its
     keyslot is removed only after the new key and the configured credential have each opened another one.
-  - M(keyops.lifecycle.provisioned_keys) and M(keyops.lifecycle.rotated_keys) include this module's work. Only the
+  - M(keyops.lifecycle.applied_keys) includes this module's work. Only the
     latter replaces a key that a quorum has released.
 requirements:
   - cryptsetup 2.4 or later on the host

@@ -71,9 +71,9 @@ def build_history(rotations: int, keep: str | None) -> History:
         host = scene.machine(name)
         keys = _declare_keys(host.folder)
         options = {"keys": keys, "issuer": issuer, "key_owner": name, "recovery_groups": scene.groups()}
-        host.run("provisioned_keys", **options)
+        host.run("provision", **options)
         for _rotation in range(rotations):
-            host.run("rotated_keys", key_ids=_list_key_ids(keys), keep=keep, **options)
+            host.run("rotate", key_ids=_list_key_ids(keys), keep=keep, **options)
         hosts[name] = {"keyops_keys": keys, "keyops_state_dir": str(host.folder / "state")}
 
     variables = {

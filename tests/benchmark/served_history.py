@@ -103,11 +103,11 @@ def _build_fleet(directory: Path, generations: int) -> story.Scene:
         host = scene.machine(f"host{number}")
         keys = declare_keys(host.folder)
         options = {"keys": keys, "issuer": issuer, "key_owner": host.name, "recovery_groups": scene.groups()}
-        host.run("provisioned_keys", **options)
+        host.run("provision", **options)
         current = [key_id(Path(item["key"])) for item in keys]
         key_ids[host.name] = list(current)
         for _rotation in range(1, GENERATIONS_PER_HOST):
-            host.run("rotated_keys", key_ids=current, **options)
+            host.run("rotate", key_ids=current, **options)
             current = [key_id(Path(item["key"])) for item in keys]
             key_ids[host.name].extend(current)
         if host.name not in HOSTS:

@@ -86,7 +86,7 @@ ALLOWED = {
     "roles/deliver/tasks/finish.yml": EXPORT_FORMAT,
     "roles/recovery/tasks/requester.yml": "keyops_requester_key is generated only if it is a path",
     # Documented results, errors and findings.
-    "action/provisioned_keys.py": "the fact keyops_age_recipients",
+    "action/applied_keys.py": "the fact keyops_age_recipients",
     "module_utils/_lifecycle/archiving/keys_to_archive.py": "the container pkcs12 marks a copy",
     "module_utils/_pki/usage/eligibility.py": "the error class SigningAttributeRefused",
     "plugin_utils/_oversight/audit/key_findings.py": "findings and their remedies depend on the file format",

@@ -295,7 +295,7 @@ def test_archiving_ships_no_opening_code() -> None:
 
 def test_hosts_load_what_their_keys_need() -> None:
     """A host compiles all that it imports, in every call. A re-run for key files needs none of these subjects."""
-    flows = ("provisioned_keys", "private_key", "key_archive", "csr", "key_certificate")
+    flows = ("applied_keys", "private_key", "key_archive", "csr", "key_certificate")
     used = [f"_tasks.{flow}" for flow in flows]
     used += [f"_stores.files.{part}" for part in ("generation", "sealing", "signing")]
     unused = [f"_pki/{subject}" for subject in ("tokens", "statements", "ca", "discovery", "disks")]

@@ -131,7 +131,7 @@ SAFE = {
         "_write_files": NO_KEY,
         "_remove_issued_files": "a CA's reply at a name that the collection derives, after it was evaluated",
     },
-    "module_utils/_tasks/rotated_keys.py": {"_remove_supplied": "a validated file without a key, once it is installed"},
+    "module_utils/_tasks/applied_keys.py": {"_remove_supplied": "a validated file without a key, once it is installed"},
     "module_utils/_lifecycle/certification/certificate_restore.py": {
         "restore": "only certificates; a shared file keeps its key"
     },

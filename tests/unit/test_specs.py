@@ -77,7 +77,7 @@ def test_secrets_are_marked(name: str) -> None:
             secret = entry["type"] == "str" and (
                 "passphrase" in option or option in credentials or option.split("_")[-1] == "pin"
             )
-            is_declared = option == "keys" and where in ("provisioned_keys", "rotated_keys", "_people_keys")
+            is_declared = option == "keys" and where in ("applied_keys", "_people_keys")
             is_opaque = is_declared or (option in ("issuer", "inputs") and entry["type"] == "dict")
             assert bool(entry.get("no_log")) == (secret or is_opaque), f"{where}.{option}"
             walk(entry.get("options", {}), f"{where}.{option}")

@@ -326,7 +326,7 @@ NEW_KEYS: ArgumentSpec = {
 #: The option of every module that archives existing keys. An entry is raw, because YAML may have made it a number.
 VOUCHED_CERTIFICATES: ArgumentSpec = {"vouched_certificates": {"type": "list", "elements": "raw", "default": []}}
 
-#: The options that key_archive and provisioned_keys apply to all keys that they archive.
+#: The options that key_archive applies to all keys that it archives.
 _ARCHIVE_SETTINGS: ArgumentSpec = {
     **VOUCHED_CERTIFICATES,
     "key_owner": {"type": "str", "required": True, "no_log": False},
@@ -580,39 +580,13 @@ CERTIFIED_KEYS: ArgumentSpec = {
     },
 }
 
-#: By module, the option of provisioned_keys that lists its keys.
-KEYS_OPTION_BY_MODULE = {
-    "private_key": "generate",
-    "key_archive": "archive",
-    "csr": "request",
-    "key_certificate": "certify",
-    "key_services": "serve",
-}
-
-
-def _build_optional_keys(spec: ArgumentSpec) -> dict[str, object]:
-    """Return the spec of a module's option ``keys``, changed to default to an empty list."""
-    return {**spec["keys"], "required": False, "default": []}
-
-
-#: The options of provisioned_keys, apart from vault, groups, policy and state.
-PROVISIONED_KEYS: ArgumentSpec = {
-    **_ARCHIVE_SETTINGS,
-    KEYS_OPTION_BY_MODULE["private_key"]: _build_optional_keys(NEW_KEYS),
-    KEYS_OPTION_BY_MODULE["key_archive"]: _build_optional_keys(ARCHIVED_KEYS),
-    KEYS_OPTION_BY_MODULE["csr"]: _build_optional_keys(CSR_KEYS),
-    KEYS_OPTION_BY_MODULE["key_certificate"]: _build_optional_keys(CERTIFIED_KEYS),
-    KEYS_OPTION_BY_MODULE["key_services"]: _build_optional_keys(SERVED_KEYS),
-}
-
 #: The only kind of issuer without required settings. Its name stands for the dictionary ``{self_signed: {}}``.
 SELF_SIGNED = "self_signed"
 
-#: The alternative to those lists. The controller expands it into them, so a host gets neither ``keys`` nor ``issuer``.
+#: The items of ``keyops_keys``, which the controller converts. A host gets neither ``keys`` nor ``issuer``.
 DECLARED_KEYS: ArgumentSpec = {
     "keys": {"type": "list", "elements": "dict", "no_log": True},
     "issuer": {"type": "dict", "no_log": True},
-    "notifies": {"type": "bool", "default": False},
     "ahead": {"type": "str", "default": "30d"},
 }
 

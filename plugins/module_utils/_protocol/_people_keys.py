@@ -3,7 +3,7 @@
 
 """Declare the options of _people_keys, and its steps on the station.
 
-Each delivery has a working directory, ``<state_dir>/people/work/<token>``. The steps of provisioned_keys and
+Each delivery has a working directory, ``<state_dir>/people/work/<token>``. The steps of applied_keys and
 key_recovery put its keys there, as ``*.key``. The steps below turn them into a file and a page, and hand those over.
 """
 

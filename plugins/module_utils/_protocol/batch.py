@@ -1,7 +1,7 @@
 # Copyright: keyops.lifecycle contributors
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Declare the batch, in which provisioned_keys and rotated_keys run steps of several modules in one call."""
+"""Declare the batch, in which applied_keys run steps of several modules in one call."""
 
 from __future__ import annotations
 

@@ -116,7 +116,7 @@ class SealRequest(TypedDict):
     challenges: dict[str, Challenge]  # by key ID
 
 
-# provisioned_keys and rotated_keys run these steps too.
+# applied_keys run these steps too.
 INSPECT: Step[None, list[Volume], None] = Step("disk_inspect")
 GENERATE: Step[ChangeRequest, list[Outcome], None] = Step("disk_generate")
 SEAL: Step[SealRequest, SealReply, None] = Step("disk_seal")

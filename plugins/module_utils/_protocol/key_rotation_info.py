@@ -11,7 +11,7 @@ from .key_rotation import RotationOptions
 
 
 class CriteriaOptions(TypedDict):
-    """The options that determine when keys are rotated and removed; rotated_keys has them, too."""
+    """The options that determine when keys are rotated and removed; applied_keys has them, too."""
 
     recovery_groups: list[dict[str, Any]]
     key_ids: list[str]

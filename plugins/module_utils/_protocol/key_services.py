@@ -76,7 +76,7 @@ class Row(TypedDict):
 
 
 class UpdateReply(TypedDict):
-    """The relay for provisioned_keys."""
+    """The relay for applied_keys."""
 
     #: Whether there was nothing to write or report.
     current: bool

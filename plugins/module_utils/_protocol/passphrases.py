@@ -1,7 +1,7 @@
 # Copyright: keyops.lifecycle contributors
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The step with which provisioned_keys and rotated_keys apply the option ``old_passphrase``."""
+"""The step with which applied_keys apply the option ``old_passphrase``."""
 
 from __future__ import annotations
 

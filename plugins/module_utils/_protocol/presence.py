@@ -1,7 +1,7 @@
 # Copyright: keyops.lifecycle contributors
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The step with which key_archive and rotated_keys check the key files that only the vault's notes name."""
+"""The step with which key_archive and applied_keys check the key files that only the vault's notes name."""
 
 from __future__ import annotations
 

@@ -13,7 +13,7 @@ A nonsigning key is certified only if this host's receipt shows that it is archi
 encrypted to a key that can still be lost. A controller with a vault uses the step ``ask`` to confirm those archives
 before anything changes.
 
-Within provisioned_keys, the step ``draft`` signs CSRs without writing them, and ``write_drafts`` writes them later with
+Within applied_keys, the step ``draft`` signs CSRs without writing them, and ``write_drafts`` writes them later with
 all the checks above.
 """
 

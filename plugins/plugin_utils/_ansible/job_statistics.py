@@ -25,8 +25,8 @@ from .rotation_statistics import RotatedKey, read_disk_outcomes, read_rotated_ke
 
 FORMAT = "keyops-job-statistics/1"
 ARCHIVE = "keyops.lifecycle.key_archive"
-PROVISION = "keyops.lifecycle.provisioned_keys"
-ROTATE = "keyops.lifecycle.rotated_keys"
+PROVISION = "keyops.lifecycle._provision"
+ROTATE = "keyops.lifecycle._rotate"
 DISKS = "keyops.lifecycle.disk_keys"
 GENERATE = "keyops.lifecycle.private_key"
 AUDIT = "keyops.lifecycle.fleet_audit"
@@ -34,8 +34,6 @@ LOG = "keyops.lifecycle.lifecycle_log_info"
 PEOPLE = "keyops.lifecycle._people_keys"
 SERVE = "keyops.lifecycle._serve"
 _MODULES_OF_ROUTINES = {
-    "keyops.lifecycle._provision": PROVISION,
-    "keyops.lifecycle._rotate": ROTATE,
     "keyops.lifecycle._people": PEOPLE,
 }
 #: The totals of a station that are counted.
@@ -115,15 +113,12 @@ class Statistics:
             call.is_counted = True
             self._count_provisioned(result, None, check_mode)
 
-        rotation = _get_mapping(result, "_rotation")
         self._record_slow_services(host, result)
-        self._record_slow_services(host, rotation)
-
-        rotated = read_rotated_keys(rotation, check_mode) or {}
+        rotated = read_rotated_keys(result, check_mode) or {}
         failed = {key for key, row in rotated.items() if row["outcome"] == "failed"}
         if _has_failed(result):
             failed.update(_list_failed_keys(PROVISION, result), map(str, _get_mapping(result, "uncertified")))
-            failed.update(_list_service_errors(result), _list_service_errors(rotation))
+            failed.update(_list_service_errors(result))
 
         finished = call.failed_keys.intersection(rotated)
         call.failed_keys = (call.failed_keys - finished) | failed
@@ -167,7 +162,7 @@ class Statistics:
                 self._update_failed_keys(str(finding.get("host")), [str(finding.get("place"))])
 
     def _record_rotation(self, host: str, result: Mapping[str, Any], check_mode: bool) -> None:
-        """Record a result of rotated_keys. The role calls it several times, and the last result for a key counts."""
+        """Record a result of applied_keys. The role calls it several times, and the last result for a key counts."""
         keys = read_rotated_keys(result, check_mode)
         if keys is None:
             return

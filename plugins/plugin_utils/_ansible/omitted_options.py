@@ -22,6 +22,7 @@ from .variable_scope import VariableScope
 _COLLECTION = Path(__file__).parents[3]
 _MODULES_BY_DUTY = {
     "archiver": (
+        "applied_keys",
         "csr",
         "disk_keys",
         "hsm_token",
@@ -34,9 +35,7 @@ _MODULES_BY_DUTY = {
         "key_rotation_info",
         "key_services",
         "private_key",
-        "provisioned_keys",
         "revoked_certificates",
-        "rotated_keys",
         "signed_certificates",
         "vault_certificates",
         "vault_revocation",

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Read what became of each key from a result of rotated_keys, for the statistics of a scheduled job.
+"""Read what became of each key from a result of applied_keys, for the statistics of a scheduled job.
 
 The only text that is taken from the result is the keys' references.
 """

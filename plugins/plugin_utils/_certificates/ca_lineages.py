@@ -22,6 +22,7 @@ from .._ansible import run_notes
 from .._state.ledger.certificate_chains import MAX_IDENTIFIER_DIGITS
 
 _MAX_LENGTH = 16
+_CHANGES_TOPIC = "CAs to change"
 _RENEWALS_TOPIC = "expired CAs to renew"
 
 
@@ -91,6 +92,16 @@ def read(ca: str) -> tuple[list[str], Subject | None]:
         return [], None
     _number, lineage, subject = max(notes)
     return list(lineage), Subject(*subject)
+
+
+def announce_coming_change() -> None:
+    """Note that this run is going to renew or replace a CA."""
+    run_notes.add(_CHANGES_TOPIC, "any")
+
+
+def is_change_coming() -> bool:
+    """Return whether a host has noted that, so that a certificate from before may already be a former CA's."""
+    return bool(run_notes.read(_CHANGES_TOPIC))
 
 
 def announce_overdue_renewal(ca: str) -> None:

@@ -40,6 +40,8 @@ class KeyOptions:
         changed_limits: The options that limit a CA, and differ from its certificate.
         is_selected: Whether ``keyops_rotate_only`` names the key.
         is_unarchivable: Whether a successor would need an archive, and there is no recovery group.
+        is_archived: Whether the key is to be archived, and there is a recovery group.
+        replaces_lost: Whether the item has ``lost: replace``.
     """
 
     key: str
@@ -56,6 +58,8 @@ class KeyOptions:
     changed_limits: tuple[str, ...] = ()
     is_selected: bool = False
     is_unarchivable: bool = False
+    is_archived: bool = False
+    replaces_lost: bool = False
 
 
 @dataclass(frozen=True)
@@ -159,6 +163,11 @@ class HostFacts:
         obstacle: Why the host would refuse to switch this key, with the remedy.
         obstacle_remedy: The steps that ``obstacle`` offers.
         has_fixed_name: The obstacle is permanent: the store can give no other key this location.
+        is_staged: A new key waits in ``rotation_dir`` for its first certificate.
+        has_receipt: The host has a receipt for an archive of the key.
+        has_other_protection: The key file lacks the declared permissions or passphrase.
+        request_difference: How the certificate differs from the item; empty if it does not, or was not compared.
+        has_outdated_services: A copy of the certificate is out of date, or a service has not loaded the files.
     """
 
     key_id: str | None
@@ -177,6 +186,11 @@ class HostFacts:
     supplied: SuppliedCertificate | None = None
     #: The key is itself an old one, because its store uses a key that the collection cannot read.
     is_predecessor: bool = False
+    is_staged: bool = False
+    has_receipt: bool = False
+    has_other_protection: bool = False
+    request_difference: str = ""
+    has_outdated_services: bool = False
 
 
 @dataclass(frozen=True)
@@ -195,6 +209,8 @@ class VaultFacts:
         former_hosts: The other hosts that did so, and have replaced it.
         unknown_hosts: The hosts that have or had the key, and are neither in the inventory nor retired.
         token_refusal: Why a key on a token may not be replaced (token_removal.py); set only if it otherwise would be.
+        has_record: The key is archived.
+        was_banned: The key has vanished, and the last one that the vault knew at its location is banned.
     """
 
     generated: datetime.datetime | None = None
@@ -207,6 +223,8 @@ class VaultFacts:
     former_hosts: tuple[str, ...] = ()
     unknown_hosts: tuple[str, ...] = ()
     token_refusal: KeyopsError | None = None
+    has_record: bool = False
+    was_banned: bool = False
     archive_defect: ArchiveDefect | None = None
 
 

@@ -7,7 +7,7 @@
 Read: the host describes its keys with their successors, predecessors and certificates; the vault supplies the age of
 each key, and an ACME server the time to renew a certificate. Decide: see key_plans.py. Nothing is written.
 
-rotated_keys plans with the same functions.
+applied_keys plans with the same functions.
 """
 
 from __future__ import annotations

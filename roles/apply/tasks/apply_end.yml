@@ -7,7 +7,7 @@
     - name: Put the new certificates on the cards
       ansible.builtin.import_tasks: ../../rotate/tasks/update_cards.yml
       vars:
-        __keyops_switched_keys: "{{ keyops_provisioned._rotation.switched | default([]) }}"
+        __keyops_switched_keys: "{{ keyops_provisioned.switched | default([]) }}"
   always:
     - name: Fail for the keys that have a problem
       keyops.lifecycle._fail:

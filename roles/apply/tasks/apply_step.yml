@@ -7,5 +7,5 @@
 
 - name: Show the rotation to your own tasks and handlers
   ansible.builtin.set_fact:
-    keyops_rotation: "{{ keyops_provisioned._rotation }}"
-  when: keyops_provisioned._rotation is defined
+    keyops_rotation: "{{ keyops_provisioned }}"
+  when: keyops_provisioned.outcomes is defined

@@ -9,33 +9,25 @@
       options:
         keys: "{{ __keyops_keys }}"
         disks: "{{ __keyops_disks }}"
-        issuer: "{{ keyops_issuer }}"
+        issuer: "{{ keyops_issuer or omit }}"
         ahead: "{{ keyops_rotate_ahead }}"
         key_owner: "{{ keyops_key_owner }}"
         recovery_groups: "{{ keyops_recovery_groups }}"
         minimum_threshold: "{{ keyops_minimum_threshold }}"
         on_refusal: "{{ keyops_on_refusal }}"
         vouched_certificates: "{{ keyops_vouched_certificates }}"
-      provision:
-        options:
-          notifies: "{{ keyops_rotation_notify is defined }}"
-          predecessors: true
-        tokens: "{{ keyops_tokens }}"
-        exports: "{{ keyops_exports | keyops.lifecycle.exported_keys if keyops_exports and keyops_remove_delivered | default(true) | bool else [] }}"
+        only: "{{ keyops_rotate_only }}"
+        key_ids: "{{ keyops_rotate_key_ids }}"
+        before: "{{ keyops_rotate_before | default(omit, true) }}"
+        renew_before: "{{ keyops_renew_before | default(omit, true) }}"
+        keep: "{{ keyops_rotate_keep | default(omit) }}"
+        exports: "{{ keyops_exports | keyops.lifecycle.exported_keys if keyops_exports else [] }}"
+        keeps_delivered: "{{ not keyops_remove_delivered | default(true) | bool }}"
+        notify_tasks: "{{ keyops_rotation_notify | default(omit) }}"
         settling_time: "{{ keyops_settling_time | default(omit) }}"
-      rotate:
-        options:
-          only: "{{ keyops_rotate_only }}"
-          key_ids: "{{ keyops_rotate_key_ids }}"
-          before: "{{ keyops_rotate_before | default(omit, true) }}"
-          renew_before: "{{ keyops_renew_before | default(omit, true) }}"
-          keep: "{{ keyops_rotate_keep | default(omit) }}"
-          compromised: []
-          exports: "{{ keyops_exports | keyops.lifecycle.exported_keys if keyops_exports else [] }}"
-          notify_tasks: "{{ keyops_rotation_notify | default(omit) }}"
-          settling_time: "{{ keyops_settling_time | default(omit) }}"
-          handlers: "{{ not __keyops_own_play | default(false) }}"  # the collection's playbooks have none
-        defers_shared_keys: "{{ __keyops_defers_shared_keys | default(false) }}"
+        handlers: "{{ not __keyops_own_play | default(false) }}"  # the collection's playbooks have none
+      tokens: "{{ keyops_tokens }}"
+      defers_shared_keys: "{{ __keyops_defers_shared_keys | default(false) }}"
       recovers: "{{ keyops_apply_recover | bool }}"
     policy: "{{ keyops_policy | default(omit) }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"

@@ -41,7 +41,7 @@ def provision(scene, host, ca):
     ]
     issuer = {"authority": {"key": str(ca.key), "certificate": str(ca.certificate), "days": 20}}
     options = {option: key_options(keys, module, issuer) for option, module in OPTIONS.items()}
-    return host.run("provisioned_keys", **options, key_owner=host.name, recovery_groups=scene.groups())
+    return host.run("provision", **options, key_owner=host.name, recovery_groups=scene.groups())
 
 
 def read_records(host, name):

@@ -23,7 +23,7 @@ def test_the_first_error_has_the_complete_remedy(tmp_path):
     with start_pki_server(tmp_path / "pki") as server:
         server.write("pki/roles/web", allowed_domains="example.com", allow_subdomains=True, ttl="720h")
         options = {"keys": [item], "issuer": {"pki": server.settings}, "key_owner": "owner"}
-        refused = bench.run("provisioned_keys", options)
+        refused = bench.run("provision", options)
         assert refused["error_class"] == "IssuerRefused"
         path, *settings = re.search("'bao patch (.*?)'", refused["msg"])[1].split()
 
@@ -35,5 +35,5 @@ def test_the_first_error_has_the_complete_remedy(tmp_path):
             verify=vault["ca_cert"],
             timeout=60,
         ).raise_for_status()
-        bench.succeed("provisioned_keys", **options)
+        bench.succeed("provision", **options)
         assert verifies(item, {"certificate": server.root})

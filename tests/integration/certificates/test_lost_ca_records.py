@@ -57,7 +57,7 @@ class Site:
         """Return the text of the run's messages."""
         options = {"keys": [self.item(name)], "issuer": self.estate.issuer, "key_owner": "web1"}
         with messages.hold() as found:
-            self.host.run("provisioned_keys", check_mode, **options)
+            self.host.run("provision", check_mode, **options)
         return " ".join(message.format() for message in found)
 
     def rotate(self, name, **options):

@@ -52,8 +52,8 @@ class Site:
         request["path"] = f"{base}.csr"
         item = {"key": f"{base}.key", "algorithm": algorithm, "usage": usage, "issuer": issuer, "request": request}
         options = {"keys": [item], "key_owner": "web1", "recovery_groups": self.scene.groups()}
-        assert self.host.run("provisioned_keys", **options)["changed"]
-        assert not self.host.run("provisioned_keys", **options)["changed"]
+        assert self.host.run("provision", **options)["changed"]
+        assert not self.host.run("provision", **options)["changed"]
 
     def openssl(self, arguments: str, succeeds: bool = True) -> str:
         command = [other_openssl.find("3.6"), *arguments.split()]

@@ -62,7 +62,7 @@ class DeviceSite(Bench):
 
     def provision(self) -> str:
         """Provision the item, and return the ID of its key, which must be the certified one."""
-        key_id = self.succeed("provisioned_keys")["generated"]["results"][0]["key_id"]
+        key_id = self.succeed("provision")["generated"]["results"][0]["key_id"]
         assert key_id == self.read_certified_id()
         return key_id
 
@@ -99,10 +99,10 @@ def test_rotation_is_finished_after_a_kill_at_each_write(site: DeviceSite) -> No
     site.item["certificate_on_token"] = True
     key_id = site.provision()
     for number in itertools.count(1):
-        was_killed = site.kill("rotated_keys", number, key_ids=[key_id])
+        was_killed = site.kill("rotate", number, key_ids=[key_id])
         if "www" not in site.list_private_labels():
-            assert "Finish it with the playbook rotate" in read_messages(site.run("provisioned_keys", {}))
-        site.succeed("rotated_keys", key_ids=[key_id])
+            assert "Finish it with the playbook rotate" in read_messages(site.run("provision", {}))
+        site.succeed("rotate", key_ids=[key_id])
         old_key_id, key_id = key_id, site.provision()
         assert key_id != old_key_id
         assert site.list_private_labels() == ["www"], number
@@ -110,13 +110,13 @@ def test_rotation_is_finished_after_a_kill_at_each_write(site: DeviceSite) -> No
             break
 
     assert number > 4
-    site.succeed("provisioned_keys", keys=[{**site.item, "state": "absent"}])
+    site.succeed("provision", keys=[{**site.item, "state": "absent"}])
     assert not site.hsm.seen()
 
 
 @on(devices.yubihsm, fixed)
 def test_key_of_a_killed_run_is_tested_before_any_use(site: DeviceSite) -> None:
-    assert site.kill("provisioned_keys", 1, GENERATION)
+    assert site.kill("provision", 1, GENERATION)
     generated = site.hsm.seen()
     assert set(generated) == {"www"}
     csr = {"key": site.item["key"], "pin": site.hsm.pin, "usage": "signature", **site.item["request"]}
@@ -142,13 +142,13 @@ def test_first_key_needs_no_label_object_and_can_be_regenerated(site: DeviceSite
 def test_label_lost_after_a_rotation_is_reported_and_can_be_set_again(site: DeviceSite, keeps_old_key: bool) -> None:
     if keeps_old_key:
         site.item["old_keys"] = "keep"
-    site.succeed("rotated_keys", key_ids=[site.provision()])
+    site.succeed("rotate", key_ids=[site.provision()])
     key_id = site.provision()
     labels = site.hsm.seen()
     for item in site.hsm.list_objects("opaque"):
         site.hsm.delete_object(item)
     keys = site.hsm.list_objects()
-    for action in ("provisioned_keys", "rotated_keys"):
+    for action in ("provision", "rotate"):
         assert "has its first label 'www.next' again" in read_messages(site.run(action, {}))
     assert site.hsm.list_objects() == keys
 
@@ -164,17 +164,17 @@ def test_label_lost_after_a_rotation_is_reported_and_can_be_set_again(site: Devi
 @on(fixed)
 def test_fixed_label_gets_no_successor_and_the_steps_for_a_new_label_work(site: DeviceSite) -> None:
     key_id = site.provision()
-    assert "add an item with a new label" in read_messages(site.run("rotated_keys", {"key_ids": [key_id]}))
+    assert "add an item with a new label" in read_messages(site.run("rotate", {"key_ids": [key_id]}))
     assert site.list_private_labels() == ["www"]
 
     certificate = Path(site.item["certificate"]).read_bytes()
-    renewed = site.succeed("rotated_keys", issuer={"self_signed": {}})
+    renewed = site.succeed("rotate", issuer={"self_signed": {}})
     assert "Only its certificate is renewed" in read_messages(renewed)
     assert Path(site.item["certificate"]).read_bytes() != certificate
     assert site.read_certified_id() == key_id
 
-    site.succeed("provisioned_keys", keys=[site.item, site.build_item("www2")])
-    site.succeed("provisioned_keys", keys=[{**site.item, "state": "absent"}, site.build_item("www2")])
+    site.succeed("provision", keys=[site.item, site.build_item("www2")])
+    site.succeed("provision", keys=[{**site.item, "state": "absent"}, site.build_item("www2")])
     assert set(site.hsm.seen()) == {"www2"}
 
 
@@ -184,7 +184,7 @@ def test_names_that_the_token_would_refuse_start_nothing(site: DeviceSite) -> No
     label = "a" * 112
     site.item = site.build_item(label)
     key_id = site.provision()
-    assert "too long for this token" in read_messages(site.run("rotated_keys", {"key_ids": [key_id]}))
+    assert "too long for this token" in read_messages(site.run("rotate", {"key_ids": [key_id]}))
     assert site.hsm.run(site.hsm.key(label, usage="signature", regenerate="always"))["error_class"] == "KeyExists"
     assert [item.key_id for item in site.hsm.list_objects("key")] == [key_id]
 
@@ -192,13 +192,13 @@ def test_names_that_the_token_would_refuse_start_nothing(site: DeviceSite) -> No
 @on(devices.tpm)
 def test_rsa_key_without_pss_gets_a_warning_whose_remedy_works(site: DeviceSite) -> None:
     site.item.update(usage="authentication", algorithm="rsa-2048")
-    assert "TLS 1.3" in read_messages(site.succeed("provisioned_keys"))
-    assert "TLS 1.3" not in read_messages(site.succeed("provisioned_keys"))
+    assert "TLS 1.3" in read_messages(site.succeed("provision"))
+    assert "TLS 1.3" not in read_messages(site.succeed("provision"))
     key_id = site.read_certified_id()
     site.item["algorithm"] = "ec-p256"
-    assert "TLS 1.3" not in read_messages(site.succeed("rotated_keys"))
+    assert "TLS 1.3" not in read_messages(site.succeed("rotate"))
     assert site.provision() != key_id
-    site.succeed("provisioned_keys", keys=[{**site.item, "state": "absent"}])
+    site.succeed("provision", keys=[{**site.item, "state": "absent"}])
     assert not site.hsm.seen()
 
 

@@ -21,6 +21,7 @@ from plays import story
 from simulation.player import modules, runs
 from simulation.player.templating import Variables
 
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.rotation import actions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
 
 PASSWORD = "a long password for a test"
@@ -90,7 +91,13 @@ class Bench:
         return self.declare(request=request, certificate=str(self.certificate), **options)
 
     def run(self, action: str, options: dict, variables: dict | None = None, check_mode: bool = False) -> dict:
-        """Run one task for the host, and return its result. ``variables`` are those of the host."""
+        """Run one task for the host, and return its result. ``variables`` are those of the host.
+
+        The name of a scope, such as ``rotate``, stands for applied_keys with that scope.
+        """
+        if action in actions.SCOPES:
+            options = {**options, "scope": action}
+            action = "applied_keys"
         spec = modules.load_action(action).argument_spec
         defaults = {
             "vault": {"path": str(self.vault_path), "create": True},

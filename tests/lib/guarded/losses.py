@@ -33,7 +33,7 @@ def _end_retention(bench: Bench) -> Attempt:
     key_id = bench.firm.archive("mail1")
     bench.firm.prove_once()
     options = {"keys": [bench.declare()], **bench.archiving}
-    bench.succeed("rotated_keys", key_ids=[key_id], **options)
+    bench.succeed("rotate", key_ids=[key_id], **options)
     (old,) = bench.host.folder.glob("mail.key.*")
     assert outside.key_id(old) == key_id
     return Attempt({**options, "keep": "0d"}, lambda: not old.exists())

@@ -102,18 +102,18 @@ def _install_certificate(bench: Bench) -> Attempt:
 
 def _switch(bench: Bench) -> Attempt:
     """Another program has put the successor's certificate in place."""
-    bench.succeed("provisioned_keys", keys=[bench.declare_certified()], issuer=bench.issuer, **bench.archiving)
+    bench.succeed("provision", keys=[bench.declare_certified()], issuer=bench.issuer, **bench.archiving)
     successor = bench.declare_certified(key=f"{bench.key}.next")
     successor["request"]["path"] = f"{bench.csr}.next"
     successor["certificate"] = f"{bench.certificate}.next"
-    bench.succeed("provisioned_keys", keys=[successor], issuer=bench.issuer, **bench.archiving)
+    bench.succeed("provision", keys=[successor], issuer=bench.issuer, **bench.archiving)
     key_id = outside.key_id(bench.key)
     item = {"key": str(bench.key), "certificate": str(bench.certificate), "request": str(bench.csr)}
     return Attempt({"keys": [item]}, lambda: outside.key_id(bench.key) != key_id)
 
 
 def _export(bench: Bench) -> Attempt:
-    bench.succeed("provisioned_keys", keys=[bench.declare_certified()], issuer=bench.issuer, **bench.archiving)
+    bench.succeed("provision", keys=[bench.declare_certified()], issuer=bench.issuer, **bench.archiving)
     dest = bench.directory / "owner.p12"
     key = {"key": str(bench.key), "certificate": str(bench.certificate)}
     exports = [{"dest": str(dest), "password": PASSWORD, "keys": [key]}]
@@ -152,7 +152,7 @@ def _rotate(rule: str, is_done: str):
 
     def prepare(bench: Bench) -> Attempt:
         options = {"keys": [bench.declare_certified()], "issuer": bench.issuer, **bench.archiving}
-        bench.succeed("provisioned_keys", **options)
+        bench.succeed("provision", **options)
         options["key_ids"] = [outside.key_id(bench.key)]
         return _only(rule, Attempt(options, _watch(bench, is_done)))
 
@@ -189,7 +189,7 @@ def _rotate_without_archive(bench: Bench) -> Attempt:
 
 def _expend_old_key(bench: Bench) -> Attempt:
     key_id = bench.succeed("private_key", keys=[bench.declare()])["results"][0]["key_id"]
-    bench.succeed("rotated_keys", keys=[bench.declare(archive=False)], key_ids=[key_id])
+    bench.succeed("rotate", keys=[bench.declare(archive=False)], key_ids=[key_id])
     (old,) = bench.host.folder.glob("mail.key.*")
     options = {"keys": [bench.declare(old_keys="expendable")], "keep": "0d", **bench.archiving}
     return Attempt(options, lambda: not old.exists())

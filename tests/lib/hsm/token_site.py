@@ -43,11 +43,11 @@ class TokenSite(Bench):
         return {"authority": {**super().issuer["authority"], "days": 90}}
 
     def provision(self, **options: object) -> dict:
-        return self.succeed("provisioned_keys", keys=[self.item], issuer=self.issuer, **self.archiving, **options)
+        return self.succeed("provision", keys=[self.item], issuer=self.issuer, **self.archiving, **options)
 
     def rotate(self, key_id: str) -> dict:
         """Replace the key with this ID, if it is still in use."""
-        return self.succeed("rotated_keys", keys=[self.item], issuer=self.issuer, key_ids=[key_id], **self.archiving)
+        return self.succeed("rotate", keys=[self.item], issuer=self.issuer, key_ids=[key_id], **self.archiving)
 
     def renew(self, **options: object) -> dict:
         """Order a new certificate for the key in use."""

@@ -43,7 +43,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.failures
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed, HostReply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._custody.archive.vault_guard import VaultGuard
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations, typed
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.declaration import declared_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.rotation import actions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._messages.catalogue import entries
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._messages.catalogue.entry import Kind
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import records
@@ -136,6 +136,7 @@ class Machine:
     def run(self, module: str, check_mode: bool = False, transport: str = "local", **options: object) -> dict:
         """Run an Ansible module and its action plugin's logic for this simulated host, and return the task's result.
 
+        The name of a scope, such as ``rotate``, stands for applied_keys with that scope.
         ``options`` are the module's options, and ``transport`` is the name of the simulated connection plugin.
 
         Raises:
@@ -155,13 +156,12 @@ class Machine:
         return {**result, "warnings": drop_unreadable_ssh_files(result.get("warnings") or [])}
 
     def _run(self, module: str, check_mode: bool, transport: str, options: dict) -> dict:
+        if module in actions.SCOPES:
+            options["scope"] = module
+            module = "applied_keys"
         spec, flow, process = _load_module_parts(module)
         if "state_dir" in spec:
             options.setdefault("state_dir", str(self.folder / "state"))
-        if module == "provisioned_keys":
-            declared = declarations.read_leniently(options.get("keys"))
-            options = declared_keys.expand(options, declared, skips_refused=True)
-            process = functools.partial(process, declared=declared)
         vault_options = options.pop("vault", {"backend": "sqlite", "path": str(self.vault_path)})
         if isinstance(vault_options, dict):
             vault_options = {"create": True, **vault_options}  # a test's vault is temporary
@@ -206,11 +206,13 @@ class Machine:
             return HostReply(outcome.changed, results, back, raw)
 
         signing_key = read_private_key(self.log_signing_key, None, "log") if self.log_signing_key else None
-        creating_modules = ("private_key", "key_archive", "key_import", "provisioned_keys", "disk_keys")
+        creating_modules = ("private_key", "key_archive", "key_import", "disk_keys")
         may_create_vault = module in creating_modules or bool(params.get("accept_new_vault"))
-        if module == "rotated_keys" and params["previous"]:
+        if module == "applied_keys" and actions.SCOPES[params["scope"]].keeps_up:
+            may_create_vault = True
+        elif module == "applied_keys" and params["previous"]:
             may_create_vault = params["previous"]["progress"]["requests"]["creates_vault"]
-        accepts_missing_vault = module in ("key_rotation_info", "key_services", "rotated_keys")
+        accepts_missing_vault = module in ("key_rotation_info", "key_services", "applied_keys")
         inventory = ("/srv/our fleet/inventory.yml",)
 
         guard = None

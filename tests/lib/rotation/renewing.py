@@ -86,7 +86,7 @@ class Roles:
     pauses: list[float] = field(default_factory=list)
 
     def rotate(self, keys: list[dict], check_mode: bool = False, **options: object) -> dict:
-        """Run the role rotate, and return ``keyops_rotation``. ``options`` are those of the module rotated_keys."""
+        """Run the role rotate, and return ``keyops_rotation``. ``options`` are those of the module applied_keys."""
         self._reset()
         if self.certify:
             options.setdefault("issuer", {"tasks": self._write_task_file()})
@@ -95,7 +95,7 @@ class Roles:
 
         previous: dict = {}
         for _round in range(_MAX_ROUNDS):
-            result = self._run("rotated_keys", "progress", check_mode, keys=keys, previous=previous, **options)
+            result = self._run("rotate", "progress", check_mode, keys=keys, previous=previous, **options)
             requests = result.get("progress", {}).get("requests")
             if requests is None:
                 return result
@@ -123,7 +123,7 @@ class Roles:
         certified = declarations.read([csr.item for csr in declared_csrs.describe(declared, rows)])
         (group,) = issuers.group_by_issuer(certified, options["issuer"])
         records = declared_csrs.describe_records(options, declared, certified)
-        self.host.run("provisioned_keys", certify=group["certificates"], **records)
+        self.host.run("applied_keys", certify=group["certificates"], **records)
 
     def _reset(self) -> None:
         self.warnings = []

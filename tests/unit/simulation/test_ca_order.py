@@ -37,7 +37,7 @@ def test_one_run_certifies_root_intermediate_and_leaf(tmp_path, hosts, names_hos
 
     again = fleet.provision()
     assert again.succeeded and not again.changed, again.message
-    assert again.output.count(" keyops.lifecycle.provisioned_keys ") == len(fleet.hosts)
+    assert again.output.count(" keyops.lifecycle.applied_keys ") == len(fleet.hosts)
     assert "signed_certificates" not in again.output and "set_fact" not in again.output
 
 

@@ -89,7 +89,7 @@ def test_one_run_follows_a_new_issuer_key_and_certifies_no_key_twice(tmp_path, i
 def test_a_ca_outside_the_limit_is_asked_once(tmp_path):
     site = Hierarchy(tmp_path)
     idle = site.succeed("rotate", limit="web1,web2")
-    assert idle.output.count(" keyops.lifecycle.rotated_keys ") == 2
+    assert idle.output.count(" keyops.lifecycle.applied_keys ") == 2
     site.replace(site.cas[1], limit="ca1")
 
     predicted = site.succeed("rotate", limit="web1,web2", check_mode=True)

@@ -53,7 +53,7 @@ def test_the_module_and_no_filter_refuses_the_items_of_provision(simulation, mon
     monkeypatch.setattr(modules, "run", record)
     simulation.world.add_host("www")
     assert not play(simulation.world, "provision", keyops_keys=keys, **variables).succeeded
-    assert error_classes["keyops.lifecycle.provisioned_keys"] == "OptionError"
+    assert error_classes["keyops.lifecycle.applied_keys"] == "OptionError"
 
 
 def test_a_policy_does_not_make_rotate_read_the_items_that_it_skips(simulation):

@@ -95,7 +95,7 @@ class Lifecycle:
             self._check_usable(key_id)
             seen.clear()
 
-        self._run("provisioned_keys", self.options, check_killed, check_done)
+        self._run("provision", self.options, check_killed, check_done)
         return self._read_key_id()
 
     def rotate(self, old_id: str) -> str:
@@ -115,7 +115,7 @@ class Lifecycle:
             assert self.store.list_all() == ({old, new} if self.may_decrypt else {new})
             self._check_usable(new)
 
-        self._run("rotated_keys", {**self.options, "key_ids": [old_id]}, check_killed, check_done)
+        self._run("rotate", {**self.options, "key_ids": [old_id]}, check_killed, check_done)
         return self._read_key_id()
 
     def renew(self, key_id: str) -> None:
@@ -144,7 +144,7 @@ class Lifecycle:
         if self.may_decrypt and not self.is_archived:
             item["destroy_unarchived"] = True
         options = {**self.options, "keys": [item]}
-        self._run("provisioned_keys", options, check_killed, check_done)
+        self._run("provision", options, check_killed, check_done)
 
     def recover(self, key_id: str) -> None:
         """Have two agents recover the key to its location."""

@@ -44,7 +44,7 @@ class RootSite(TokenSite):
 
     def rotate_under(self, policy: object, key_id: str) -> dict:
         item = {**self.item, "destroy_unarchived": True}  # SoftHSM cannot keep the old key
-        return self.succeed("rotated_keys", keys=[item], issuer=self.issuer, key_ids=[key_id], policy=policy)
+        return self.succeed("rotate", keys=[item], issuer=self.issuer, key_ids=[key_id], policy=policy)
 
 
 @pytest.fixture(name="site")
@@ -83,7 +83,7 @@ def test_an_older_key_is_kept_and_its_successors_are_extractable(site, problems)
 
     for _rotation in range(2):
         options = {"keys": [site.item], "issuer": site.issuer, "key_ids": [key_id], "policy": ALLOWED}
-        assert "the switch would destroy it" in site.run("rotated_keys", options)["msg"]
+        assert "the switch would destroy it" in site.run("rotate", options)["msg"]
         problems.clear()
         site.rotate_under(ALLOWED, key_id)
         again = site.provision(policy=ALLOWED)
@@ -96,7 +96,7 @@ def test_an_older_key_is_kept_and_its_successors_are_extractable(site, problems)
 @pytest.mark.system
 def test_a_withdrawn_permission_destroys_nothing_and_applies_to_the_successor(site, problems):
     key_id = get_key_id(site.provision(policy=ALLOWED))
-    refused = site.run("provisioned_keys", {"keys": [site.item], "issuer": site.issuer, **site.archiving})
+    refused = site.run("provision", {"keys": [site.item], "issuer": site.issuer, **site.archiving})
     assert refused["error_class"] == "KeyExists" and "extractable: allowed" in refused["msg"]
 
     site.item["regenerate"] = "full_idempotence"
@@ -131,7 +131,7 @@ def test_no_option_archives_or_exports_the_key(site, sealed):
         assert refused["error_class"] in ("SigningAttributeRefused", "SigningUsageRefused")
 
     mislabelled = {**site.reference, "usage": "key_agreement", "regenerate": "never", "through_memory": True}
-    assert site.run("provisioned_keys", {"keys": [mislabelled], **site.archiving})["failed"]
+    assert site.run("provision", {"keys": [mislabelled], **site.archiving})["failed"]
     assert not site.read_vault("records/") and not site.read_vault("sealed/")
 
     to_file = {"dest": str(site.directory / "root.p12"), "password": PASSWORD}
@@ -163,22 +163,22 @@ def test_a_yubihsm_gets_no_first_key_that_its_backup_omits_unasked(tmp_path):
             return sum("no backup can include" in warning for warning in result["warnings"])
 
         def rotate() -> int:
-            return count_warnings("rotated_keys", key_ids=[get_key_id(host.run("provisioned_keys", **options))])
+            return count_warnings("rotate", key_ids=[get_key_id(host.run("provision", **options))])
 
         for check_mode in (True, False):
             with pytest.raises(OptionError, match="undecided-ca-backup"):
-                host.run("provisioned_keys", **options, check_mode=check_mode)
+                host.run("provision", **options, check_mode=check_mode)
         assert not device.list_objects("key")
 
         item["extractable"] = False
-        assert [count_warnings("provisioned_keys"), rotate()] == [0, 0]
+        assert [count_warnings("provision"), rotate()] == [0, 0]
 
         del item["extractable"]
-        assert count_warnings("provisioned_keys") == 0
+        assert count_warnings("provision") == 0
         assert rotate() == 1
         assert not any(key.is_exportable for key in device.list_objects("key"))
 
         item["extractable"] = True
         assert [rotate(), rotate()] == [0, 0]
-        key_id = get_key_id(host.run("provisioned_keys", **options))
+        key_id = get_key_id(host.run("provision", **options))
         assert [key.is_exportable for key in device.list_objects("key") if key.key_id == key_id] == [True]

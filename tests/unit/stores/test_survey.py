@@ -36,14 +36,14 @@ class Host:
         self.near_keys = [self.item]
 
     def provision(self, **options: object) -> str:
-        result = self.bench.succeed("provisioned_keys", keys=[{**self.item, **options}], **self.bench.archiving)
+        result = self.bench.succeed("provision", keys=[{**self.item, **options}], **self.bench.archiving)
         self.bench.firm.prove_once()
         return result["generated"]["results"][0]["key_id"]
 
     def rotate(self) -> str:
         """Generate the key and replace it; return the ID of the predecessor."""
         key_id = self.provision()
-        self.bench.succeed("rotated_keys", keys=[self.item], key_ids=[key_id], **self.bench.archiving)
+        self.bench.succeed("rotate", keys=[self.item], key_ids=[key_id], **self.bench.archiving)
         return key_id
 
     def add_successor(self, **options: object) -> str:
@@ -190,7 +190,7 @@ def test_both_keys_of_an_interrupted_switch_are_identified(bench, monkeypatch):
     new_id = host.add_successor()
     with monkeypatch.context() as patch:
         patch.setattr(TokenRotation, "complete_activation", detach)
-        assert bench.run("rotated_keys", {"keys": [host.item], **bench.archiving})["failed"]
+        assert bench.run("rotate", {"keys": [host.item], **bench.archiving})["failed"]
     assert len(host.store.list_in_use()) == 2
 
     assert host.list_roles() == {new_id[:ID_DIGITS]: "in use", old_id[:ID_DIGITS]: "predecessor"}
@@ -199,6 +199,6 @@ def test_both_keys_of_an_interrupted_switch_are_identified(bench, monkeypatch):
     assert [(remedy["action"], remedy["playbook"]) for remedy in refusal["remedies"]] == [("run", "rotate")]
     assert "id=" not in refusal["msg"]
 
-    bench.succeed("rotated_keys", keys=[host.item], **bench.archiving)
+    bench.succeed("rotate", keys=[host.item], **bench.archiving)
     host.retire()
     assert host.store.list_all() == set()

@@ -57,7 +57,7 @@ def test_a_key_from_a_file_keeps_its_signed_csr_even_after_a_mistyped_subject(tm
 
     site.item["request"]["subject"] = "CN=mistyped"
     options = {"keys": [site.item], "issuer": {"pki": {"role": "mail"}}, **site.archiving}
-    refused = site.run("provisioned_keys", options)
+    refused = site.run("provision", options)
     assert refused["error_class"] == "IssuerRefused" and "refuses an unsigned CSR" in refused["msg"]
 
     site.item["request"]["subject"] = "CN=mail"
@@ -73,7 +73,7 @@ def test_an_unsigned_csr_is_certified_only_after_the_right_answer(tmp_path, monk
 
     with monkeypatch.context() as patch:
         patch.setattr(possession, "answer_challenge", lambda *_arguments: "0" * 64)
-        refused = site.run("provisioned_keys", {"keys": [site.item], "issuer": site.issuer, "key_owner": "owner"})
+        refused = site.run("provision", {"keys": [site.item], "issuer": site.issuer, "key_owner": "owner"})
     assert refused["error_class"] == "PossessionNotProven"
     assert site.certificate.read_bytes() == before
 

@@ -51,7 +51,7 @@ class Host:
         return {**item, "key": f"{path}?module-path={link}"}
 
     def provision(self, *items: dict) -> dict:
-        return self.run("provisioned_keys", keys=list(items), predecessors=True, **self.bench.archiving)
+        return self.run("provision", keys=list(items), predecessors=True, **self.bench.archiving)
 
     def generate(self, *items: dict) -> list[str]:
         result = self.provision(*items)
@@ -143,7 +143,7 @@ def test_a_lost_key_is_reported_under_its_new_uri_until_it_is_given_up(host):
     assert host.audit(item) == {"KL031": "critical"}
     (row,) = host.run("lost_key_info", keys=[{"key": item["key"], "pin": item["pin"]}])["lost"]
     assert (row["key"], row["key_id"]) == (item["key"], key_id)
-    assert key_id[:16] in host.run("rotated_keys", keys=[item], **host.bench.archiving)["msg"]
+    assert key_id[:16] in host.run("rotate", keys=[item], **host.bench.archiving)["msg"]
 
     host.generate({**item, "state": "absent"})
     with host.open_vault() as vault:
@@ -173,10 +173,10 @@ def test_an_interrupted_switch_is_finished_under_another_uri(host, monkeypatch):
     (old_id,) = host.generate(host.declare())
     with monkeypatch.context() as patched:
         patched.setattr(TokenRotation, "complete_activation", detach)
-        assert host.run("rotated_keys", keys=[host.declare()], key_ids=[old_id], **host.bench.archiving)["failed"]
+        assert host.run("rotate", keys=[host.declare()], key_ids=[old_id], **host.bench.archiving)["failed"]
 
     item = host.respell(host.declare())
-    assert not host.run("rotated_keys", keys=[item], **host.bench.archiving).get("failed")
+    assert not host.run("rotate", keys=[item], **host.bench.archiving).get("failed")
     assert len(host.store.list_in_use()) == 1
     assert [(row["kind"], row["key_id"]) for row in host.search(item)["kept_files"]] == [("predecessor", old_id)]
     assert list((host.bench.host.folder / "state" / "rotations").iterdir()) == []
@@ -201,7 +201,7 @@ def test_two_tokens_with_one_label_keep_their_own_keys(host):
     rows = host.provision(first, second, unusable)["generated"]["results"]
     assert {row["key"]: row["action"] for row in rows} == {first["key"]: "kept", second["key"]: "created"}
 
-    host.bench.succeed("rotated_keys", keys=[first, second], key_ids=[first_id], **host.bench.archiving)
+    host.bench.succeed("rotate", keys=[first, second], key_ids=[first_id], **host.bench.archiving)
     again = host.provision(first, second)
     assert not again["changed"] and not again.get("failed") and not again.get("warnings")
     items = [{"key": item["key"], "pin": item["pin"]} for item in (first, second)]
@@ -295,12 +295,12 @@ def test_absent_card_fails_a_rotation_only_if_its_key_is_selected_or_served(host
     item = host.declare("sign", "signature")
     (key_id,) = host.generate(item)
     host.unmount()
-    result = host.run("rotated_keys", keys=[item])
+    result = host.run("rotate", keys=[item])
     assert not result.get("failed") and not result["changed"]
     assert any("is skipped" in warning and "insert the card" in warning for warning in result["warnings"])
     for selection in ({"key_ids": [key_id]}, {"only": [item["key"]]}, {"before": "2020-01-01T00:00:00Z"}):
-        assert host.run("rotated_keys", keys=[item], **selection)["failed"], selection
-    assert host.run("rotated_keys", keys=[{**item, "reload": ["signer"]}])["error_class"] == "TokenMissing"
+        assert host.run("rotate", keys=[item], **selection)["failed"], selection
+    assert host.run("rotate", keys=[{**item, "reload": ["signer"]}])["error_class"] == "TokenMissing"
 
 
 @pytest.mark.system
@@ -308,13 +308,13 @@ def test_absent_card_fails_a_rotation_once_its_certificate_is_due(host, monkeypa
     item = host.bench.declare_certified(**host.declare("login", "authentication"))
     del item["request"]["extended_key_usage"]
     options = {"keys": [item], "issuer": {"authority": {**host.bench.issuer["authority"], "days": 90}}}
-    host.bench.succeed("provisioned_keys", **options, **host.bench.archiving)
+    host.bench.succeed("provision", **options, **host.bench.archiving)
     host.unmount()
-    assert not host.run("rotated_keys", **options).get("failed")
+    assert not host.run("rotate", **options).get("failed")
 
     later = times.now() + datetime.timedelta(days=70)
     monkeypatch.setattr(times, "now", lambda: later)
-    assert host.run("rotated_keys", **options)["error_class"] == "TokenMissing"
+    assert host.run("rotate", **options)["error_class"] == "TokenMissing"
 
 
 @pytest.mark.system

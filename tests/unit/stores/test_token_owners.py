@@ -50,8 +50,8 @@ def build_writing_tasks(site: TokenSite, key_id: str) -> dict[str, dict]:
     export = {"keys": [{"key": file_key["key"]}], "dest": imported["key"], "pin": imported["pin"], "format": "token"}
     return {
         "hsm_certificate": {"keys": [{**site.token.key("mail"), "certificate": site.item["certificate"]}]},
-        "rotated_keys": {"keys": [site.item], "issuer": site.issuer, "key_ids": [key_id]},
-        "provisioned_keys": {
+        "rotate": {"keys": [site.item], "issuer": site.issuer, "key_ids": [key_id]},
+        "provision": {
             "keys": [{**site.item, "certificate_on_token": True}],
             "issuer": site.issuer,
             **site.archiving,
@@ -72,7 +72,7 @@ def test_new_keys_and_certificates_belong_to_the_owner(tmp_path):
 
         site.succeed(module, **options)
         assert list_owners(directory) == {USER}, module
-        assert module == "provisioned_keys" or set(directory.iterdir()) - files, module
+        assert module == "provision" or set(directory.iterdir()) - files, module
     assert {path.owner() for path in tmp_path.rglob("*") if directory not in (path, path.parent)} == {"root"}
 
 
@@ -91,7 +91,7 @@ def test_nothing_is_added_if_the_owner_cannot_write_to_the_token(tmp_path):
     assert set(directory.iterdir()) == files
 
     shutil.chown(directory, USER)
-    site.succeed("rotated_keys", **tasks["rotated_keys"])
+    site.succeed("rotate", **tasks["rotate"])
 
 
 @pytest.mark.system

@@ -30,7 +30,7 @@ def declare(bench: Bench, **options: object) -> dict:
 
 
 def provision(bench: Bench, **options: object) -> dict:
-    return bench.succeed("provisioned_keys", keys=[declare(bench, **options)], key_owner="owner")
+    return bench.succeed("provision", keys=[declare(bench, **options)], key_owner="owner")
 
 
 def read_key_ids(bench: Bench) -> dict[str, str]:
@@ -63,26 +63,26 @@ def test_a_signing_key_is_rotated_and_the_old_one_destroyed(bench: Bench) -> Non
     provision(bench)
     old_key_id = read_key_ids(bench)[KEY]
     options = {"keys": [declare(bench)], "key_owner": "owner", "key_ids": [old_key_id]}
-    assert bench.succeed("rotated_keys", **options)["changed"]
+    assert bench.succeed("rotate", **options)["changed"]
 
     new_key_id = read_certified_key_id(bench)
     assert new_key_id != old_key_id
     assert read_key_ids(bench) == {KEY: new_key_id}
-    assert not bench.succeed("rotated_keys", **options)["changed"]
+    assert not bench.succeed("rotate", **options)["changed"]
     assert not provision(bench)["changed"]
 
 
 @pytest.mark.system
 def test_an_old_decryption_key_is_kept_until_it_is_declared_expendable(bench: Bench) -> None:
     item = {"key": KEY, "usage": "key_agreement", "algorithm": "ec-p256", "archive": False}
-    bench.succeed("provisioned_keys", keys=[item], key_owner="owner")
+    bench.succeed("provision", keys=[item], key_owner="owner")
     old_key_id = read_key_ids(bench)[KEY]
-    bench.succeed("rotated_keys", keys=[item], key_owner="owner", key_ids=[old_key_id])
+    bench.succeed("rotate", keys=[item], key_owner="owner", key_ids=[old_key_id])
     key_ids = read_key_ids(bench)
     assert key_ids.pop(f"{KEY}.{old_key_id[:16]}") == old_key_id
     assert key_ids[KEY] != old_key_id
 
-    bench.succeed("rotated_keys", keys=[{**item, "old_keys": "expendable"}], key_owner="owner", keep="0d")
+    bench.succeed("rotate", keys=[{**item, "old_keys": "expendable"}], key_owner="owner", keep="0d")
     assert read_key_ids(bench) == key_ids
 
 

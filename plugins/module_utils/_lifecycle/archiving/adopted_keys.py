@@ -23,7 +23,7 @@ from .store import StoreOpener, open_stores
 def find_refusal(
     task: HostTask[Any], spec: KeySpec, accept_declared_usage: bool, open_store: StoreOpener
 ) -> str | None:
-    """Return why an existing key may not be archived, or None. ``task`` has the options of provisioned_keys."""
+    """Return why an existing key may not be archived, or None. ``task`` has the options of applied_keys."""
     item: KeyItem = {
         **keys_to_archive.build_default_item(spec.key),
         "passphrase": spec.passphrase,

@@ -17,18 +17,20 @@ from ..._base.fs import safe_directories, safe_files
 from ..._base.locations.location import KeyLocation
 from ..._base.remedies import offer
 from ..._protocol import csr, private_key
+from ..._protocol.applied_keys import HeldKey, ItemsByModule, NewKeyCheck
 from ..._protocol.common import ErrorRow
-from ..._protocol.provisioned_keys import HeldKey, NewKeyCheck, Options
 from ..certification import new_directories, own_files
 
 #: Raises an error if the option ``possession`` of a CSR is invalid for the key that is to be generated.
 PossessionCheck = Callable[[csr.KeyItem, csr.PossessionOption, private_key.KeyItem], None]
 
 
-def find_held(checks: Sequence[NewKeyCheck], params: Options, check_possession: PossessionCheck) -> list[HeldKey]:
+def find_held(
+    checks: Sequence[NewKeyCheck], items: ItemsByModule, state_dir: str, check_possession: PossessionCheck
+) -> list[HeldKey]:
     """Return the keys that must not be generated yet. A lost key is not among them: private_key reports it."""
     held = [_build_row(check, ()) for check in checks if check["hold_replacement"]]
-    keys = {item["key"]: item for item in params["generate"]}  # only some, if the controller has refused one
+    keys = {item["key"]: item for item in items["private_key"]}  # only some, if the controller has refused one
     replaced = {key for key, item in keys.items() if item["regenerate"] == "always"}
     remaining = [check for check in checks if not check["hold_replacement"]]
     missing = {check["key"] for check in remaining if _is_missing(check)}
@@ -36,11 +38,10 @@ def find_held(checks: Sequence[NewKeyCheck], params: Options, check_possession: 
     if not new:
         return held
 
-    state_dir = receipt_files.choose_state_dir(params["state_dir"])
     lost = missing.intersection(receipt_files.read_expected_keys(state_dir, [check["key"] for check in checks]))
-    csrs = {item["key"]: item for item in params["request"]}
-    created = _list_new_directories(params)
-    conflicts = _find_shared_files(params)
+    csrs = {item["key"]: item for item in items["csr"]}
+    created = _list_new_directories(items)
+    conflicts = _find_shared_files(items)
     for check in new:
         key = check["key"]
         if key in lost:
@@ -67,25 +68,27 @@ def _is_missing(check: NewKeyCheck) -> bool:
     return not os.path.lexists(new_directories.get_first_file(check["key"], check["request"]))
 
 
-def _list_new_directories(params: Options) -> set[str]:
+def _list_new_directories(items: ItemsByModule) -> set[str]:
     """Return the directories that are created for the keys. One key's files may be in another key's directory."""
-    csr_paths = {item["key"]: item["path"] for item in params["request"]}
-    present = [item["key"] for item in params["generate"] if item["state"] == "present"]
+    csr_paths = {item["key"]: item["path"] for item in items["csr"]}
+    present = [item["key"] for item in items["private_key"] if item["state"] == "present"]
     created: set[str] = set()
     for key in {*present, *csr_paths}:
         created.update(new_directories.list_missing(key, csr_paths.get(key, "")))
     return created
 
 
-def _find_shared_files(params: Options) -> dict[str, list[KeyopsError]]:
+def _find_shared_files(items: ItemsByModule) -> dict[str, list[KeyopsError]]:
     """Return, by key reference, an error for each CSR or certificate that has no file of its own.
 
     Files that are only read, such as a certificate without an issuer, may be shared.
     """
-    claims = [own_files.Claim(item["key"], "path", item["path"]) for item in params["request"]]
-    claims += [own_files.Claim(item["key"] or "", "certificate", item["certificate"]) for item in params["certify"]]
+    claims = [own_files.Claim(item["key"], "path", item["path"]) for item in items["csr"]]
+    claims += [
+        own_files.Claim(item["key"] or "", "certificate", item["certificate"]) for item in items["key_certificate"]
+    ]
     distinct = list(dict.fromkeys(claims))  # private_key has its own error for an item that is declared twice
-    files = [KeyLocation.parse(item["key"]).file for item in params["generate"] if item["state"] == "present"]
+    files = [KeyLocation.parse(item["key"]).file for item in items["private_key"] if item["state"] == "present"]
 
     errors: dict[str, list[KeyopsError]] = defaultdict(list)
     for claim, error in own_files.find_conflicts(distinct, filter(None, files)):

@@ -11,7 +11,7 @@
 4. A key that is seen for the first time is pending only if this collection installed its certificate or has just
    switched it, or the task lists it as changed. Adopting a host restarts nothing.
 
-This is the only step of key_services that provisioned_keys runs, so its payload omits the others.
+This is the only step of key_services that applied_keys runs, so its payload omits the others.
 """
 
 from __future__ import annotations

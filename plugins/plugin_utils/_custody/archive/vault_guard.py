@@ -25,7 +25,7 @@ from functools import partial
 from typing import Any
 
 from ....module_utils import _vault_match
-from ....module_utils._base import messages, option_specs, sync_points
+from ....module_utils._base import messages, sync_points
 from ....module_utils._base.errors import FormatError, WrongVault
 from ....module_utils._base.formats import age_locations, paths, record
 from ....module_utils._base.formats.canonical import check_digest
@@ -47,7 +47,7 @@ _MAX_SAMPLED_REVISIONS = 16
 #: The name of an event has twelve digits.
 _EVENT_LIMIT = 10**12
 #: The options whose items have a key location in ``key``.
-_KEY_OPTIONS = ("keys", *option_specs.KEYS_OPTION_BY_MODULE.values())
+_KEY_OPTIONS = ("keys", "certify")
 
 
 class OtherVaultFound(Exception):

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Build the outcome of disk_keys, and add it to the result of provisioned_keys."""
+"""Build the outcome of disk_keys, and report its findings."""
 
 from __future__ import annotations
 
@@ -14,9 +14,8 @@ from ....module_utils._base.messages import Message
 from ....module_utils._base.playbook_names import ROTATE
 from ....module_utils._base.remedies import Remedy, offer
 from ....module_utils._pki.disks import headers
-from ....module_utils._protocol.common import Diff, TaskResult
+from ....module_utils._protocol.common import Diff
 from ....module_utils._protocol.disk_keys import Row, Slot, Volume
-from ..._ansible import joined_results
 from ..._ansible.failures import Failure
 from ..._ansible.outcomes import Outcome
 from ..._state.ledger import slot_notes
@@ -37,21 +36,6 @@ def build(state: HostDisks, disks: Sequence[Disk]) -> Outcome[Row]:
 
     failures = [Failure.of_row(disk.error) for disk in disks if disk.error]
     return Outcome(any(row["changed"] for row in rows), rows, diff, failure=Failure.join(failures))
-
-
-def attach(result: TaskResult, disks: Outcome[Row]) -> TaskResult:
-    """Return another module's result with the rows, changes and failure of its disks."""
-    joined = joined_results.join([disks.build_result()], result)
-    joined["disks"] = list(disks.rows)
-    if disks.failure is None:
-        return joined
-    earlier = [str(result.get("msg"))] if result.get("failed") else []
-    return {
-        **disks.failure.build_result(),
-        **joined,
-        "failed": True,
-        "msg": ". ".join([*earlier, disks.failure.message]),
-    }
 
 
 def _build_row(disk: Disk, note: SlotNote | None) -> Row:

@@ -24,10 +24,8 @@ from ....module_utils._base.remedies import Remedy
 from ....module_utils._pki.keys import key_patterns
 from ....module_utils._protocol.common import ArgumentSpec
 from ....module_utils._stores.age import item_options as age_options
-from ..._ansible import validation
 from ..._certificates import issuers
 from ..._certificates.issuer_kinds import registry
-from ..._custody.archive import key_locations
 from ..._items import declarations, key_schema, refused_items, typed
 from ..._items.declarations import Declaration
 from . import option_hints
@@ -65,41 +63,6 @@ def read(keys: Sequence[Any]) -> list[Declaration]:
     """Return the declarations in ``keyops_keys``. Raise OptionError unless that is a list of dictionaries."""
     with _name_variable_in_errors():
         return declarations.read(keys)
-
-
-def expand(options: Mapping[str, Any], declared: Sequence[Declaration], skips_refused: bool = False) -> dict[str, Any]:
-    """Split the user's list of keys into one list for each step of provisioning, such as generating or archiving.
-
-    ``options`` are those of the Ansible module provisioned_keys, which runs another module for each step.
-    ``declared`` has the items of its option ``keys``. With ``skips_refused``, the lists lack the items of
-    refused_items.py, which the caller must report.
-
-    Returns:
-        A copy of the options in which these lists replace ``keys`` and the default certificate ``issuer``.
-    """
-    expanded = dict(options)
-    keys = expanded.pop("keys", None)
-    issuer = expanded.pop("issuer", None)
-    if "keys" not in options:
-        if issuer:
-            raise OptionError("issuer: it applies only to keys; set keys, or the issuer of each item of certify")
-        return expanded
-
-    conflicting = [name for name in option_specs.KEYS_OPTION_BY_MODULE.values() if name in expanded]
-    if conflicting:
-        raise OptionError(f"keys: it replaces {', '.join(conflicting)}; use one or the other")
-
-    validated, _advice = validation.read(option_specs.DECLARED_KEYS, {"notifies": expanded.get("notifies") or False})
-    with _name_variable_in_errors():
-        declarations.require_list(keys)
-    accepted = [item for item in declared if not (skips_refused and refused_items.explain(item))]
-    for module, name in option_specs.KEYS_OPTION_BY_MODULE.items():
-        if module == "key_archive" and not expanded.get("recovery_groups"):
-            continue
-        expanded[name] = select(accepted, module, issuer, validated["notifies"])
-    if expanded.get("archive"):
-        expanded.setdefault("other_keys", key_locations.list_locations(declared))
-    return expanded
 
 
 def select(keys: Sequence[Declaration], module: str, issuer: object, notifies: bool) -> list[ModuleItem]:

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from ....module_utils._base.errors import OptionError
+from ....module_utils._base.errors import OptionError, PolicyRefused
 from ..._items.declarations import Declaration
 from . import declared_keys
 
@@ -55,3 +55,11 @@ def _requires_archiving(rules: Mapping[str, Any]) -> bool:
     """Return whether the policy rules for one key usage include an enforced rule ``archive: required``."""
     rule = rules.get("archive")
     return rule is not None and rule.enforced and rule.value == "required"
+
+
+def explain(key: str, usage: str | None) -> PolicyRefused:
+    """Return the refusal of such a key."""
+    return PolicyRefused(
+        f"The policy requires archiving {key} (rule usages.{usage}.archive), but it would not be archived. Set "
+        "keyops_recovery_groups and remove archive: false from this key in keyops_keys, or change the policy"
+    )

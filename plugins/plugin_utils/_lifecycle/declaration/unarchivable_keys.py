@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Word the messages about decryption keys that are to be archived, but have no recovery group or no item for that.
+"""Word the messages about decryption keys that are to be archived, but have no recovery group.
 
 Such a key is not generated, and gets no successor. If it exists, it stays in use, and the run fails at its end.
 """
@@ -28,23 +28,6 @@ def report_existing(key: str) -> None:
     """Report the problem that such a key exists."""
     cause = f"{key} is a decryption key, but the host has no recovery group to archive it or a successor"
     messages.report(Message("unarchivable-key", cause, _offer_remedy(), place=key))
-
-
-def explain_unlisted(key: str) -> NotArchivedRefused:
-    """Return the refusal to generate a decryption key that the option ``generate`` has, and ``archive`` lacks."""
-    cause = f"{key} was not generated, because it is a decryption key, and the option archive does not list it"
-    return Message("unarchivable-new-key", cause, _offer_listing(), place=key).build_error(NotArchivedRefused)
-
-
-def report_unlisted(key: str) -> None:
-    """Report the problem that such an unlisted key exists."""
-    cause = f"{key} is a decryption key, but the option archive does not list it"
-    messages.report(Message("unarchivable-key", cause, _offer_listing(), place=key))
-
-
-def _offer_listing() -> Remedy:
-    remedy = offer("Add it to archive, and set vault and recovery_groups", "correct")
-    return remedy + ". If its data may be lost with it, use the option keys, and set archive: false in its item"
 
 
 def _offer_remedy() -> Remedy:

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The connection of provisioned_keys and rotated_keys, on which the steps of several operations share a call.
+"""The connection of applied_keys, on which the steps of several operations share a call.
 
 Nine tenths of a call is loading code, so a call ends only where the controller must act. It has up to three parts:
 
@@ -12,25 +12,36 @@ Nine tenths of a call is loading code, so a call ends only where the controller 
 
 The first call also inspects the host's disks. The messages of parts 1 and 2 are reported at once. Those of an
 inspection stay in its reply, because it may be out of date before an operation uses it.
+
+A call is not made at all if the host has already predicted that it would change nothing (``foresee``).
 """
 
 from __future__ import annotations
 
-import abc
-from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass, field, replace
-from typing import Any, Generic
+import copy
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from typing import Any
 
 from ....module_utils._base import messages
 from ....module_utils._base.errors import FormatError
-from ....module_utils._protocol.batch import BatchReply, BatchStep, StepReply
+from ....module_utils._protocol import key_archive, key_certificate, key_rotation, private_key
+from ....module_utils._protocol.applied_keys import BATCH, HeldKey, Preparation, Reply, Request, WatchedKey
+from ....module_utils._protocol.batch import BatchStep, StepReply
 from ....module_utils._protocol.disk_keys import DiskItem
 from ....module_utils._protocol.passphrases import Change
 from ....module_utils._protocol.step import AnyStep, ReplyT, RequestT, RowT, Step
 from ..._ansible import task_messages
 from ..._ansible.host_connection import HostConnection
-from ..._ansible.host_reply import AnyHostReply, HostFailed, HostReply, SendStep, explain_malformed_reply
+from ..._ansible.host_reply import HostFailed, HostReply, SendStep, explain_malformed_reply
+from ..._ansible.silent_hsms import CallWithheld
 from ..._custody.disks import declared_disks
+from . import batch_steps
+from .batch_steps import Inspection, StepCall
+
+#: The options that only the controller needs. A step carries its own keys.
+_WITHHELD_OPTIONS = dict.fromkeys(("keys", "exports", "previous", "recovery_groups", "certify", "archive"))
+#: The answers to the steps of a call, and those to its inspections.
+_Answers = tuple[list[StepReply], list[StepReply]]
 
 
 class WriteAbandoned(Exception):
@@ -41,101 +52,65 @@ class QueuedWriteFailed(HostFailed):
     """A queued write has failed, and the host has run no later step. The queue is empty."""
 
 
-@dataclass
-class StepCall:
-    """A step with its input.
+class Overtaken(Exception):
+    """Another process has changed these keys since this run last saw them. The call has changed nothing."""
 
-    Attributes:
-        is_tentative: See ``BatchConnection.queue_tentative``.
-        is_answered: Whether the host has reported on it.
-    """
-
-    step: AnyStep
-    relay: object = field(repr=False)
-    options: Mapping[str, Any] = field(repr=False)
-    predicting: bool = False
-    is_tentative: bool = False
-    is_answered: bool = False
-
-    def encode(self, options: Mapping[str, object]) -> BatchStep:
-        """Return it as the host receives it, with these options."""
-        return BatchStep(
-            module=self.step.module,
-            step=self.step.name,
-            relay=self.relay,
-            predict=self.predicting,
-            options=dict(options),
-        )
+    def __init__(self, keys: Sequence[str]) -> None:
+        """Keep the key references."""
+        super().__init__()
+        self.keys = keys
 
 
-@dataclass
-class Inspection(Generic[ReplyT, RowT]):
-    """A step that changes nothing, and runs at the end of other steps' calls. ``BatchConnection.attach`` creates it.
+class KeysHeld(Exception):
+    """The host has run no step, because some missing keys must not be generated as they are declared."""
 
-    Attributes:
-        answer: The host's latest answer; None if there is none, or if it is out of date.
-    """
-
-    call: StepCall
-    after: Collection[AnyStep] | None
-    is_stable: bool
-    answer: StepReply | None = field(default=None, repr=False)
-    is_attached: bool = True
-
-    @property
-    def reply(self) -> HostReply[ReplyT, RowT] | None:
-        """The current reply. Without one, the operation runs the step itself, and so meets any error."""
-        if self.answer is None or self.answer.get("failed"):
-            return None
-        return replace(_convert(self.answer), messages=task_messages.read_from_host(self.answer.get("messages")))
-
-    @property
-    def failure(self) -> HostFailed | None:
-        """The error with which it has failed, if it has."""
-        if self.answer is None or not self.answer.get("failed"):
-            return None
-        return HostFailed(_select_values(self.answer))
-
-    def take(self) -> HostReply[ReplyT, RowT] | None:
-        """Return the current reply and forget it, because the caller is about to change what it describes."""
-        reply = self.reply
-        self.answer = None
-        return reply
-
-    def detach(self) -> HostReply[ReplyT, RowT] | None:
-        """Take the current reply, and end the inspection."""
-        self.is_attached = False
-        return self.take()
-
-    def follows(self, steps: Sequence[StepCall]) -> bool:
-        """Return whether it runs in a call with these steps."""
-        if self.after is None:
-            return not (self.is_stable and self.answer)
-        return any(call.step in self.after for call in steps)
+    def __init__(self, held: list[HeldKey]) -> None:
+        """Keep the host's rows."""
+        super().__init__()
+        self.held = held
 
 
-class BatchConnection(HostConnection, abc.ABC):
-    """The calls to one host during one task. A subclass adds the parts of a batch that only its module has.
+class BatchConnection(HostConnection):
+    """The calls to one host during one task. After Overtaken or KeysHeld, the queued writes are no longer kept.
 
     Attributes:
         volumes: The host's unvalidated report on the disks, once a call has returned one.
         predicted_passphrases: In check mode, the changes of passphrases that each batch must presume.
+        fingerprints: By key reference, the digest of the key's files after the last call that watched it.
+        preparation: What the host does before the steps of the next call. That call may raise KeysHeld.
+        certificates: By key reference, the certificates that the host has returned for ``preparation``.
     """
 
-    def __init__(self, send: SendStep, disks: Sequence[DiskItem], withheld_options: Mapping[str, object]) -> None:
+    def __init__(
+        self, send: SendStep, disks: Sequence[DiskItem], read_archive_settings: Callable[[], Mapping[str, object]]
+    ) -> None:
         """Start without a call.
 
         Args:
             disks: The disks that the first call inspects. It does not carry their credentials.
-            withheld_options: Empty values for the task's options that a step outside a batch does not need.
+            read_archive_settings: Returns the options of key_archive other than its keys. Many tasks need none.
         """
         super().__init__(send)
         self.volumes: object = None
         self.predicted_passphrases: list[Change] = []
+        self.fingerprints: dict[str, str] = {}
+        self.preparation = Preparation()
+        self.certificates: dict[str, str] = {}
         self._disks = declared_disks.list_to_inspect(disks)
-        self._withheld_options = withheld_options
+        self._read_archive_settings = read_archive_settings
+        self._watched: list[key_rotation.KeyItem] = []
         self._queued: list[StepCall] = []
         self._inspections: list[Inspection[Any, Any]] = []
+        self._foreseen: list[Inspection[Any, Any]] = []
+
+    def watch(self, items: Iterable[key_rotation.KeyItem]) -> None:
+        """Make the next calls raise Overtaken if another process changes one of these keys."""
+        self._watched = list(items)
+
+    def publish(self, final_paths: Mapping[str, str]) -> None:
+        """Have the host move staged files to their final paths."""
+        self.preparation = Preparation(publish=dict(final_paths))
+        self._run([])
 
     def call(
         self,
@@ -153,9 +128,9 @@ class BatchConnection(HostConnection, abc.ABC):
             WriteAbandoned: See ``queue_tentative``.
         """
         if not step.module:
-            return super().call(step, relay, predicting, **{**self._withheld_options, **option_overrides})
+            return super().call(step, relay, predicting, **{**_WITHHELD_OPTIONS, **option_overrides})
         answers = self._run([StepCall(step, relay, option_overrides, predicting)])
-        return _convert(answers[-1])
+        return batch_steps.convert(answers[-1])
 
     def queue(self, step: Step[RequestT, Any, Any], relay: RequestT, **option_overrides: object) -> None:
         """Have the next call begin with this step. The caller must ensure that there is one: see ``send_queued``."""
@@ -196,17 +171,19 @@ class BatchConnection(HostConnection, abc.ABC):
         self._inspections.append(inspection)
         return inspection
 
-    @abc.abstractmethod
-    def _exchange(self, steps: Sequence[StepCall], inspections: Sequence[StepCall]) -> BatchReply:
-        """Send these steps and inspections with ``_send_batch``, and return the host's reply."""
+    def foresee(self, calls: Iterable[StepCall]) -> None:
+        """Have the next call also run these steps, which must only inspect or predict.
 
-    def _send_batch(self, step: Step[RequestT, ReplyT, None], relay: RequestT, **options: object) -> ReplyT:
-        """Make one call, and return its relay."""
-        batch = super().call(step, relay, False, disks=self._disks, **options)
-        if self._disks and isinstance(batch.relay, dict):
-            self.volumes = batch.relay.get("volumes")
-        self._disks = []
-        return batch.relay
+        Until the host is changed, their answers stand in for a later call that asks the same and would change nothing.
+        """
+        self._foreseen = [Inspection(call, after=None, is_stable=True) for call in calls]
+        self._inspections += self._foreseen
+
+    def forget_foreseen(self) -> None:
+        """Ask the host again in every later call."""
+        for inspection in self._foreseen:
+            inspection.detach()
+        self._foreseen = []
 
     def _run(self, calls: Sequence[StepCall]) -> list[StepReply]:
         """Run the queued writes and these steps. Return their answers, or raise the error of the one that fails."""
@@ -241,16 +218,104 @@ class BatchConnection(HostConnection, abc.ABC):
             elif not inspection.is_stable:
                 inspection.answer = None
 
-        reply = self._exchange(steps, [inspection.call for inspection in following])
-        for inspection, answer in zip(following, reply["inspections"]):
+        preparation = self.preparation
+        self.preparation = Preparation()
+        inspections = [inspection.call for inspection in following]
+        answers = self._recall(preparation, steps, inspections)
+        if answers is None:
+            answers = self._exchange(preparation, steps, inspections)
+        replies, inspected = answers
+        for inspection, answer in zip(following, inspected):
             inspection.answer = answer
-        return reply["replies"]
+        if any(reply.get("changed") for reply in replies):
+            self.forget_foreseen()
+        return replies
 
+    def _recall(
+        self, preparation: Preparation, steps: Sequence[StepCall], inspections: Sequence[StepCall]
+    ) -> _Answers | None:
+        """Return the foreseen answers to a call, if there are any for all its parts, and its steps change nothing."""
+        holds_keys = any(check["hold_replacement"] for check in preparation.get("new_keys", ()))
+        lacks_certificates = not preparation.get("certificates", {}).keys() <= self.certificates.keys()
+        if holds_keys or lacks_certificates or preparation.get("directories") or preparation.get("publish"):
+            return None
 
-def _convert(answer: StepReply) -> AnyHostReply:
-    """Return a step's part of a batch as the reply of a single call."""
-    return HostReply(bool(answer["changed"]), answer["results"], answer["relay"], _select_values(answer))
+        answers = []
+        for call in (*steps, *inspections):
+            answer = next((known.answer for known in self._foreseen if call.is_answered_by(known.call)), None)
+            if answer is None:
+                return None
+            answers.append(answer)
+        if any(answer.get("failed") or answer["changed"] for answer in answers[: len(steps)]):
+            return None
+        answers = copy.deepcopy(answers)
+        return answers[: len(steps)], answers[len(steps) :]
 
+    def _exchange(
+        self, preparation: Preparation, steps: Sequence[StepCall], inspections: Sequence[StepCall]
+    ) -> _Answers:
+        try:
+            reply = self._send_batch(preparation, steps, inspections)
+        except CallWithheld:  # the inspections cover all keys, and the steps may need no HSM
+            if not inspections:
+                raise
+            reply = self._send_batch(preparation, steps, ())
 
-def _select_values(answer: StepReply) -> dict[str, Any]:
-    return {name: value for name, value in answer.items() if name not in ("relay", "messages")}
+        if reply["overtaken"]:
+            self._watched = [item for item in self._watched if item["key"] not in reply["overtaken"]]
+            raise Overtaken(reply["overtaken"])
+        if "held" in reply:
+            raise KeysHeld(reply["held"])
+        self.fingerprints.update(reply["fingerprints"])
+        self.certificates.update(reply.get("certificates", {}))
+        return reply["replies"], reply["inspections"]
+
+    def _send_batch(
+        self, preparation: Preparation, steps: Sequence[StepCall], inspections: Sequence[StepCall]
+    ) -> Reply:
+        """Make one call, and return its relay."""
+        request: Request = {
+            **preparation,
+            "watched": self._list_watched(steps),
+            "steps": [self._encode(call) for call in steps],
+            "inspections": [self._encode(call) for call in inspections],
+        }
+        if self.predicted_passphrases:
+            request["predicted_passphrases"] = self.predicted_passphrases
+        reply = super().call(BATCH, request, False, disks=self._disks, **_WITHHELD_OPTIONS).relay
+        with explain_malformed_reply("its keys"):
+            if not set(reply["overtaken"]) <= {key["key"] for key in request["watched"]}:
+                raise FormatError("an overtaken key is not of this task")
+        if self._disks:
+            self.volumes = reply.get("volumes")
+        self._disks = []
+        return reply
+
+    def _list_watched(self, steps: Sequence[StepCall]) -> list[WatchedKey]:
+        """Return the keys to compare. ACME challenges are withdrawn whatever has happened to their keys."""
+        if any(call.step is key_certificate.WITHDRAW for call in steps):
+            return []
+        watched = []
+        for item in self._watched:
+            watched.append(
+                WatchedKey(
+                    key=item["key"],
+                    certificate=item["certificate"],
+                    request=item["request"],
+                    rotation_dir=item["rotation_dir"],
+                    fingerprint=self.fingerprints.get(item["key"]),
+                )
+            )
+        return watched
+
+    def _encode(self, call: StepCall) -> BatchStep:
+        """Return a step with all the options that its flow needs. An issuer may have secrets, and is never sent."""
+        options = dict(call.options)
+        adopts_keys = (
+            call.step is private_key.PROVISION and isinstance(call.relay, dict) and "archived_files" in call.relay
+        )
+        if adopts_keys or call.step in key_archive.STEPS:
+            options = {**self._read_archive_settings(), **options}
+        elif call.step in key_certificate.STEPS:
+            options["keys"] = [{**item, "issuer": None} for item in options["keys"]]
+        return call.encode(options)

@@ -35,9 +35,9 @@ from ....module_utils._base.errors import (
     BannedRefused,
     FormatError,
     KeyLost,
+    KeyopsError,
     PolicyRefused,
     RecoveryGroupRefused,
-    Refusal,
     SigningRegisterRefused,
 )
 from ....module_utils._base.formats import canonical, times
@@ -70,6 +70,7 @@ from ..._state.ledger.signing_register import SIGNING_USAGES, SigningKey
 from ..removal import derived_removals, token_removal
 from ..removal.derived_removals import DerivedRemoval
 from . import extractable_keys, former_names, generation_plans, hsm_sharers, unarchived_keys, undeclared_roots
+from .batch_steps import StepCall
 from .generation_plans import Findings, KnownKeys
 
 _Reply = HostReply[protocol.ProvisionReply | None, protocol.Row]
@@ -97,7 +98,7 @@ class Generation(KeyJob[protocol.KeyItem]):
 
     recovery_groups: Sequence[Any]
     placement: Placement
-    refusals: Mapping[str, Refusal] = field(default_factory=dict)
+    refusals: Mapping[str, KeyopsError] = field(default_factory=dict)
     retiring: Collection[str] = ()
     derived: Mapping[str, DerivedRemoval] | None = None
     knows_namesakes: bool = False
@@ -129,6 +130,14 @@ def generate(job: Generation) -> Outcome[protocol.Row]:
         outcome = _generate(replace(job, placement=placement, knows_namesakes=True))
     messages.report(*ineffective)
     return outcome
+
+
+def build_first_call(job: Generation) -> StepCall:
+    """Return, as a prediction, the call with which ``generate`` begins if no key is to be removed."""
+    items, _ineffective = extractable_keys.restrict(job.host.policy, job.items)
+    job = replace(job, items=items)
+    request = _build_first_request(job, _read_known_keys(job).expected, _add_settings(job, {}))
+    return StepCall(protocol.PROVISION, request, {"keys": list(items)}, predicting=True)
 
 
 def _generate(job: Generation) -> Outcome[protocol.Row]:
@@ -463,28 +472,12 @@ def _call_host(
     Returns:
         The host's last reply, and ``expected`` (the archived keys that should be on the host) with those keys added.
     """
-    host = job.host
-    if job.placement.other_locations:
-        relay = {**relay, "others": list(job.placement.other_locations)}
-    if job.presealing:
-        relay = {**relay, "presealing": job.presealing}
-    if job.to_archive:
-        relay = {**relay, "to_archive": list(job.to_archive)}
-    if job.to_split:
-        relay = {**relay, "to_split": list(job.to_split)}
-    if job.archived_files:
-        relay = {**relay, "archived_files": dict(job.archived_files)}
-    if job.derived is not None:
-        relay = {**relay, "checked": _encode_derived(job, job.derived)}
-    if host.vault is None:
-        return _provision(job, relay or None), expected
-
-    if any(KeyLocation.of_item(item).capabilities.can_be_shared_by_hosts for item in job.items):
-        relay = {**relay, "unshared": []}
-    request: protocol.ProvisionRequest = {**relay, "belongs": sorted(expected.in_task), "locate": True}
-    if "unshared" in request and not job.knows_namesakes:
-        request["find_namesakes"] = True
+    relay = _add_settings(job, relay)
+    request = _build_first_request(job, expected, relay)
     reply = _provision(job, request)
+    if request is None or job.host.vault is None:
+        return reply, expected
+
     if "find_namesakes" in request and "namesakes" in _get_relay(reply):
         raise _NamesakesFound(_read_namesakes(reply))
     if "unlocated" in _get_relay(reply) or "missing" in _get_relay(reply):
@@ -494,6 +487,39 @@ def _call_host(
             request["banned"] = sorted(expected.banned)
         reply = _provision(job, request)
     return reply, expected
+
+
+def _add_settings(job: Generation, relay: protocol.ProvisionRequest) -> protocol.ProvisionRequest:
+    """Return the relay with what the host needs to know in each of the job's calls."""
+    relay = relay.copy()
+    if job.placement.other_locations:
+        relay["others"] = list(job.placement.other_locations)
+    if job.presealing:
+        relay["presealing"] = job.presealing
+    if job.to_archive:
+        relay["to_archive"] = list(job.to_archive)
+    if job.to_split:
+        relay["to_split"] = list(job.to_split)
+    if job.archived_files:
+        relay["archived_files"] = dict(job.archived_files)
+    if job.derived is not None:
+        relay["checked"] = _encode_derived(job, job.derived)
+    may_be_shared = any(KeyLocation.of_item(item).capabilities.can_be_shared_by_hosts for item in job.items)
+    if may_be_shared and job.host.vault is not None:
+        relay["unshared"] = []
+    return relay
+
+
+def _build_first_request(
+    job: Generation, expected: lost_keys.ExpectedKeys, relay: protocol.ProvisionRequest
+) -> protocol.ProvisionRequest | None:
+    """Return the request after which the host may still ask where the vault expects its keys."""
+    if job.host.vault is None:
+        return relay or None
+    request: protocol.ProvisionRequest = {**relay, "belongs": sorted(expected.in_task), "locate": True}
+    if "unshared" in request and not job.knows_namesakes:
+        request["find_namesakes"] = True
+    return request
 
 
 def _complete_expected(job: Generation, reply: _Reply, expected: lost_keys.ExpectedKeys) -> lost_keys.ExpectedKeys:

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Apply the option ``old_passphrase`` before provisioned_keys or rotated_keys opens any key.
+"""Apply the option ``old_passphrase`` before applied_keys opens any key.
 
 The host re-encrypts the files (module_utils/_stores/files/passphrases.py), in one call that only hosts with the option
 get. No service is notified, because it may still be configured with the old passphrase.

@@ -19,7 +19,7 @@ from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._base.remedies import offer
 from ....module_utils._pki.usage import subjects
-from ....module_utils._protocol.provisioned_keys import ItemsByModule
+from ....module_utils._protocol.applied_keys import ItemsByModule
 from ..._certificates.issuer_kinds import registry
 from ..._custody.archive import lost_keys
 from ..._state.ledger import known_roots, standing

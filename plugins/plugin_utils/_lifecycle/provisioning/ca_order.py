@@ -5,7 +5,7 @@
 """Certify the items with ``purpose: ca`` before the keys that they certify.
 
 A root signs itself in each host's first task. A CSR for a CA that may not exist by then waits for later tasks, which
-the role provision runs in rounds: first for the roots' CSRs, then for those of each level of intermediates.
+the routine runs in rounds: first for the roots' CSRs, then for those of each level of intermediates.
 
 A CSR for a CA on a host or a token always waits. One for a CA in the controller's files waits only while that CA has no
 certificate, so an existing CA costs no further task.
@@ -16,9 +16,9 @@ Check mode submits no CSR. If the run would not create a CA on a host in time, t
 from __future__ import annotations
 
 import os
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import TypedDict
+from typing import Any, TypedDict
 
 from ....module_utils._base.errors import FileMissing
 from ....module_utils._protocol.common import ErrorRow
@@ -41,6 +41,15 @@ class NewCas:
     obstacles: dict[str, FileMissing] = field(default_factory=dict)
 
 
+@dataclass(frozen=True)
+class _MissingCa:
+    """A declared CA in the controller's files that has no certificate yet, and why this run cannot create it."""
+
+    host: str
+    settings: Mapping[str, Any] = field(repr=False)
+    obstacle: FileMissing | None
+
+
 class UncheckedCa(TypedDict):
     """An item of the return value ``unchecked_cas``."""
 
@@ -55,22 +64,31 @@ def plan_new_cas(items: Sequence[KeyItem], cas: DeclaredCas, playbook_dir: str) 
     plan = NewCas()
     for item in items:
         plan.items.append(item)
-        address = declared_cas.read_address(item["issuer"])
-        settings = declared_cas.read_settings(item["issuer"])
-        if settings is None or address is None or "host" in settings:
+        missing = _find_missing_ca(item["issuer"], cas, playbook_dir)
+        if missing is None:
             continue
-        certificate = str(settings.get("certificate"))
-        if os.path.lexists(controller_paths.resolve_near_playbook(certificate, playbook_dir)):
-            continue
-        ca = cas.find(address)
-        if ca is None:
-            continue
-        obstacle = cas.find_obstacle(address)
-        if obstacle:
-            plan.obstacles[certificate] = obstacle
+        if missing.obstacle:
+            plan.obstacles[str(missing.settings.get("certificate"))] = missing.obstacle
         else:
-            plan.items[-1] = {**item, "issuer": declared_cas.build_issuer({**settings, "host": ca.host})}
+            plan.items[-1] = {**item, "issuer": declared_cas.build_issuer({**missing.settings, "host": missing.host})}
     return plan
+
+
+def is_to_be_created(issuer: object, cas: DeclaredCas, playbook_dir: str) -> bool:
+    """Return whether an issuer is a CA in the controller's files that this run has yet to create."""
+    missing = _find_missing_ca(issuer, cas, playbook_dir)
+    return missing is not None and missing.obstacle is None
+
+
+def _find_missing_ca(issuer: object, cas: DeclaredCas, playbook_dir: str) -> _MissingCa | None:
+    address = declared_cas.read_address(issuer)
+    settings = declared_cas.read_settings(issuer)
+    if settings is None or address is None or "host" in settings:
+        return None
+    if os.path.lexists(controller_paths.resolve_near_playbook(str(settings.get("certificate")), playbook_dir)):
+        return None
+    ca = cas.find(address)
+    return None if ca is None else _MissingCa(ca.host, settings, cas.find_obstacle(address))
 
 
 def assign_rounds(waiting: Sequence[WaitingRow], items: Sequence[KeyItem], cas: DeclaredCas) -> None:
@@ -82,7 +100,7 @@ def assign_rounds(waiting: Sequence[WaitingRow], items: Sequence[KeyItem], cas: 
 
 
 def list_unchecked_cas(rows: Sequence[Row], items: Sequence[KeyItem], cas: DeclaredCas) -> list[UncheckedCa]:
-    """Return the CAs on hosts that must exist already, for the certificates that provisioned_keys has predicted."""
+    """Return the CAs on hosts that must exist already, for the certificates that applied_keys has predicted."""
     predicted = {row["key"] for row in rows if row["changed"] and row["problem"]}
     unchecked: dict[tuple[str, str], UncheckedCa] = {}
     for item in items:

@@ -24,9 +24,9 @@ from ....module_utils._base.errors import FileMissing, KeyExists, KeyNotFound, K
 from ....module_utils._base.remedies import offer
 from ....module_utils._lifecycle.key_access import key_bundles
 from ....module_utils._lifecycle.rotation import rotation_files
+from ....module_utils._protocol.applied_keys import ItemsByModule, NewKeyCheck
 from ....module_utils._protocol.common import ErrorRow
 from ....module_utils._protocol.key_certificate import KeyItem
-from ....module_utils._protocol.provisioned_keys import ItemsByModule, NewKeyCheck
 from ..._ansible.failures import Failure
 from ..._ansible.outcomes import OutcomeT
 from ..._certificates import issuers

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Run the pass of provisioned_keys around the missing keys that must not be generated as declared.
+"""Run a provisioning pass around the missing keys that must not be generated as declared.
 
 first_certificates.py decides which these are. Only the host knows which keys are missing, so the pass starts as if
 there were none, and starts again without them, or with them staged, if the host holds any.
@@ -16,30 +16,28 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from ....module_utils._lifecycle.rotation import rotation_files
-from ....module_utils._protocol import key_services
+from ....module_utils._protocol.applied_keys import HeldKey, ItemsByModule, Preparation
 from ....module_utils._protocol.common import ErrorRow
-from ....module_utils._protocol.provisioned_keys import HeldKey, ItemsByModule, Preparation
 from ..._ansible.failures import Failure
-from ..._ansible.host_reply import HostReply
 from ..._ansible.managed_host import ManagedHost
 from ..._ansible.outcomes import Outcome
 from ..._custody.archive import lost_keys
+from ..operations.batch_connection import BatchConnection, KeysHeld
 from . import first_certificates, item_mistakes
 from .pass_results import PassOutcome
-from .provisioning_connection import KeysHeld, ProvisioningConnection
 from .provisioning_pass import PassSettings, ProvisioningPass, list_new_keys
 
 
 @dataclass(frozen=True)
 class Provisioning:
-    """The keys of provisioned_keys. ``connection`` is that of ``host``.
+    """The keys of one pass. ``connection`` is that of ``host``.
 
     Attributes:
         mistakes: By location, a mistake outside a key's item because of which the key must not be generated.
     """
 
     host: ManagedHost
-    connection: ProvisioningConnection
+    connection: BatchConnection
     items: ItemsByModule = field(repr=False)
     settings: PassSettings
     mistakes: Mapping[str, ErrorRow] = field(default_factory=dict)
@@ -64,12 +62,10 @@ class Provisioned:
     """What provisioning has done.
 
     Attributes:
-        services: See ``ProvisioningPass``.
         staged: The keys that remain staged.
     """
 
     outcome: PassOutcome
-    services: HostReply[key_services.UpdateReply, key_services.Row] | None
     staged: Sequence[str] = ()
 
 
@@ -110,6 +106,12 @@ def provision(job: Provisioning) -> Provisioned:
         return _provision_around(job, interruption.held, errors, staged_paths)
 
 
+def foresee(job: Provisioning) -> None:
+    """Have the next call fetch all that ``provision`` needs if it finds nothing to change."""
+    job.connection.preparation = Preparation(certificates=list_certificate_paths(job.items["private_key"]))
+    job.start_pass({}).foresee()
+
+
 def list_certificate_paths(items: Sequence[Mapping[str, Any]]) -> dict[str, str]:
     """Return the certificate path of each item of private_key that is to exist and has one."""
     return {item["key"]: item["certificate"] for item in items if item["certificate"] and item["state"] == "present"}
@@ -119,7 +121,7 @@ def _run_pass(job: Provisioning, key_pass: ProvisioningPass, preparation: Prepar
     job.connection.preparation = preparation
     outcome = key_pass.run()
     job.connection.preparation = Preparation()  # the pass may have made no call
-    return Provisioned(outcome, key_pass.services)
+    return Provisioned(outcome)
 
 
 def _check_new_keys(job: Provisioning, outcome: PassOutcome, mistakes: Mapping[str, ErrorRow]) -> None:
@@ -190,7 +192,7 @@ def _list_certified(outcome: PassOutcome) -> set[str | None]:
     return {row["key"] for row in valid if row["changed"] or not row["problem"]}
 
 
-def _publish(connection: ProvisioningConnection, outcome: PassOutcome, final_paths: Mapping[str, str]) -> None:
+def _publish(connection: BatchConnection, outcome: PassOutcome, final_paths: Mapping[str, str]) -> None:
     """Move completed files from their staged paths into service, and add that to the outcome."""
     published: Outcome[None] = Outcome.attempt(lambda: connection.publish(final_paths))
     outcome.further.append(replace(published, changed=published.failure is None))

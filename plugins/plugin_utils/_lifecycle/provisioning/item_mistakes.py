@@ -22,8 +22,8 @@ from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._base.remedies import Remedy
 from ....module_utils._lifecycle.certification import own_files, verify_option
 from ....module_utils._protocol import csr, key_services, private_key
+from ....module_utils._protocol.applied_keys import ItemsByModule
 from ....module_utils._protocol.common import ErrorRow
-from ....module_utils._protocol.provisioned_keys import ItemsByModule
 
 #: A function that raises OptionError for a mistake.
 _Check = Callable[[], object]

@@ -9,10 +9,11 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from typing import Any
 
-from ....module_utils._protocol import csr, key_archive, key_certificate, key_services, private_key
-from ....module_utils._protocol.provisioned_keys import ItemsByModule
+from ....module_utils._protocol import csr, key_archive, key_certificate, private_key
+from ....module_utils._protocol.applied_keys import ItemsByModule
 from ....module_utils._protocol.step import AnyStep, ReplyT, RequestT, RowT, Step
-from ..operations.batch_connection import BatchConnection, Inspection
+from ..operations.batch_connection import BatchConnection
+from ..operations.batch_steps import Inspection, StepCall
 
 _GENERATING = (private_key.PROVISION, private_key.CONFIRMED)
 #: The first call of a pass has one of these steps, unless it has neither keys to generate nor keys to archive.
@@ -49,7 +50,10 @@ class PassInspections:
 
         after_csrs = (*_FIRST_STEPS, csr.WRITE, csr.WRITE_IF_CONFIRMED)
         self.certificates = self._attach(key_certificate.INSPECT, None, items["key_certificate"], after_csrs)
-        self.services = self._attach(key_services.UPDATE, None, items["key_services"], _FIRST_STEPS, predicting=True)
+
+    def list_calls(self) -> list[StepCall]:
+        """Return the calls of the inspections that have keys."""
+        return [inspection.call for inspection in (self.facts, self.csrs, self.certificates) if inspection.after]
 
     def draft_while_sealing(self) -> None:
         """If CSRs are known to be missing, have the call that seals keys return their drafts."""
@@ -65,7 +69,6 @@ class PassInspections:
         self.facts.detach()
         self.csrs.detach()
         self.certificates.detach()
-        self.services.detach()
 
     def _attach(
         self,

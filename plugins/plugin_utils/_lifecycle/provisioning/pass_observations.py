@@ -2,17 +2,17 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Record for the status what provisioning has seen. It takes no further call to a host."""
+"""Record for the status what a provisioning pass has changed or seen. It takes no further call to a host."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._base.messages import Message
 from ....module_utils._protocol import key_services
-from ....module_utils._protocol.provisioned_keys import Options
+from ....module_utils._protocol.applied_keys import ItemsByModule
 from ..._ansible import late_warnings
 from ..._ansible.managed_host import ManagedHost
 from ..._certificates import observed_certificates
@@ -30,14 +30,17 @@ from .pass_results import PassOutcome
 
 @dataclass(frozen=True)
 class PassObservations:
-    """What one task of provisioned_keys knows at its end.
+    """What is known at the end of a pass.
 
     Attributes:
+        items: Those of the pass. Only the keys with an item of private_key are recorded.
+        ahead: The option of that name.
         certificates: By key reference, the installed certificate and its chain as PEM.
         service_rows: By key reference, the state of its services before any certificate was installed.
     """
 
-    params: Options
+    items: ItemsByModule = field(repr=False)
+    ahead: str
     outcome: PassOutcome
     certificates: Mapping[str, str]
     service_rows: Mapping[str, key_services.Row]
@@ -72,33 +75,30 @@ class PassObservations:
             former_owners.mark_reassigned(vault, owned, keys)
 
         certified = self._list_certified()
-        if any(item["certificate"] for item in self.params["generate"]):
+        if any(item["certificate"] for item in self.items["private_key"]):
             observed_keys.update(vault, host, change)
-        else:  # the role certify only installs certificates
-            new = {key: text for key, text in self.certificates.items() if key in certified}
-            in_use = {key: text for key, text in new.items() if not KeyLocation.parse(key).is_successor}
-            observed_certificates.record_new_certificates(vault, host, in_use, self.outcome.certificate_rows)
-        issuers = {str(item["key"]): item["issuer"] for item in self.params["certify"] if item["key"] in certified}
+        orders = [item for item in self.items["key_certificate"] if item["key"] in certified]
+        issuers = {str(item["key"]): item["issuer"] for item in orders}
         issuer_upkeep.record_dates(issuers, vault, playbook_dir)
         return recorded
 
     def _list_generated(self) -> set[str]:
         """Return the locations that had no key, and whose items have a certificate."""
         created = {row["key"] for row in self.outcome.generated.rows if row["action"] == "created"}
-        return created.intersection(item["key"] for item in self.params["generate"] if item["certificate"])
+        return created.intersection(item["key"] for item in self.items["private_key"] if item["certificate"])
 
     def _list_certified(self) -> set[str | None]:
         return {row["key"] for row in self.outcome.certificate_rows if row["changed"]}
 
     def _apply(self, keys: ObservedKeys) -> None:
         key_ids = {row["key"]: row["key_id"] for row in self.outcome.generated.rows}
-        served = {item["key"] for item in self.params["serve"]}
-        with_crls = {item["key"] for item in self.params["serve"] if item["crl_file"]}
+        served = {item["key"] for item in self.items["key_services"]}
+        with_crls = {item["key"] for item in self.items["key_services"] if item["crl_file"]}
         certified = self._list_certified()
         generated = self._list_generated()
         requests = {row["key"]: row for row in self.outcome.certificate_rows if row["problem"]}
-        observed_keys.respell(keys, [item["key"] for item in self.params["generate"]])
-        for item in self.params["generate"]:
+        observed_keys.respell(keys, [item["key"] for item in self.items["private_key"]])
+        for item in self.items["private_key"]:
             key = item["key"]
             if item["state"] != "present" or KeyLocation.parse(key).is_successor:
                 continue
@@ -107,7 +107,7 @@ class PassObservations:
                 continue
 
             observed = keys.setdefault(key, ObservedKey())
-            observed.ahead = self.params["ahead"]
+            observed.ahead = self.ahead
             if observed.has_services and key not in served:
                 observed.is_pending = False  # its item no longer names a service that could be notified
             observed.has_services = key in served

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The outcome of the operations in one pass (provisioning_pass.py), and the result of provisioned_keys for it."""
+"""The outcome of the operations in one pass (provisioning_pass.py), and the return values for it."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any, TypedDict
 
 from ....module_utils._base.errors import KeyLost
-from ....module_utils._protocol import csr, disk_keys, key_archive, key_certificate, private_key
+from ....module_utils._protocol import csr, key_archive, key_certificate, private_key
 from ....module_utils._protocol.common import ErrorRow, TaskResult
 from ..._ansible.failures import Failure, FailureValues
 from ..._ansible.outcomes import Outcome, OutcomeT
@@ -47,24 +47,24 @@ class CertifiedValues(FailureValues, total=False):
     waiting: list[key_certificate.WaitingRow]
 
 
-class ProvisionedValues(TypedDict, total=False):
-    """The return values of provisioned_keys. Each is omitted if the task has not come that far, or it is empty."""
+class UpkeepValues(TypedDict, total=False):
+    """The return values for the upkeep. Each is omitted if the task has not come that far, or it is empty."""
 
     generated: GeneratedValues
     archived: ArchivedValues
     requested: RequestedValues
     certified: CertifiedValues
-    disks: list[disk_keys.Row]
     failed_keys: list[str]
     key_errors: dict[str, ErrorRow]
     unchecked_cas: list[UncheckedCa]
     staged: list[str]
     services_outdated: bool
-    has_trust_files: bool
     changed_keys: list[str]
     #: The keys in whose existing archive records nothing but the certificates has changed.
     _only_new_certificates: list[str]
-    _new_passphrases: list[str]
+    #: The keys that had no key or no certificate.
+    _first_keys: list[str]
+    _upkeep_failure: FailureValues
 
 
 @dataclass
@@ -75,7 +75,6 @@ class PassOutcome:
         further: The outcomes of checks and moves around the pass, which have no return value of their own.
         errors: By key reference, the first problem of each key that has failed.
         fatal: The outcome that has stopped the pass, if any.
-        new_passphrases: The keys whose passphrase was changed before the pass.
         refused_clones: The keys whose error is that they are another host's.
     """
 
@@ -86,7 +85,6 @@ class PassOutcome:
     further: list[Outcome[None]] = field(default_factory=list)
     errors: dict[str, ErrorRow] = field(default_factory=dict)
     fatal: Outcome[Any] | None = None
-    new_passphrases: Sequence[str] = ()
     refused_clones: Sequence[str] = ()
 
     @property
@@ -151,8 +149,6 @@ def build_result(outcome: PassOutcome) -> TaskResult:
             result[name].pop("diff", None)
     if outcome.certified:
         result["certified"].pop("msg", None)  # the task's own message repeats it
-    if outcome.new_passphrases:
-        result["_new_passphrases"] = list(outcome.new_passphrases)
     for part in outcomes:
         if part.diff:
             result.setdefault("diff", []).extend(part.diff)
@@ -160,7 +156,7 @@ def build_result(outcome: PassOutcome) -> TaskResult:
     failure = Failure.join(_select_failures(outcomes))
     if failure:
         result.update(failure.build_result())
-        result.update(ProvisionedValues(failed_keys=sorted(outcome.errors), key_errors=outcome.errors))
+        result.update(UpkeepValues(failed_keys=sorted(outcome.errors), key_errors=outcome.errors))
     return result
 
 

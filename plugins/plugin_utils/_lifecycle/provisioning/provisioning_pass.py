@@ -2,9 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Generate, archive and certify a host's keys in one pass, for provisioned_keys and for the successors of rotated_keys.
+"""Generate, archive and certify a host's keys in one pass, for the upkeep, for successors and for people.
 
-1. Generate the missing keys. The same call inspects archives, CSRs, certificates and services (pass_inspections.py).
+1. Generate the missing keys. The same call inspects archives, CSRs and certificates (pass_inspections.py).
 2. Archive the nonsigning keys.
 3. Write the CSRs. A nonsigning key gets its CSR only after it is archived.
 4. Have the certificates issued, validate them, and install them.
@@ -26,13 +26,12 @@ from typing import Any
 
 from ....module_utils._base import messages
 from ....module_utils._base.algorithms import is_kem
-from ....module_utils._base.errors import FileMissing, MissingLibrary, Refusal
+from ....module_utils._base.errors import FileMissing, KeyopsError, MissingLibrary, Refusal
 from ....module_utils._base.formats import age_locations
 from ....module_utils._base.locations.location import KeyLocation, can_be_shared
-from ....module_utils._base.option_specs import KEYS_OPTION_BY_MODULE
-from ....module_utils._protocol import csr, key_archive, key_certificate, key_services, private_key
+from ....module_utils._protocol import csr, key_archive, key_certificate, private_key
+from ....module_utils._protocol.applied_keys import ItemsByModule
 from ....module_utils._protocol.common import Presealing, RecoveryGroupOptions
-from ....module_utils._protocol.provisioned_keys import ItemsByModule
 from ..._ansible.failures import Failure
 from ..._ansible.host_reply import HostReply
 from ..._ansible.managed_host import ManagedHost, Placement
@@ -44,6 +43,7 @@ from ..._custody.archive.sealer import Sealer
 from ..._custody.owners import former_owners
 from ..._custody.owners.declared_owners import OwnedItem
 from ..._state.ledger import destroyed_archives, location_notes
+from ..declaration.module_items import PASS_MODULES
 from ..operations import archiving, certification, generation, isolation, requesting
 from ..operations.batch_connection import BatchConnection, QueuedWriteFailed, WriteAbandoned
 from ..operations.certification import Certified
@@ -57,7 +57,6 @@ from .pass_results import PassOutcome
 NEW_KEY_ACTIONS = ("created", "replaced")
 
 _Requested = Outcome[csr.Row]
-_ALL_MODULES = tuple(KEYS_OPTION_BY_MODULE)
 
 
 class _ReceiptsNotWritten(Exception):
@@ -94,21 +93,16 @@ class PassSettings:
     owned: Sequence[OwnedItem] = ()
     is_rotation: bool = False
     clones: cloned_keys.Context | None = field(default=None, repr=False)
-    refusals: Mapping[str, Refusal] = field(default_factory=dict)
+    refusals: Mapping[str, KeyopsError] = field(default_factory=dict)
 
 
 class ProvisioningPass:
-    """One pass over some keys of a host.
-
-    Attributes:
-        services: After ``run``, the state of the services before any certificate was installed, if it is known.
-    """
+    """One pass over some keys of a host."""
 
     def __init__(
         self, host: ManagedHost, connection: BatchConnection, items: ItemsByModule, settings: PassSettings
     ) -> None:
         """Prepare a pass. ``connection`` is that of ``host``."""
-        self.services: HostReply[key_services.UpdateReply, key_services.Row] | None = None
         self._host = host
         self._connection = connection
         self._items = dict(items)
@@ -120,7 +114,7 @@ class ProvisioningPass:
         self._facts_request = self._build_facts_request()
         self._inspections = self._attach_inspections()
 
-    def exclude_keys(self, keys: Collection[str], modules: Iterable[str] = _ALL_MODULES) -> None:
+    def exclude_keys(self, keys: Collection[str], modules: Iterable[str] = PASS_MODULES) -> None:
         """Make the operations of these modules skip some keys from now on."""
         if not keys:
             return
@@ -134,10 +128,15 @@ class ProvisioningPass:
         try:
             self._run_until_fatal()
             self._send_receipts()
-            self.services = self._inspections.services.reply
         finally:
             self._inspections.detach()
         return self._outcome
+
+    def foresee(self) -> None:
+        """Instead of running the pass, have the next call show whether it would change anything."""
+        first_call = generation.build_first_call(self._build_generation(self._items["private_key"], {}))
+        self._connection.foresee([first_call, *self._inspections.list_calls()])
+        self._inspections.detach()
 
     def run_generation(self) -> Isolated[Outcome[private_key.Row]]:
         """Run only step 1."""
@@ -195,10 +194,10 @@ class ProvisioningPass:
             messages.report(found.message)  # the interrupted call may have been a prediction, which holds messages
         return self._generate(self._find_refusals(), fatal)
 
-    def _find_refusals(self) -> dict[str, Refusal]:
+    def _find_refusals(self) -> dict[str, KeyopsError]:
         """Return, by location, why no key may be generated there, such as that step 2 would refuse it."""
         settings = self._settings
-        refusals = {**settings.refusals, **find_unarchivable(self._items, settings.archiving)}
+        refusals: dict[str, KeyopsError] = {**settings.refusals, **find_unarchivable(self._items, settings.archiving)}
         refusals.update(settings.unarchivable)
 
         locations = [] if settings.is_rotation else self._list_possible_new_keys()  # a rotation's plans have asked
@@ -263,33 +262,38 @@ class ProvisioningPass:
             failed = replace(archived, changed=True, failure=sent.failure, further_values=sent.further_values)
             self._outcome.archived = self._outcome.accept(Isolated(failed, is_fatal=True))
 
-    def _generate(self, refusals: Mapping[str, Refusal], fatal: ErrorClasses) -> Isolated[Outcome[private_key.Row]]:
-        groups = self._settings.archiving["recovery_groups"] or []
-        to_split = []
-        if any(group["threshold"] > 1 for group in groups):
-            to_split = [item["key"] for item in self._items["key_archive"]]
-        if 0 < len(to_split) < len(self._items["private_key"]):  # the other keys need one library less
+    def _generate(self, refusals: Mapping[str, KeyopsError], fatal: ErrorClasses) -> Isolated[Outcome[private_key.Row]]:
+        if 0 < len(self._list_keys_to_split()) < len(self._items["private_key"]):  # the others need one library less
             fatal = tuple(error_class for error_class in fatal if error_class is not MissingLibrary)
-        may_declare = self._settings.may_declare
-        roots = DeclaredRoots.select(self._items, may_declare) if may_declare else None
 
         def generate(items: Sequence[private_key.KeyItem]) -> Outcome[private_key.Row]:
-            job = generation.Generation(
-                self._host,
-                items,
-                groups,
-                self._place(items),
-                refusals,
-                presealing=self._plan_presealing(items),
-                to_archive=self._list_token_keys_to_archive(),
-                to_split=to_split,
-                archived_files=self._list_adoptable_files(),
-                roots=roots,
-                is_rotation=self._settings.is_rotation,
-            )
-            return generation.generate(job)
+            return generation.generate(self._build_generation(items, refusals))
 
         return isolation.run_isolated(Outcome, self._items["private_key"], generate, fatal)
+
+    def _build_generation(
+        self, items: Sequence[private_key.KeyItem], refusals: Mapping[str, KeyopsError]
+    ) -> generation.Generation:
+        may_declare = self._settings.may_declare
+        return generation.Generation(
+            self._host,
+            items,
+            self._settings.archiving["recovery_groups"] or [],
+            self._place(items),
+            refusals,
+            presealing=self._plan_presealing(items),
+            to_archive=self._list_token_keys_to_archive(),
+            to_split=self._list_keys_to_split(),
+            archived_files=self._list_adoptable_files(),
+            roots=DeclaredRoots.select(self._items, may_declare) if may_declare else None,
+            is_rotation=self._settings.is_rotation,
+        )
+
+    def _list_keys_to_split(self) -> list[str]:
+        """Return the locations of the keys that step 2 archives with secret sharing."""
+        archived = [item["key"] for item in self._items["key_archive"]]
+        groups = self._settings.archiving["recovery_groups"] or []
+        return archived if archived and any(group["threshold"] > 1 for group in groups) else []
 
     def _list_adoptable_files(self) -> dict[str, bool]:
         """Return, by path, ``accept_declared_usage`` of the PEM files and keystores that step 2 archives."""

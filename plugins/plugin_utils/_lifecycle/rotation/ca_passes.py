@@ -23,7 +23,7 @@ from ..._ansible.host_reply import explain_malformed_reply
 from ..._certificates import ca_dependants, ca_lineages, new_ca_keys
 from ..._certificates.ca_dependants import Dependant
 from . import planned_keys
-from .key_plans import NextStep
+from .actions import NextStep
 from .planned_keys import PlannedKey
 from .rotation_peers import Peers
 from .rotation_progress import Progress

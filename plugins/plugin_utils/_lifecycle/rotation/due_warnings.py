@@ -2,28 +2,21 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Warn of certificates that are due for renewal, where the run does not renew them itself."""
+"""Say why the certificate of a key without an item is due."""
 
 from __future__ import annotations
 
-import contextlib
 import datetime
-from collections.abc import Mapping
 
 from ....module_utils._base.errors import CertificateRefused, FormatError
 from ....module_utils._base.formats import times
 from ....module_utils._pki.ca import ca_replies
-from ..._certificates import issued, known_revocations
+from ..._certificates import issued
 from ..._certificates.key_facts import Criteria, HostFacts, InstalledCertificate, KeyOptions, VaultFacts
-from ..._state.ledger.certificate_chains import Leaf
-from ..._state.ledger.certificate_standing import RevocationCause
-from ..._state.vault.contract import Vault
 from . import key_plans
 
 
-def describe_if_due(
-    key: str, certificates: str, ahead: datetime.timedelta, revocation: RevocationCause | None = None
-) -> str | None:
+def describe_if_due(key: str, certificates: str, ahead: datetime.timedelta) -> str | None:
     """Return why a key's certificate is due, or an empty string if it is not.
 
     Args:
@@ -35,19 +28,10 @@ def describe_if_due(
     except (CertificateRefused, FormatError):
         return None
 
-    certificate = InstalledCertificate(not_before, not_after, _find_chain_expiry(installed), revocation=revocation)
+    certificate = InstalledCertificate(not_before, not_after, _find_chain_expiry(installed))
     host = HostFacts(key_id=installed.facts.key_id, certificate=certificate)
     plan = key_plans.plan_key(KeyOptions(key), host, VaultFacts(), Criteria(times.now(), ahead))
     return plan.describe_reasons()
-
-
-def find_revoked(vault: Vault | None, certificates: Mapping[str, str]) -> dict[str, RevocationCause]:
-    """Return what the vault knows of these certificates' revocation. ``certificates`` has the PEM text by key."""
-    leaves = {}
-    for key, text in certificates.items():
-        with contextlib.suppress(CertificateRefused, FormatError):  # key_certificate reports an unreadable one
-            leaves[key] = Leaf.of(issued.read(text).parts)
-    return known_revocations.find(leaves, {}, vault)
 
 
 def _find_chain_expiry(installed: issued.IssuedCertificate) -> datetime.datetime | None:

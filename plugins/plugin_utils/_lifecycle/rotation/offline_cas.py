@@ -13,7 +13,7 @@ from ....module_utils._base.errors import KeyNotFound
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.messages import Message
 from ..._certificates import absent_cas, due_reasons
-from .key_plans import NextStep
+from .actions import NextStep
 from .rotation_state import RotationState
 
 

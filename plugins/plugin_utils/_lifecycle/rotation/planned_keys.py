@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Combine a host's inspection with the vault's facts into one plan per key, for key_rotation_info and rotated_keys."""
+"""Combine a host's inspection with the vault's facts into one plan per key, for key_rotation_info and applied_keys."""
 
 from __future__ import annotations
 
@@ -44,8 +44,18 @@ from ..._state.ledger.holders import Sharers
 from ..._state.ledger.key_evidence import KeyEvidence
 from ..._state.vault.contract import Vault
 from ..removal import token_removal
-from . import inherited_keys, key_plans, key_records, old_ca_keys, predecessor_plans, rotation_rows, switch_guard
-from .key_plans import KeyPlan
+from . import (
+    actions,
+    inherited_keys,
+    issuance_steps,
+    key_plans,
+    key_records,
+    old_ca_keys,
+    predecessor_plans,
+    rotation_rows,
+    switch_guard,
+)
+from .actions import KeyPlan, NextStep, Scope
 from .key_records import KeyRecords
 from .rotation_rows import CheckedRow
 
@@ -70,6 +80,8 @@ class InspectedKey:
         leaves_old_key: This run has just switched a shared key, whose last host destroys the old one.
         ca_lineage: The present lineage of its issuer, if that is a CA on a host and has answered.
         ca_subject: The present subject of that CA, or of one on the controller.
+        was_banned, request_difference, has_outdated_services: See ``VaultFacts`` and ``HostFacts``.
+        scope: What the run still allows.
     """
 
     item: KeyItem = field(repr=False)
@@ -84,6 +96,10 @@ class InspectedKey:
     leaves_old_key: bool = False
     ca_lineage: Sequence[str] = ()
     ca_subject: ca_lineages.Subject | None = None
+    was_banned: bool = False
+    request_difference: str = ""
+    has_outdated_services: bool = False
+    scope: Scope = actions.ROTATE
 
     @property
     def issued_lineage(self) -> list[str]:
@@ -227,6 +243,9 @@ def plan_all(
     planned = [_avoid_stray_secret(key, records, criteria) for key in planned]
     planned = [_avoid_refused_groups(key, records, criteria, find_group_refusal) for key in planned]
 
+    if not any(key.scope.renews for key in keys):
+        return planned
+
     # Other hosts' notes are read only for the few keys whose plan depends on them.
     to_replace = {key.key: str(key.row["key_id"]) for key in planned if _is_to_be_replaced(key, criteria)}
     obstacles = token_removal.find_obstacles(vault, [host], inventory_hosts, to_replace)
@@ -272,7 +291,7 @@ def _protect_ca(
     key: PlannedKey, records: KeyRecords, criteria: Criteria, is_issuer: Callable[[str], bool]
 ) -> PlannedKey:
     """Plan a key again if its switch would destroy a CA's key. A certificate that is due is then renewed."""
-    if key.plan.step not in (key_plans.NextStep.PREPARE, key_plans.NextStep.SWITCH):
+    if key.plan.step not in (NextStep.PREPARE, NextStep.SWITCH):
         return key
     is_exposed = bool(due_reasons.select(key.plan.reasons, due_reasons.EXPOSED))
     is_named = bool(due_reasons.select(key.plan.reasons, [due_reasons.Check.NAMED]))
@@ -287,7 +306,7 @@ def _avoid_shared_crl_url(
     key: PlannedKey, records: KeyRecords, criteria: Criteria, has_fixed_crl_url: Callable[[str], bool]
 ) -> PlannedKey:
     """Plan a CA's key again if its successor would have the same CRL URL, unless the key is exposed."""
-    if key.plan.step is not key_plans.NextStep.PREPARE or key.row["next_key_id"]:
+    if key.plan.step is not NextStep.PREPARE or key.row["next_key_id"]:
         return key
     if key.row["key_id"] in criteria.compromised or due_reasons.select(key.plan.reasons, due_reasons.EXPOSED):
         return key
@@ -304,7 +323,7 @@ def _avoid_shared_crl_url(
 
 def _avoid_stray_secret(key: PlannedKey, records: KeyRecords, criteria: Criteria) -> PlannedKey:
     """Plan a key again if its successor's passphrase is stored in the collection, unless the key is exposed."""
-    if key.plan.step is not key_plans.NextStep.PREPARE or key.row["next_key_id"]:
+    if key.plan.step is not NextStep.PREPARE or key.row["next_key_id"]:
         return key
     if key.row["key_id"] in criteria.compromised or due_reasons.select(key.plan.reasons, due_reasons.EXPOSED):
         return key
@@ -316,7 +335,7 @@ def _avoid_refused_groups(
     key: PlannedKey, records: KeyRecords, criteria: Criteria, find_refusal: FindGroupRefusal
 ) -> PlannedKey:
     """Plan a key again if its successor could not be sealed to the recovery groups, unless the key is exposed."""
-    if key.plan.step is not key_plans.NextStep.PREPARE or key.row["next_key_id"]:
+    if key.plan.step is not NextStep.PREPARE or key.row["next_key_id"]:
         return key
     if key.row["key_id"] in criteria.compromised or due_reasons.select(key.plan.reasons, due_reasons.EXPOSED):
         return key
@@ -384,7 +403,8 @@ def _add_archive_defects(
     """Return the records with the defects of the archived keys that stay in use, unless this run has generated them."""
     if vault is None:
         return records
-    staying = {key.row["key_id"] for key in planned if key.plan.state in ("current", "renew")}
+    examined = [key for key in planned if key.inspected.scope.renews]
+    staying = {key.row["key_id"] for key in examined if key.plan.state in ("current", "renew")}
     key_ids = records.archived.intersection(staying) - criteria.fresh_key_ids
     return replace(records, archive_defects=archive_defects.find(vault, key_ids))
 
@@ -395,12 +415,12 @@ def _is_to_be_replaced(key: PlannedKey, criteria: Criteria) -> bool:
         return False
     if key.inspected.item["shared_hsm"] and key.row["next_key_id"]:
         return False  # its users are read once, by the host that generates it, and again before the switch
-    return key.plan.state in ("due", "shared", "waiting", "ready") and key.plan.step is not key_plans.NextStep.DISCARD
+    return key.plan.state in ("due", "shared", "waiting", "ready") and key.plan.step is not NextStep.DISCARD
 
 
 def depends_on_sharing(key: PlannedKey) -> bool:
     """Return whether a key is about to get a successor, which it must not if another host decrypts with it."""
-    return key.plan.state == "due" and key_plans.may_split_shared_key(key.inspected.options, key.row["usage"])
+    return key.plan.state == "due" and issuance_steps.may_split_shared_key(key.inspected.options, key.row["usage"])
 
 
 def _mark_revoked(keys: Sequence[InspectedKey], vault: Vault | None) -> list[InspectedKey]:
@@ -459,6 +479,8 @@ def _plan(
         is_successor_departed=next_key_id in records.departed_successors,
         is_successor_fresh=(key_id, next_key_id) in records.fresh_successors,
         token_refusal=token_refusal,
+        has_record=key_id in records.archived,
+        was_banned=key.was_banned,
         archive_defect=records.archive_defects.get(key_id),
     )
     sharers = sharers or key.sharers
@@ -466,10 +488,10 @@ def _plan(
         vault = replace(vault, using_hosts=sharers.using, former_hosts=sharers.replaced, unknown_hosts=sharers.unknown)
 
     host = _build_host_facts(key)
-    plan = key_plans.plan_key(key.options, host, vault, criteria)
+    plan = key_plans.plan_key(key.options, host, vault, criteria, key.scope)
     old = predecessor_plans.plan_predecessors(row, key.item, records, criteria)
     found = list(plan.messages)
-    if sharers and sharers.unknown and plan.step is key_plans.NextStep.PREPARE:  # it is banned or revoked
+    if sharers and sharers.unknown and plan.step is NextStep.PREPARE:  # it is banned or revoked
         found.append(_describe_unknown_sharers(row["key"], key_id, sharers.unknown))
     if host.certificate and not plan.describe_reasons():
         found += due_dates.check_expiry_before_next_run(
@@ -487,7 +509,7 @@ def _describe_unknown_sharers(location: str, key_id: str, hosts: Collection[str]
     consequence = (
         f"The decryption key {key_id[:16]}... of {escape_controls(location)} was shared with it. This rotation gives "
         "only this host a new key, so data that is encrypted to the new key is unreadable there. To share one key "
-        f"again, see {key_plans.SHARING_PAGE}"
+        f"again, see {issuance_steps.SHARING_PAGE}"
     )
     cause, remedy = presence.explain_unknown(hosts, consequence)
     return Message("unusable-shared-key-replaced", cause, remedy, location, key_id)
@@ -545,6 +567,11 @@ def _build_host_facts(key: InspectedKey) -> HostFacts:
         has_fixed_name=row["has_fixed_name"],
         supplied=supplied,
         is_predecessor=holds_key_history and any(old["key_id"] == row["key_id"] for old in row["old"]),
+        is_staged=row["is_staged"],
+        has_receipt=bool(row["archived"]),
+        has_other_protection=row["has_other_protection"],
+        request_difference=key.request_difference,
+        has_outdated_services=key.has_outdated_services,
     )
 
 

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Convert the declared keys of rotated_keys into the validated options of the modules that it runs."""
+"""Convert the declared keys of applied_keys into the validated options of the modules that it runs."""
 
 from __future__ import annotations
 
@@ -10,38 +10,43 @@ from collections.abc import Iterable, Mapping, Sequence
 from functools import cached_property
 from typing import Any, cast
 
-from ....module_utils._base import messages, option_specs
-from ....module_utils._base.errors import FormatError, OptionError
+from ....module_utils._base import option_specs
+from ....module_utils._base.errors import FormatError, KeyopsError, OptionError
 from ....module_utils._base.locations import spellings
 from ....module_utils._base.remedies import offer
-from ....module_utils._pki.usage import ca_limits
+from ....module_utils._pki.keys import pem
+from ....module_utils._pki.usage import ca_limits, csr_profiles
 from ....module_utils._protocol import csr, key_rotation, key_services, private_key
-from ....module_utils._protocol.common import ArgumentSpec, GroupOption
+from ....module_utils._protocol.applied_keys import Options
+from ....module_utils._protocol.common import GroupOption
 from ....module_utils._protocol.csr_content import LimitOptions
 from ....module_utils._protocol.key_archive import ArchiveSettings
-from ....module_utils._protocol.rotated_keys import Options
 from ..._ansible import validation
-from ..._certificates import issuers
+from ..._certificates import current_certificates, issued, issuers
 from ..._certificates.issuer_kinds import registry
-from ..._custody.archive import key_locations
+from ..._certificates.issuer_kinds.issuer import SubjectKey
 from ..._custody.owners import declared_owners
-from ..._items import unknown_names
+from ..._items import refused_items, unknown_names
 from ..._items.declarations import Declaration
-from ..declaration import declared_keys, derived_items
-from .key_plans import NextStep
+from ..declaration import derived_items, module_items
+from ..declaration.module_items import ModuleLists
+from .actions import SCOPES, NextStep, UpkeepStep
 from .planned_keys import PlannedKey
+from .rotation_rows import CheckedRow
 
-#: By module, the argument spec with its option ``keys``.
-_SPECS: dict[str, ArgumentSpec] = {
-    "private_key": option_specs.NEW_KEYS,
-    "key_archive": {"keys": option_specs.ARCHIVED_KEYS["keys"]},
-    "csr": option_specs.CSR_KEYS,
-    "key_certificate": option_specs.CERTIFIED_KEYS,
-    "key_rotation": option_specs.ROTATED_KEYS,
-    "key_services": option_specs.SERVED_KEYS,
-}
-#: By module name, items of that module's option ``keys``.
-ModuleLists = dict[str, list[Any]]
+#: The values of ``regenerate`` with which the generation may replace a key that is in use.
+REPLACING_VALUES = ("always", "partial_idempotence", "full_idempotence")
+
+
+def read_given_settings(params: Options, host: str) -> ArchiveSettings:
+    """Return a task's settings for archiving, whose recovery groups are not validated."""
+    return ArchiveSettings(
+        key_owner=params["key_owner"] or host,
+        recovery_groups=cast(list[GroupOption], params["recovery_groups"]),
+        minimum_threshold=params["minimum_threshold"],
+        on_refusal=params["on_refusal"],
+        vouched_certificates=params["vouched_certificates"],
+    )
 
 
 class RotationItems:
@@ -50,6 +55,7 @@ class RotationItems:
     Attributes:
         declared: All items, including those that are absent or that the option ``only`` excludes.
         locations: Their key references.
+        selected: The items that the option ``only`` leaves.
         rotated: By key reference, the items of key_rotation for the keys that the task considers.
         served: By key reference, the items of key_services for those with services, copies or notify tasks.
         owned: The owners of the keys in ``rotated``.
@@ -71,6 +77,7 @@ class RotationItems:
             # An item without a key is kept to be refused, because later steps read the key of every item.
             keys = [item for item in keys if not item.has_key or item.key in selected]
 
+        self.selected = keys
         rotated: list[key_rotation.KeyItem] = self._convert(keys, "key_rotation")
         served: list[key_services.KeyItem] = self._convert(keys, "key_services")
         self.rotated = {item["key"]: item for item in rotated}
@@ -82,39 +89,28 @@ class RotationItems:
 
     def _convert(self, keys: Sequence[Declaration], module: str) -> list[Any]:
         """Return the validated option ``keys`` of a module for those of these declared keys that it applies to."""
-        notifies = self._params["notify_tasks"] is not None
-        selected = declared_keys.select(keys, module, self._params["issuer"], notifies)
-        return self._validate(module, selected)
+        return module_items.convert(keys, module, self._params["issuer"], self._params["notify_tasks"] is not None)
 
-    def _validate(self, module: str, items: list[dict[str, Any]]) -> list[Any]:
-        if not items:
-            return []
-        params, advice = validation.read(_SPECS[module], {"keys": items})
-        messages.report(*advice)
-        return list(params["keys"])
+    @cached_property
+    def upkeep_lists(self) -> ModuleLists:
+        """The lists of a pass over all selected items that are not refused; reading them raises OptionError."""
+        accepted = [item for item in self.selected if not refused_items.explain(item)]
+        if not SCOPES[self._params["scope"]].allows(UpkeepStep.REGENERATE):
+            accepted = [_keep_key(item) for item in accepted]
+        params = self._params
+        has_tasks = params["notify_tasks"] is not None
+        return module_items.build_pass_lists(accepted, params["issuer"], bool(params["recovery_groups"]), has_tasks)
 
     @property
     def given_archive_settings(self) -> ArchiveSettings:
         """The task's settings for archiving, whose recovery groups are not validated."""
-        params = self._params
-        return ArchiveSettings(
-            key_owner=params["key_owner"] or self._host,
-            recovery_groups=cast(list[GroupOption], params["recovery_groups"]),
-            minimum_threshold=params["minimum_threshold"],
-            on_refusal=params["on_refusal"],
-            vouched_certificates=params["vouched_certificates"],
-        )
+        return read_given_settings(self._params, self._host)
 
     @cached_property
     def archive_settings(self) -> ArchiveSettings:
         """The validated options of key_archive other than ``keys``; reading them raises OptionError."""
-        spec = {**option_specs.RECOVERY_GROUPS, **option_specs.ARCHIVED_KEYS}
-        other_keys = key_locations.list_locations(self.declared)
-        given = {**self.given_archive_settings, "keys": [], "other_keys": other_keys}
-        settings, advice = validation.read(spec, given)
-        messages.report(*advice)
-        del settings["keys"]
-        return cast(ArchiveSettings, settings)
+        includes_predecessors = SCOPES[self._params["scope"]].allows(UpkeepStep.ARCHIVE)
+        return module_items.read_archive_settings(self.given_archive_settings, self.declared, includes_predecessors)
 
     def get_issuer(self, key: str) -> dict[str, Any] | None:
         """Return the issuer of a key's next certificate, if it has one."""
@@ -166,6 +162,27 @@ class RotationItems:
         items: list[csr.KeyItem] = self._convert([self._considered[key]], "csr")
         return items[0] if items else None
 
+    def compare_request(self, key: str, row: CheckedRow) -> str:
+        """Describe how a key's certificate differs from its item; return nothing if it is not known to differ."""
+        if not (row["leaf"] and row["key_id"] and row["algorithm"]) or self.has_unknown_names(key):
+            return ""
+        try:
+            item = self.build_csr_item(key)
+            if item is None:
+                return ""
+            usage = item["usage"] or row["usage"]
+            if usage is None:
+                return ""
+            content = csr_profiles.build_desired_content(item, usage, row["key_id"], row["algorithm"])
+            current = issued.read(pem.write("CERTIFICATE", bytes.fromhex(row["leaf"])).decode())
+        except KeyopsError as error:  # the key is not due, so the run has no reason to fail
+            return f"its item cannot be compared with its certificate ({error})"
+
+        csr = current_certificates.HostCsr("", content, usage, SubjectKey(row["algorithm"]))
+        if current_certificates.is_outdated(current, row["asked"], csr, item, self.rotated[key]["issuer_id"]):
+            return "its certificate does not have the names or extensions that its item requests"
+        return ""
+
     def is_archived(self, key: str) -> bool:
         """Return whether a key and its successors are archived."""
         return bool(self._params["recovery_groups"]) and self._considered[key].is_archived
@@ -213,5 +230,12 @@ class RotationItems:
     def build_removal_item(self, key: str, old: Mapping[str, Any]) -> private_key.KeyItem:
         """Return the item of private_key that removes a predecessor or the successor of a key."""
         item = derived_items.build_removal_item(old, self.rotated[key])
-        validated: list[private_key.KeyItem] = self._validate("private_key", [item])
+        validated: list[private_key.KeyItem] = module_items.validate("private_key", [item])
         return validated[0]
+
+
+def _keep_key(item: Declaration) -> Declaration:
+    """Return an item with which the generation replaces no key."""
+    if item.written.get("regenerate") not in REPLACING_VALUES:
+        return item
+    return Declaration({**item.written, "regenerate": "fail"})

@@ -23,7 +23,7 @@ from .rotation_state import RotationState
 
 
 def record(state: RotationState) -> None:
-    """Record the keys and CAs as one task of rotated_keys leaves them."""
+    """Record the keys and CAs as one task of applied_keys leaves them."""
     if state.host.check_mode or state.host.vault is None:
         return
     prefetching.fetch_observations(state.host.vault, state.host.name)
@@ -67,6 +67,8 @@ def _apply(state: RotationState, keys: ObservedKeys) -> None:
 
     new_paths = {}
     for key, item in state.items.rotated.items():
+        if key in state.unobserved:
+            continue
         outcome = state.progress.of(key).outcome
         if key in keys and key in state.inspections.rows:
             _end_abandoned_rollback(state.inspections.rows[key], keys[key])

@@ -36,7 +36,7 @@ class Peers:
         have_all_answered: Returns whether every host that can has such a result. That is not so in an early batch.
         uses_other_vault: Returns whether a host is known to use a different vault.
         batch: The hosts that run this task now, and have not failed.
-        read_result: Returns a host's latest result of rotated_keys; empty if it has none.
+        read_result: Returns a host's latest result of applied_keys; empty if it has none.
         scope: A name that only the hosts of this play with the same vault share; empty if there is none.
         play: A name that all hosts of this play share; empty outside a play.
         may_call_again: Whether the play may pass other items in another call, which may know a name that these lack.
@@ -61,7 +61,7 @@ class Peers:
 
 
 def announce(host: str, result: Mapping[str, Any]) -> None:
-    """Note the key IDs in a host's result of rotated_keys, before Ansible registers it."""
+    """Note the key IDs in a host's result of applied_keys, before Ansible registers it."""
     key_ids = set(_list_known_ids(result))
     for row in result.get("results", ()):
         key_ids.update(old["key_id"] for old in row.get("old", ()))

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""In check mode, find the failures of rotated_keys that a real run meets only after it has changed a key's files.
+"""In check mode, find the failures of applied_keys that a real run meets only after it has changed a key's files.
 
 A real run plans a key again once it has discarded its successor, or has finished a rotation that an earlier run began.
 Check mode changes no files, so it plans from a description of what they would be. It looks ahead only this once.
@@ -15,13 +15,20 @@ from dataclasses import replace
 
 from ....module_utils._base.errors import CertificateRefused
 from ....module_utils._base.remedies import offer
+from ..declaration.module_items import ModuleLists
 from ..provisioning.provisioning_pass import find_unarchivable
 from . import rotation_preparation, rotation_steps
-from .key_plans import NextStep
+from .actions import NextStep
 from .planned_keys import InspectedKey, PlannedKey
-from .rotation_items import ModuleLists
 from .rotation_rows import CheckedRow
 from .rotation_state import RotationState
+
+
+def predict_for_new_cas(state: RotationState) -> None:
+    """Predict the renewals by CAs that a real run would have created by now."""
+    for key in state.select(NextStep.CERTIFY, NextStep.PREPARE):
+        if key.key in state.awaiting_ca:
+            state.mark_replaced(key.key, "renewed" if key.plan.step is NextStep.CERTIFY else "rotated")
 
 
 def stop_failing_keys(state: RotationState) -> None:

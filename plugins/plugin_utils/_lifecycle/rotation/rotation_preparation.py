@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The preparation in rotated_keys: generate, archive and certify successors, and renew certificates.
+"""The preparation in applied_keys: generate, archive and certify successors, and renew certificates.
 
 What can be known beforehand is checked first, in check mode too.
 """
@@ -25,14 +25,14 @@ from ..._certificates import task_files
 from ..._custody.archive import lost_keys
 from ..._custody.owners import certified_names, declared_owners, former_owners
 from ..._state.ledger import freeze_standing
+from ..declaration.module_items import ModuleLists
 from ..operations import archiving
 from ..provisioning import first_certificates, item_mistakes
 from ..provisioning.pass_results import PassOutcome
 from ..provisioning.provisioning_pass import PassSettings, ProvisioningPass
 from . import pending_orders, rotation_rows, rotation_steps
-from .key_plans import NextStep
+from .actions import NextStep
 from .planned_keys import PlannedKey
-from .rotation_items import ModuleLists
 from .rotation_state import RotationState
 
 #: The modules whose operations call the host, in their order, and their steps.

@@ -5,7 +5,7 @@
 """What a run has done with each key so far, and what Ansible must do before it continues.
 
 A rotation stops where only Ansible can go on: at the user's task files, a CA on another host, the service manager and
-handlers. The role rotate runs those, and then calls rotated_keys again with this state and their results. All facts
+handlers. The routine runs those, and then calls applied_keys again with this state and their results. All facts
 are read anew; this state only keeps a run from repeating what has failed, and from rotating a key twice.
 """
 
@@ -60,7 +60,7 @@ class Requests:
         announced: The keys among them that were switched.
         handlers: Whether the play's handlers must be notified.
         creates_vault: Whether the next task may create the vault.
-        resumes: Whether rotated_keys must run again afterwards.
+        resumes: Whether applied_keys must run again afterwards.
     """
 
     waiting: list[WaitingRow] = field(default_factory=list)
@@ -132,6 +132,7 @@ class Progress:
         retries: The groups of rejected keys that have yet to be tried apart from the others.
         errors: By subject, the problems that are no single key's.
         outdated: The keys whose services or copies were out of date when the run began, until that is reported.
+        leaves_outdated: Whether the role notifies those at its end, together with the keys of the upkeep.
         crls: Whether a task must renew the CRL of a CA on a token or another host.
         disks: The rows of disk_keys, once it has run.
         shared: For each key on a shared HSM, the ID of the successor that this host is ready for; or empty. Check mode
@@ -160,6 +161,7 @@ class Progress:
     retry_count: int = 0
     errors: dict[str, ErrorRow] = field(default_factory=dict)
     outdated: list[str] = field(default_factory=list)
+    leaves_outdated: bool = False
     crls: bool = False
     disks: list[disk_keys.Row] | None = None
     shared: dict[str, str] = field(default_factory=dict)

@@ -2,12 +2,12 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The end of a task of rotated_keys: decide what the role must do next, and build the result."""
+"""The end of a task of applied_keys: decide what the role must do next, and build the result."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, TypedDict
+from typing import TypedDict
 
 from ....module_utils._base import algorithms, remedies
 from ....module_utils._base.errors import CertificateRefused, OptionError, ServiceError
@@ -21,13 +21,10 @@ from ....module_utils._protocol.key_certificate import HeldRow
 from ....module_utils._protocol.key_rotation_info import OldKeyRow, Row
 from ..._ansible.failures import Failure
 from . import rotation_observations, rotation_rows, shared_switches, supplied_certificates
-from .key_plans import NextStep
+from .actions import NextStep
 from .planned_keys import PlannedKey
 from .rotation_progress import DumpedProgress, Progress
 from .rotation_state import RotationState
-
-if TYPE_CHECKING:
-    from .apply_plans import ApplyPlan
 
 
 class OutcomeRow(TypedDict, total=False):
@@ -42,7 +39,7 @@ class OutcomeRow(TypedDict, total=False):
 
 
 class RotatedValues(TypedDict, total=False):
-    """The return values of rotated_keys. Those after ``removed`` are omitted if there is nothing to report."""
+    """The return values for the renewals. Those after ``removed`` are omitted if there is nothing to report."""
 
     results: list[Row]
     key_ids: dict[str, bool]
@@ -59,7 +56,10 @@ class RotatedValues(TypedDict, total=False):
     has_trust_files: bool
     progress: DumpedProgress
     _new_passphrases: list[str]
-    _plan: ApplyPlan
+    #: The task has ended after the upkeep, and another must plan the renewals.
+    _needs_second_look: bool
+    _has_due_keys: bool
+    _recipients: dict[str, list[str]]
 
 
 def list_replaced(outcomes: Mapping[str, OutcomeRow]) -> list[str]:
@@ -163,17 +163,19 @@ def _request_notification(state: RotationState) -> None:
 def _is_time_for_outdated(state: RotationState) -> bool:
     """Return whether to notify the outdated services now. They wait for new certificates, to be notified only once."""
     progress = state.progress
-    limits = state.params["_apply"]
-    if limits is not None:  # that role notifies the remaining ones at its end
-        is_deferred = any(dependant["is_deferred"] for dependant in progress.dependants.values())
-        if not limits.get("notifies_outdated") or (is_deferred and not progress.ca_level):
-            return False
+    is_deferred = any(dependant["is_deferred"] for dependant in progress.dependants.values())
+    if progress.leaves_outdated or (state.scope.keeps_up and is_deferred and not progress.ca_level):
+        return False
     return state.host.check_mode or not progress.requests.waiting
 
 
 def build_changes(state: RotationState) -> TaskResult:
     """Return the members of a result that report what the task has changed."""
-    changes: TaskResult = {"changed": state.changed, "diff": state.diff}
+    changes: TaskResult = {**state.upkeep_values, "changed": state.changed, "diff": state.diff}
+    if state.recipients:
+        changes["_recipients"] = state.recipients
+    if state.scope.keeps_up and state.progress.outdated:
+        changes["services_outdated"] = True
     if state.new_passphrases:
         changes["_new_passphrases"] = list(state.new_passphrases)
     return changes

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The state of one task of rotated_keys: the keys' latest plans, and what has been done and reported so far."""
+"""The state of one task of applied_keys: the keys' latest plans, and what has been done and reported so far."""
 
 from __future__ import annotations
 
@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING, Any
 from ....module_utils._base import messages
 from ....module_utils._base.messages import Message
 from ....module_utils._protocol import key_archive, key_rotation, key_services
-from ....module_utils._protocol.common import Diff, ErrorRow
-from ....module_utils._protocol.rotated_keys import Options
+from ....module_utils._protocol.applied_keys import Options
+from ....module_utils._protocol.common import Diff, ErrorRow, TaskResult
 from ....module_utils._protocol.step import AnyStep, RowT
 from ..._ansible.host_reply import HostFailed, HostReply
 from ..._ansible.managed_host import ManagedHost, Placement
@@ -23,13 +23,13 @@ from ..._certificates.key_facts import Criteria
 from ..._custody.archive import lost_keys
 from ..._state.ledger.holders import Sharers
 from ..operations import archiving, isolation
-from ..operations.batch_connection import Inspection
+from ..operations.batch_connection import BatchConnection
+from ..operations.batch_steps import Inspection
 from ..operations.isolation import ItemT
 from ..provisioning.issuer_upkeep import Upkeep
-from . import planned_keys
-from .key_plans import NextStep
+from . import actions, planned_keys, vanished_keys
+from .actions import NextStep, Scope
 from .planned_keys import InspectedKey, PlannedKey
-from .rotation_connection import KeyInspection, RotationConnection
 from .rotation_inspections import InspectionReport, Inspections
 from .rotation_items import RotationItems
 from .rotation_progress import Progress
@@ -37,12 +37,23 @@ from .rotation_progress import Progress
 if TYPE_CHECKING:
     from ..._certificates.acme.renewal_information import RenewalAdvice
 
+KeyInspection = Inspection[key_rotation.InspectionReply, key_rotation.InspectionRow]
+#: Stands for the identity of such an issuer in a plan.
+_NEW_CA = "a CA that this run creates"
+
 
 @dataclass
 class RotationState:
-    """One host's rotation during one task. ``connection`` is that of ``host``.
+    """One host's keys during one task. ``connection`` is that of ``host``.
 
     Attributes:
+        scope: What the run allows.
+        is_upkeep_due: Whether this task has yet to do the run's upkeep.
+        upkeep_values: The return values for that upkeep.
+        upkept: The keys that have taken part in its pass.
+        uninspected: The keys whose inspection has failed.
+        unobserved: The keys that this task must not record, because it has no current description of them.
+        awaiting_ca: The keys whose issuer is a CA in the controller's files that the run has yet to create.
         expected: The archived keys that the vault expects on the host; None if they must be read again.
         key_inspection, archive_facts: The inspections that are attached for the current step, if any.
         planned: By key reference, the plan from the latest inspection.
@@ -54,6 +65,7 @@ class RotationState:
         discarded, prepared, switched: The keys for which this task has taken that step, which it does not repeat.
         partners: By key reference, the other hosts of a shared key that this task may switch.
         new_passphrases: The keys whose passphrase this task has changed.
+        recipients: By the path of each age identity file that this task has archived, its recipients.
     """
 
     params: Options = field(repr=False)
@@ -62,14 +74,21 @@ class RotationState:
     criteria: Criteria
     items: RotationItems
     progress: Progress
-    connection: RotationConnection
+    connection: BatchConnection
     inspections: Inspections
+    scope: Scope = actions.ROTATE
+    is_upkeep_due: bool = False
+    upkeep_values: TaskResult = field(default_factory=dict)
+    upkept: set[str] = field(default_factory=set)
+    uninspected: set[str] = field(default_factory=set)
+    unobserved: set[str] = field(default_factory=set)
+    awaiting_ca: set[str] = field(default_factory=set)
     key_inspection: KeyInspection | None = None
     archive_facts: Inspection[key_archive.FactsReply, key_archive.FactsRow] | None = None
     planned: dict[str, PlannedKey] = field(default_factory=dict)
     advice: Mapping[str, RenewalAdvice] = field(default_factory=dict)
     sharers: Mapping[str, Sharers] = field(default_factory=dict)
-    upkeep: Upkeep = field(default_factory=Upkeep)
+    issuers: Upkeep = field(default_factory=Upkeep)
     service_rows: dict[str, key_services.Row] = field(default_factory=dict)
     undeclared: dict[str, str | None] = field(default_factory=dict)
     discarded: set[str] = field(default_factory=set)
@@ -77,6 +96,7 @@ class RotationState:
     switched: set[str] = field(default_factory=set)
     partners: dict[str, list[str]] = field(default_factory=dict)
     new_passphrases: Sequence[str] = ()
+    recipients: dict[str, list[str]] = field(default_factory=dict)
     changed: bool = False
     diff: list[Diff] = field(default_factory=list)
 
@@ -137,6 +157,7 @@ class RotationState:
             return Outcome()
 
         self.run_isolated(items, inspect_some)
+        self.uninspected.update(key for key in keys if key not in self.inspections.rows)
 
     def plan(self, keys: Iterable[str]) -> None:
         """Plan the keys from their latest inspection."""
@@ -183,13 +204,18 @@ class RotationState:
         options = replace(
             planned_keys.build_options(item),
             can_certify=self.items.can_renew(key),
-            issuer_not_after=self.upkeep.not_after.get(key),
+            issuer_not_after=self.issuers.not_after.get(key),
             replaces_placeholder=self.items.has_purpose(key),
             is_ca=self.items.is_ca(key),
             changed_limits=self.items.list_changed_limits(key, row["leaf"]),
             is_selected=bool(self.params["only"]),
             is_unarchivable=self.items.is_unarchivable(key),
+            is_archived=self.items.is_archived(key),
+            replaces_lost=self.items.get_declaration(key).options.get("lost") == "replace",
         )
+        if key in self.awaiting_ca:
+            options = replace(options, issuer_id=_NEW_CA)
+        services = self.service_rows.get(key)
         progress = self.progress.of(key)
         ca_lineage, ca_subject = self.progress.read_ca(key)
         return InspectedKey(
@@ -199,11 +225,22 @@ class RotationState:
             advice={} if progress.is_replaced else self.advice.get(key, {}),
             is_delivered=progress.outcome == "delivered",
             sharers=self.sharers.get(row["key_id"] or ""),
-            ca_records=self.upkeep.records.get(key),
+            ca_records=self.issuers.records.get(key),
             ca_lineage=ca_lineage,
-            ca_subject=ca_subject or self.upkeep.subjects.get(key),
+            ca_subject=ca_subject or self.issuers.subjects.get(key),
             leaves_old_key=key in self.progress.shared and progress.key_id is not None,
+            was_banned=self.is_upkeep_due and vanished_keys.was_banned(self.host, item, row, self.expected),
+            request_difference=self.items.compare_request(key, row) if self._names_differences else "",
+            has_outdated_services=bool(services and (services["changed"] or services["pending"])),
+            scope=self.scope if self.is_upkeep_due else actions.ROTATE,
         )
+
+    @property
+    def _names_differences(self) -> bool:
+        """Whether the plans are printed or become advice. Otherwise the operations' own comparison is enough."""
+        if self.is_upkeep_due:
+            return self.host.check_mode
+        return self.progress.is_first and not (self.scope.keeps_up or self.criteria.compromised or self.prepared)
 
     def begin_step(self, keys: Sequence[str], last_steps: Collection[AnyStep] | None = None) -> None:
         """Watch the keys of the next step, and have its calls, or those with its ``last_steps``, inspect them again."""

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The steps of rotated_keys that switch, finish and remove keys. Each takes the keys whose plans call for it."""
+"""The steps of applied_keys that switch, finish and remove keys. Each takes the keys whose plans call for it."""
 
 from __future__ import annotations
 
@@ -11,6 +11,7 @@ from dataclasses import replace
 from typing import Any
 
 from ....module_utils._base.errors import KeyopsError, RotationRefused
+from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._base.remedies import offer
 from ....module_utils._lifecycle.key_access import removal_reasons
 from ....module_utils._lifecycle.key_access.removal_evidence import RemovalEvidence
@@ -20,12 +21,12 @@ from ..._custody.archive import lost_keys
 from ..._custody.archive.sealer import Sealer
 from ..._state.ledger import records
 from ..declaration import derived_items
+from ..declaration.module_items import ModuleLists
 from ..operations import archiving, generation
 from . import kept_predecessors, predecessor_plans, recorded_names, rotation_evidence, switching
-from .key_plans import NextStep
+from .actions import NextStep
 from .planned_keys import PlannedKey
 from .rotation_inspections import InspectionReport
-from .rotation_items import ModuleLists
 from .rotation_state import RotationState
 
 
@@ -79,6 +80,7 @@ def _needs_switch(state: RotationState, key: PlannedKey) -> bool:
 def _list_unrecorded(state: RotationState, planned: Sequence[PlannedKey]) -> list[Any]:
     """Return the items of key_archive for the keys whose new certificate this run has not itself recorded.
 
+    An age identity file is among them, because only its archiving returns its new recipients.
     The declared algorithm and usage may have changed since an earlier run activated a key.
     """
     if state.host.check_mode:
@@ -86,7 +88,9 @@ def _list_unrecorded(state: RotationState, planned: Sequence[PlannedKey]) -> lis
     new_algorithms = {}
     for key in planned:
         was_installed = key.key in state.prepared and state.items.get_issuer(key.key) is not None
-        if state.items.rotated[key.key]["certificate"] and not (was_installed or _has_recorded_certificate(state, key)):
+        item = state.items.rotated[key.key]
+        lacks_record = item["certificate"] and not (was_installed or _has_recorded_certificate(state, key))
+        if lacks_record or KeyLocation.of_item(item).capabilities.holds_key_history:
             is_active = key.plan.step is NextStep.FINISH
             new_algorithms[key.key] = key.row["algorithm"] if is_active else key.row["next_algorithm"]
     return state.items.list_archive_items(new_algorithms)
@@ -276,7 +280,7 @@ def _remove(
 
 
 def build_lists(state: RotationState, key: PlannedKey) -> ModuleLists:
-    """Return a key's items for the steps of provisioned_keys; stop the key and return none if they are invalid."""
+    """Return a key's items for a provisioning pass; stop the key and return none if they are invalid."""
     try:
         if state.items.has_unknown_names(key.key):
             names = recorded_names.read(state.host.vault, state.host.name, key.key, key.row["key_id"], key.row["leaf"])
@@ -312,8 +316,10 @@ def archive(
             settings["on_refusal"] = "skip"
         job = archiving.Archiving(state.host, some, settings, state.build_placement(), Sealer(state.host.connection))
         try:
-            return archiving.archive(job, facts if len(some) == len(items) else None)
+            archived = archiving.archive(job, facts if len(some) == len(items) else None)
         finally:
             state.connection.send_queued()  # the receipts
+        state.recipients.update(archived.recipients or {})
+        return archived
 
     return state.run_isolated(items, work, owners)

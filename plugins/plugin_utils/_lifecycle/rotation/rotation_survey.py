@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The first step of rotated_keys: inspect and plan a host's keys, with all else that its first call can return."""
+"""The first step of applied_keys: observe a host with one call, and plan its keys."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from ....module_utils._base.messages import Message
 from ....module_utils._base.playbook_names import is_apply
 from ....module_utils._base.remedies import Remedy
 from ....module_utils._protocol import key_export_info, key_services
-from ....module_utils._protocol.rotated_keys import CERTIFICATES
+from ....module_utils._protocol.applied_keys import CERTIFICATES
 from ..._ansible import late_warnings
 from ..._ansible.failures import Failure
 from ..._certificates import ca_lineages, due_dates
@@ -26,10 +26,10 @@ from ..._state.ledger import certificate_standing, key_managers, observed_standi
 from ..._state.ledger.entries import managed_keys
 from ..._state.vault.open import EmptyVault
 from ..operations import undeclared_warnings
-from ..operations.batch_connection import Inspection
+from ..operations.batch_steps import Inspection
 from ..provisioning import issuer_upkeep
-from . import due_warnings, offline_cas, planned_keys, rotation_peers, unapplied_changes
-from .key_plans import NextStep
+from . import due_warnings, left_out, offline_cas, planned_keys, rotation_peers
+from .actions import BUSY_STEPS, NextStep
 from .planned_keys import PlannedKey
 from .rotation_peers import Peers
 from .rotation_state import RotationState
@@ -44,13 +44,16 @@ def survey(state: RotationState, peers: Peers) -> None:
     exports = None
     if state.list_open():
         standing.require_in_service(state.host.vault, state.host.name)
-        _look_after_issuers(state, peers)
+        if state.scope.renews:
+            _inspect_issuers(state)
+        if not state.is_upkeep_due:  # before the host is contacted, since it may be down
+            renew_crls(state, peers)
         if not state.criteria.compromised:
             _stop_departed(state)  # before the inspection, because the owner may have taken their card
         services = _attach_services(state)
         exports = _attach_exports(state)
     undeclared = _find_undeclared(state)
-    absent = unapplied_changes.list_absent_files(state)
+    absent = left_out.list_absent_files(state)
     existing = _inspect_with_other_keys(state, {**undeclared, **dict.fromkeys(absent, "")})
     _warn_of_undeclared(state, undeclared, existing)
     if services:
@@ -67,7 +70,8 @@ def survey(state: RotationState, peers: Peers) -> None:
     keys = state.list_open()
     unsettled = [key for key in keys if not state.progress.of(key).is_replaced]
     rows = [state.inspections.rows[key] for key in unsettled]
-    state.advice = planned_keys.ask_acme_servers(state.list_items(unsettled), rows, state.criteria.now)
+    if state.scope.renews:
+        state.advice = planned_keys.ask_acme_servers(state.list_items(unsettled), rows, state.criteria.now)
 
     state.plan(keys)
     offline_cas.postpone_renewals(state)
@@ -79,7 +83,7 @@ def survey(state: RotationState, peers: Peers) -> None:
     if state.criteria.compromised:
         _stop_departed(state)
     _check_service_files(state)
-    unapplied_changes.report(state, [key for key in absent if key in existing])
+    left_out.report_upkeep(state, [key for key in absent if key in existing])
 
 
 def _inspect_with_other_keys(state: RotationState, certificate_paths: dict[str, str]) -> dict[str, str]:
@@ -102,12 +106,17 @@ def _stop_departed(state: RotationState) -> None:
     items = [item for item in state.items.owned if item.location in open_keys]
     for item, person in declared_owners.find_departed(state.host.vault, items).items():
         message = declared_owners.explain_departure(item, person)
-        is_needed = item.has_services or (item.is_server and _needs_certificate(state, item.location))
-        if state.params["only"] or state.criteria.compromised or is_needed:
+        if state.scope.renews and _is_needed(state, item):
             state.progress.fail(item.location, OwnerRefused(message.cause, message.remedy))
         else:
             messages.report(message)
         _exclude(state, item.location)
+
+
+def _is_needed(state: RotationState, item: declared_owners.OwnedItem) -> bool:
+    if state.params["only"] or state.criteria.compromised or item.has_services:
+        return True
+    return item.is_server and _needs_certificate(state, item.location)
 
 
 def _needs_certificate(state: RotationState, key: str) -> bool:
@@ -124,28 +133,31 @@ def _needs_certificate(state: RotationState, key: str) -> bool:
     return is_due or bool(certificate_standing.find_revoked(vault, [certificate]))
 
 
-def _look_after_issuers(state: RotationState, peers: Peers) -> None:
-    """Find when the issuers expire. The first task of a run also renews their CRLs, except in an incident."""
-    issuers = {}
-    for key in state.items.rotated:
-        issuer = state.items.get_issuer(key)
-        if issuer:
-            issuers[key] = issuer
-    state.upkeep = issuer_upkeep.inspect(issuers, state.host.playbook_dir, state.criteria.now)
-    if not state.progress.is_first or state.criteria.compromised:
-        return
+def _list_issuers(state: RotationState) -> dict[str, issuer_upkeep.IssuerOption]:
+    """Return, by key, the issuers that exist."""
+    issuers = {key: state.items.get_issuer(key) for key in state.items.rotated if key not in state.awaiting_ca}
+    return {key: issuer for key, issuer in issuers.items() if issuer}
 
-    issuer_upkeep.renew_crls(
-        state.upkeep, issuers, state.host.vault, state.host.playbook_dir, state.host.check_mode, peers.scope
-    )
-    messages.report(*state.upkeep.advice)
-    for certificate, error in state.upkeep.errors.items():
-        if not (state.host.check_mode and ca_lineages.has_overdue_renewal(ca_lineages.name_ca("", certificate))):
+
+def _inspect_issuers(state: RotationState) -> None:
+    state.issuers = issuer_upkeep.inspect(_list_issuers(state), state.host.playbook_dir, state.criteria.now)
+
+
+def renew_crls(state: RotationState, peers: Peers) -> None:
+    """Renew the CRLs of the CAs on the controller, in the first task of a run that is no incident."""
+    if not (state.progress.is_first and state.scope.renews) or state.criteria.compromised:
+        return
+    host = state.host
+    issuers = state.issuers
+    issuer_upkeep.renew_crls(issuers, _list_issuers(state), host.vault, host.playbook_dir, host.check_mode, peers.scope)
+    messages.report(*issuers.advice)
+    for certificate, error in issuers.errors.items():
+        if not (host.check_mode and ca_lineages.has_overdue_renewal(ca_lineages.name_ca("", certificate))):
             state.progress.errors[certificate] = error
-    state.progress.crls = state.upkeep.needs_task
-    for line in state.upkeep.describe_renewals(state.host.check_mode):
+    state.progress.crls = issuers.needs_task
+    for line in issuers.describe_renewals(host.check_mode):
         state.changed = True
-        state.host.show(line)
+        host.show(line)
 
 
 def _attach_services(state: RotationState) -> _ServiceInspection | None:
@@ -161,16 +173,19 @@ def _attach_services(state: RotationState) -> _ServiceInspection | None:
 def _attach_exports(state: RotationState) -> _ExportInspection | None:
     """Have the run's first call also report on the keys that are delivered to their owners, if there are any."""
     exports = [item for item in state.params["exports"] if item["key"] in state.items.rotated]
-    if not (state.progress.is_first and exports):
+    are_kept = state.scope.keeps_up and state.params["keeps_delivered"]
+    if are_kept or not (state.progress.is_first and exports):
         return None
     return state.connection.attach(key_export_info.DEFAULT, None, exports, is_stable=True)
 
 
 def _read_services(state: RotationState, inspection: _ServiceInspection) -> None:
-    """Keep the host's report on the services. Without one, none of their keys is changed."""
+    """Keep the host's report on the services. Without one, none of their keys is renewed."""
     failure = inspection.failure
     reply = inspection.detach()
-    if failure:
+    if failure and not state.scope.renews:  # their notification reports it
+        state.progress.outdated = list(state.items.served)
+    elif failure:
         for key in state.progress.reopened or state.items.served:
             state.progress.fail(key, Failure.of_error(failure).build_row())
     elif reply:
@@ -215,6 +230,8 @@ def _evaluate_refusals(state: RotationState) -> None:
 def _note_delivered(state: RotationState, inspection: _ExportInspection) -> None:
     failure = inspection.failure
     reply = inspection.detach()
+    if failure and state.is_upkeep_due:  # a delivered key would be generated again
+        raise failure
     if failure:
         cause = f"keyops_exports: delivered keys may be reported as missing: {failure.cause}"
         messages.report(Message("deliveries-not-inspected", cause, failure.remedy))
@@ -229,7 +246,7 @@ def _find_undeclared(state: RotationState) -> dict[str, str]:
     params = state.params
     if state.host.vault is None or not state.progress.is_first or params["only"] or params["compromised"]:
         return {}
-    if state.host.explain_unreadable_lists():
+    if not state.scope.renews or state.host.explain_unreadable_lists():
         return {}
     undeclared = managed_keys.find_undeclared(state.host.vault, state.host.name, state.items.locations)
     if not undeclared or standing.read_host(state.host.vault, state.host.name).is_out_of_service:
@@ -297,7 +314,7 @@ def must_wait(state: RotationState, peers: Peers) -> bool:
     if not peers.exist:
         _require_known_key_ids(state, peers)
 
-    has_work = bool(state.select(*(step for step in NextStep if step is not NextStep.NONE)))
+    has_work = bool(state.select(*BUSY_STEPS))
     progress.requests.creates_vault = (
         has_work and isinstance(state.host.vault, EmptyVault) and not state.host.check_mode
     )

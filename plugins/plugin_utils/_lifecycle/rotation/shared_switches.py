@@ -37,7 +37,7 @@ from ..._state.ledger.entries import fresh_successors, key_notes, token_users
 from ..._state.ledger.key_evidence import KeyEvidence
 from ..removal.token_removal import format_hosts
 from . import rotation_preparation, switch_guard, switching
-from .key_plans import REPLACING_STEPS, NextStep
+from .actions import REPLACING_STEPS, NextStep
 from .planned_keys import PlannedKey
 from .rotation_peers import Peers
 from .rotation_progress import FIRST_PASS, JOINING_PASS, SWITCHING_PASS, Progress

@@ -15,14 +15,14 @@ from typing import Any
 
 from ....module_utils._base import messages
 from ....module_utils._base.formats import canonical, times
+from ....module_utils._protocol.applied_keys import INSTALL_SUPPLIED, REMOVE_SUPPLIED, SuppliedRequest
 from ....module_utils._protocol.key_rotation import KeyItem
-from ....module_utils._protocol.rotated_keys import INSTALL_SUPPLIED, REMOVE_SUPPLIED, SuppliedRequest
 from ....module_utils._protocol.step import Step
 from ..._ansible.host_reply import explain_malformed_reply
 from ..._ansible.outcomes import Outcome
 from ..._state.ledger.entries import ca_chains, key_notes
 from . import rotation_steps
-from .key_plans import NextStep
+from .actions import NextStep
 from .planned_keys import PlannedKey
 from .rotation_state import RotationState
 

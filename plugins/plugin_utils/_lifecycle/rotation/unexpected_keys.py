@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Compare the keys that rotated_keys has found with those that the vault records, before it records them anew."""
+"""Compare the keys that applied_keys has found with those that the vault records, before it records them anew."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from ....module_utils._base.locations.location import KeyLocation
 from ..._custody.archive import displaced_keys, lost_keys
 from ..._state.ledger import holdings
 from ..operations import former_names, hsm_sharers
-from .key_plans import NextStep
+from .actions import NextStep
 from .planned_keys import PlannedKey
 from .rotation_state import RotationState
 

@@ -24,14 +24,9 @@ from ..._state.ledger import signing_register
 from ..._state.vault.open import EmptyVault
 from ..operations import isolation
 from . import rotation_steps
-from .key_plans import NextStep
+from .actions import NextStep
 from .planned_keys import PlannedKey
 from .rotation_state import RotationState
-
-
-def exist(state: RotationState) -> bool:
-    """Return whether ``record`` has anything to do."""
-    return any(_select(state))
 
 
 def _select(state: RotationState) -> tuple[list[PlannedKey], list[PlannedKey]]:
@@ -39,7 +34,7 @@ def _select(state: RotationState) -> tuple[list[PlannedKey], list[PlannedKey]]:
     vault = state.host.vault
     if vault is None or isinstance(vault, EmptyVault) or state.criteria.compromised:
         return [], []
-    planned = [state.planned[key] for key in state.list_open(state.planned)]
+    planned = [state.planned[key] for key in state.list_open(state.planned) if key not in state.upkept]
     unknown = [key for key in planned if key.row["key_id"] and not (key.has_record or key.is_registered)]
     signing = [key for key in unknown if _is_signing_key(key)]
     # A key that is renewed or replaced is archived by that step.

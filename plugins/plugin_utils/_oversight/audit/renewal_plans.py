@@ -29,7 +29,7 @@ from ..._certificates.key_facts import Criteria, HostFacts, InstalledCertificate
 from ..._custody.owners import declared_owners
 from ..._items.declarations import Declaration
 from ..._lifecycle.rotation import key_plans
-from ..._lifecycle.rotation.key_plans import KeyPlan, NextStep
+from ..._lifecycle.rotation.actions import KeyPlan, NextStep
 from ..._policy.policy_rules import Policy
 from ..._state.ledger.commands import format_rotation_option
 from ..host_survey.host_rows import parse_timestamp

@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Literal
 
 from ....module_utils._base.formats import age_locations
 from ....module_utils._lifecycle.certification.held_requests import PENDING
@@ -36,10 +36,9 @@ if TYPE_CHECKING:
     from ..._lifecycle.provisioning.pass_results import ArchivedValues, GeneratedValues, RequestedValues
     from ..._lifecycle.rotation.rotation_results import OutcomeRow
     from .registered import (
+        ApplyResult,
         CardsResult,
         DecryptionResult,
-        ProvisionResult,
-        RotationResult,
         ServicesReport,
         Variables,
     )
@@ -64,7 +63,13 @@ _DISK_ACTIONS = {
     "retired": "retired",
 }
 _DISK_PROBLEMS = {"stale": "STALE", "unprotected": "NOT protected", "not_checked": "NOT checked"}
-#: By outcome of rotated_keys, why a key was not rotated although nothing has failed.
+#: By step, the variable in which it registers the result of the routine apply.
+_APPLY_RESULTS: dict[str, Literal["keyops_provisioned", "keyops_rotation"]] = {
+    "apply": "keyops_provisioned",
+    "provision": "keyops_provisioned",
+    "rotate": "keyops_rotation",
+}
+#: By outcome of applied_keys, why a key was not rotated although nothing has failed.
 _CAUSES = {"waiting": "its successor waits for a certificate", "overtaken": "another run has taken over"}
 
 
@@ -117,23 +122,21 @@ class KeyOutcome:
 def read_outcomes(variables: Variables, steps: Sequence[str], failure: Failure | None) -> list[KeyOutcome]:
     """Return what these steps did on one host, including its ``failure`` and the failures of helper tasks."""
     outcomes: list[KeyOutcome] = []
-    if "apply" in steps:
-        recovered = variables.get("keyops_provisioned", {}).get("_recovered", {})
-        outcomes += [KeyOutcome(Subject(key, key_id), "recovered") for key, key_id in recovered.items()]
-        variables = variables.copy()
-        variables["keyops_rotation"] = variables.get("keyops_provisioned", {}).get("_rotation", {})
-        steps = ["provision", "rotate"]
     for step in steps:
         outcomes += _STEPS[step](variables)
     outcomes += _read_other_failures(variables, steps)
     if not any(outcome.failure for outcome in outcomes):
-        outcomes += _read_rotation_failure(variables, steps)
+        outcomes += _read_final_failure(variables, steps)
     outcomes += _read_unreadable_lists(variables, steps, outcomes)
     outcomes += _read_host_failure(failure, outcomes)
     outcomes += _read_trust_files(variables, steps)
     outcomes += _read_unchecked_services(variables, steps)
     outcomes += _read_services(variables, steps)
     return outcomes
+
+
+def _list_apply_results(variables: Variables, steps: Sequence[str]) -> list[ApplyResult]:
+    return [variables.get(_APPLY_RESULTS[step], {}) for step in steps if step in _APPLY_RESULTS]
 
 
 def _describe_error(subject: Subject, text: str, error: ErrorRow) -> KeyOutcome:
@@ -208,28 +211,27 @@ def _read_other_failures(variables: Variables, steps: Sequence[str]) -> Iterator
             yield from _read_failure(result)
         elif result and (result.get("failed") or result.get("error_class")):
             yield _describe_failure(Failure.read(result))
-    if "provision" in steps:
-        yield from _read_late_provision_failures(variables.get("keyops_provisioned", {}))
+    for applied in _list_apply_results(variables, steps):
+        yield from _read_late_upkeep_failures(applied)
 
 
-def _read_late_provision_failures(result: ProvisionResult) -> Iterator[KeyOutcome]:
-    """Yield the lost keys of the role provision, and the failures of its issuers and services."""
-    for loss in result.get("lost", ()):
+def _read_late_upkeep_failures(result: ApplyResult) -> Iterator[KeyOutcome]:
+    """Yield the lost keys of the upkeep, and the failures of its issuers and services."""
+    for loss in result.get("_losses", ()):
         yield _describe_failure(Failure.read(loss))
     for key, message in result.get("uncertified", {}).items():
         yield KeyOutcome(Subject(key), "FAILED", True, Failure(message))
     services = result.get("services", {})
     for key, error in services.get("errors", {}).items():
-        yield _describe_error(Subject(key), "NOT confirmed in service", error)
+        if result.get("outcomes", {}).get(key, {}).get("outcome") != "failed":  # otherwise its renewal has that error
+            yield _describe_error(Subject(key), "NOT confirmed in service", error)
 
 
 def _list_service_reports(variables: Variables, steps: Sequence[str]) -> Iterator[ServicesReport]:
     """Yield the member ``services`` of each result of these steps."""
+    for result in _list_apply_results(variables, steps):
+        yield result.get("services", {})
     for step in steps:
-        if step == "provision":
-            yield variables.get("keyops_provisioned", {}).get("services", {})
-        if step == "rotate":
-            yield variables.get("keyops_rotation", {}).get("services", {})
         if step in ("rotate", "recover"):
             yield variables.get("__keyops_served", {}).get("services", {})
 
@@ -260,24 +262,24 @@ def _read_services(variables: Variables, steps: Sequence[str]) -> Iterator[KeyOu
     reasons = {}
     for report in _list_service_reports(variables, steps):
         reasons.update(report.get("not_notified", {}))
-    if "rotate" in steps:
-        reasons.update(variables.get("keyops_rotation", {}).get("not_notified", {}))
+    for result in _list_apply_results(variables, steps):
+        reasons.update(result.get("not_notified", {}))
     for key, services in reasons.items():
         for name, reason in services.items():
             yield KeyOutcome(Subject(key), f"{name} NOT notified ({reason})", is_about_service=True)
 
 
-def _read_rotation_failure(variables: Variables, steps: Sequence[str]) -> Iterator[KeyOutcome]:
-    """Yield the failure that ends a host's rotation. It joins the keys' messages if those have any."""
-    rotation = variables.get("keyops_rotation", {})
-    if "rotate" in steps and rotation.get("error_class"):
-        yield _describe_failure(Failure.read(rotation))
+def _read_final_failure(variables: Variables, steps: Sequence[str]) -> Iterator[KeyOutcome]:
+    """Yield the failure that ends the routine apply. It joins the keys' messages if those have any."""
+    for result in _list_apply_results(variables, steps):
+        if result.get("error_class"):
+            yield _describe_failure(Failure.read(result))
 
 
 def _read_unreadable_lists(variables: Variables, steps: Sequence[str], known: Sequence[KeyOutcome]) -> list[KeyOutcome]:
-    """Return the failure for the roles' lists that a rotation has skipped, unless a known error includes it."""
-    dumped = variables.get("keyops_rotation", {}).get("_unreadable_lists")
-    if "rotate" not in steps or not dumped:
+    """Return the failure for the lists that the routine apply has skipped, unless a known error includes it."""
+    dumped = next((result.get("_unreadable_lists") for result in _list_apply_results(variables, steps)), None)
+    if not dumped:
         return []
     failure = Failure.read(dumped)
     is_known = any(outcome.failure and failure.message in outcome.failure.message for outcome in known)
@@ -303,9 +305,22 @@ def _read_prepare(variables: Variables) -> Iterator[KeyOutcome]:
             yield from _read_failure(result)
 
 
-def _read_provision(result: ProvisionResult) -> Iterator[KeyOutcome]:
-    """Yield the outcomes of the role provision, and one for each failed key whose problem none of them shows."""
-    outcomes = list(_read_provision_steps(result))
+def _read_apply(result: ApplyResult) -> Iterator[KeyOutcome]:
+    """Yield the outcomes of the roles apply, provision and rotate."""
+    for key, key_id in result.get("_recovered", {}).items():
+        yield KeyOutcome(Subject(key, key_id), "recovered")
+    if "outcomes" not in result:
+        yield from _read_failure(result)
+    for key in result.get("_new_passphrases", ()):
+        yield KeyOutcome(Subject(key), "re-encrypted")
+    yield from _read_upkeep(result)
+    yield from _read_disks(result.get("disks", ()))
+    yield from _read_renewals(result)
+
+
+def _read_upkeep(result: ApplyResult) -> Iterator[KeyOutcome]:
+    """Yield the outcomes of the upkeep, and one for each failed key whose problem none of them shows."""
+    outcomes = list(_read_upkeep_steps(result))
     yield from outcomes
     reported = {outcome.subject.location for outcome in outcomes if outcome.undone}
     for key in result.get("failed_keys", ()):
@@ -313,19 +328,16 @@ def _read_provision(result: ProvisionResult) -> Iterator[KeyOutcome]:
             yield KeyOutcome(Subject(key), "FAILED", True)
 
 
-def _read_provision_steps(result: ProvisionResult) -> Iterator[KeyOutcome]:
+def _read_upkeep_steps(result: ApplyResult) -> Iterator[KeyOutcome]:
     """Yield the outcomes of generating, archiving and certifying keys."""
-    yield from _read_failure(result)
     for failure in result.get("failures", ()):
         yield _describe_failure(Failure.read(failure))
     certificate_rows: list[key_certificate.Row] = result.get("certified", {}).get("results") or []
     certified = {row["key"] for row in certificate_rows if row["changed"]}
     only_certified = {key for key in result.get("_only_new_certificates", ()) if key in certified}
-    yield from _read_new_passphrases(result)
     yield from _read_generated(result.get("generated", {}))
     yield from _read_archived(result.get("archived", {}), only_certified)
     yield from _read_changes(result.get("requested", {}), "given a CSR")
-    yield from _read_disks(result.get("disks", ()))
     for row in certificate_rows:
         subject = Subject.of_row(row)
         pending = _describe_pending(row.get("held"))
@@ -333,11 +345,6 @@ def _read_provision_steps(result: ProvisionResult) -> Iterator[KeyOutcome]:
             yield KeyOutcome(subject, f"NOT certified ({pending})", True, is_pending=True)
         elif row["problem"]:
             yield KeyOutcome(subject, "certified" if row["changed"] else "NOT certified", not row["changed"])
-
-
-def _read_new_passphrases(result: ProvisionResult | RotationResult) -> Iterator[KeyOutcome]:
-    for key in result.get("_new_passphrases", ()):
-        yield KeyOutcome(Subject(key), "re-encrypted")
 
 
 def _describe_pending(held: key_certificate.HeldRow | None) -> str | None:
@@ -367,15 +374,12 @@ def _read_disks(rows: Iterable[disk_keys.Row]) -> Iterator[KeyOutcome]:
             yield _describe_error(subject, "FAILED", error)
 
 
-def _read_rotate(result: RotationResult) -> Iterator[KeyOutcome]:
+def _read_renewals(result: ApplyResult) -> Iterator[KeyOutcome]:
     """Yield the outcomes of rotating keys and renewing certificates."""
-    yield from _read_new_passphrases(result)
     outcomes = result.get("outcomes")
     if outcomes is None:
-        yield from _read_failure(result)
         return
 
-    yield from _read_disks(result.get("disks", ()))
     for old in result["removed"]:
         yield KeyOutcome(Subject.of_row(old), "removed")
     subjects = {row["key"]: Subject.of_row(row) for row in result["results"]}
@@ -496,9 +500,10 @@ def _read_decrypt(result: DecryptionResult) -> Iterator[KeyOutcome]:
 
 _STEPS: dict[str, Callable[[Variables], Iterator[KeyOutcome]]] = {
     "prepare": _read_prepare,
-    "provision": lambda variables: _read_provision(variables.get("keyops_provisioned", {})),
+    "apply": lambda variables: _read_apply(variables.get("keyops_provisioned", {})),
+    "provision": lambda variables: _read_apply(variables.get("keyops_provisioned", {})),
     "archive": _read_archive,
-    "rotate": lambda variables: _read_rotate(variables.get("keyops_rotation", {})),
+    "rotate": lambda variables: _read_apply(variables.get("keyops_rotation", {})),
     "deliver": _read_deliver,
     "request": _read_request,
     "recover": _read_recover,

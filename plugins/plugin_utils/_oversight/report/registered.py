@@ -27,10 +27,9 @@ from ....module_utils._protocol import (
 )
 from ....module_utils._protocol.common import ErrorRow
 from ..._ansible.failures import FailureValues
-from ..._lifecycle.provisioning.pass_results import ArchivedValues, GeneratedValues, ProvisionedValues
-from ..._lifecycle.provisioning.provision_results import ProvisionedKey
+from ..._lifecycle.provisioning.pass_results import ArchivedValues, GeneratedValues
 from ..._lifecycle.provisioning.service_outcomes import Action
-from ..._lifecycle.rotation.rotation_results import RotatedValues
+from ..._lifecycle.rotation.key_results import KeyValues, ProvisionedKey
 
 
 class ServicesReport(TypedDict, total=False):
@@ -56,30 +55,21 @@ class TokenValues(TypedDict):
     results: list[hsm_token.Row]
 
 
-class ProvisionResult(ProvisionedValues, ServeResult, total=False):
+class ApplyResult(KeyValues, ServeResult, total=False):
+    """The result of the roles apply, provision and rotate. The last has none of the members for the upkeep."""
+
+    changed: bool
     by_key: dict[str, ProvisionedKey]
     tokens: TokenValues | None
-    #: By key reference, why its issuer has failed.
+    #: By key reference, why its issuer has failed in the upkeep.
     uncertified: dict[str, str]
     #: Those that belong to no single key.
     failures: list[FailureValues]
-    lost: list[FailureValues]
-
-
-class RotationResult(RotatedValues, ServeResult, total=False):
-    changed: bool
-    #: Why a list is missing from the keys.
-    _unreadable_lists: FailureValues
-
-
-class ApplyResult(ProvisionResult, total=False):
-    """The failure is that of both parts."""
-
-    changed: bool
-    #: It is missing until the rotation has begun.
-    _rotation: RotationResult
+    _losses: list[FailureValues]
     #: By location, the IDs of the keys that the call has recovered.
     _recovered: dict[str, str]
+    #: Why a list is missing from the keys.
+    _unreadable_lists: FailureValues
 
 
 class PeopleResult(FailureValues, total=False):
@@ -143,7 +133,7 @@ Variables = TypedDict(
         "__keyops_module_probe": FailureValues,
         "__keyops_sudo": FailureValues,
         "keyops_provisioned": ApplyResult,
-        "keyops_rotation": RotationResult,
+        "keyops_rotation": ApplyResult,
         "__keyops_served": ServeResult,
         "__keyops_people": PeopleResult,
         "__keyops_archived": ArchivedValues,

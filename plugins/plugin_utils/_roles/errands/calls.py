@@ -19,20 +19,17 @@ if TYPE_CHECKING:  # a run loads only the modules that it calls
     from ....module_utils._protocol import (
         _people_keys,
         acme_order,
-        key_export_info,
         key_services,
-        provisioned_keys,
         requester_certificate,
-        rotated_keys,
     )
     from ....module_utils._protocol.issuer_types import IssuedRow, RevocationRow
     from ..._certificates.revocation_offers import Offer
     from ..._certificates.revocation_outcomes import RevokedValues
     from ..._lifecycle.declaration.own_requests import RequestedValues
-    from ..._lifecycle.provisioning.pass_results import CertifiedValues, GeneratedValues, ProvisionedValues
+    from ..._lifecycle.provisioning.pass_results import CertifiedValues, GeneratedValues
     from ..._lifecycle.provisioning.service_outcomes import Action, Notification
+    from ..._lifecycle.rotation.key_results import KeyValues
     from ..._lifecycle.rotation.rotation_progress import Previous
-    from ..._lifecycle.rotation.rotation_results import RotatedValues
     from ..._lifecycle.trust.delivered_crls import CrlPlan, UsedCrls
     from ..._lifecycle.trust.members import TrustValues
     from ..._oversight.report.registered import RecoveryResult, RequestResult, TokenValues
@@ -59,22 +56,8 @@ class RecordOptions(TypedDict, total=False):
     vouched_certificates: object
 
 
-class ProvisionOptions(RecordOptions, total=False):
-    keys: Items
-    disks: Items
-    issuer: object
-    notifies: bool
-    ahead: str
-    predecessors: bool
-    _apply: provisioned_keys.ApplyOptions
-    _trust_scope: str
-    #: These three take the place of ``keys`` when certificates are installed.
-    certify: Items
-    archive: Items
-    other_keys: Items
-
-
-class RotateOptions(RecordOptions, total=False):
+class ApplyOptions(RecordOptions, total=False):
+    scope: str
     keys: Items
     disks: Items
     issuer: object
@@ -86,11 +69,16 @@ class RotateOptions(RecordOptions, total=False):
     keep: str
     compromised: list[str]
     exports: Items
+    keeps_delivered: bool
     notify_tasks: str
     settling_time: object
     handlers: bool
     previous: Previous
-    _apply: rotated_keys.ApplyOptions
+    skipped: list[str]
+    is_second_look: bool
+    trust_scope: str
+    certify: Items
+    archive: Items
 
 
 class CertifyOptions(KeysOptions):
@@ -102,15 +90,9 @@ class TokenOptions(TypedDict):
     protected_keys: list[str]
 
 
-class ExportValues(TypedDict):
-    results: list[key_export_info.Row]
-
-
-PROVISION: Call[ProvisionOptions, ProvisionedValues] = Call("provisioned_keys", _STATE_AND_POLICY)
-ROTATE: Call[RotateOptions, RotatedValues] = Call("rotated_keys", _STATE_AND_POLICY)
+APPLY: Call[ApplyOptions, KeyValues] = Call("applied_keys", _STATE_AND_POLICY)
 CERTIFY: Call[CertifyOptions, CertifiedValues] = Call("key_certificate", _STATE_AND_POLICY)
 CREATE_TOKENS: Call[TokenOptions, TokenValues] = Call("hsm_token", _STATE)
-FIND_EXPORTS: Call[KeysOptions, ExportValues] = Call("key_export_info", _STATE)
 
 
 class ServiceOptions(KeysOptions, total=False):

@@ -21,8 +21,10 @@ JOIN_SHARED_KEYS = _MAX_LEVELS + 1
 SWITCH_SHARED_KEYS = _MAX_LEVELS + 2
 #: No CA changes any more, so members can read their roots and CRLs.
 TRUST = _MAX_LEVELS + 3
+#: No upkeep is left, so a host that has postponed its renewals is observed again (_lifecycle/rotation/second_look.py).
+SECOND_LOOK = TRUST + 1
 #: The distance between the same stage in two phases of a routine (``Run.begin_phase``).
-PHASE = TRUST + 1
+PHASE = SECOND_LOOK + 1
 
 
 def below_cas(levels: int) -> int:

@@ -2,200 +2,266 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The role apply: the routines provision and rotate as parts of one run (ADR 0050).
+"""The routine of the roles apply, provision and rotate, which differ in the actions that they allow (actions.py).
 
 1. Check the call, and create the missing tokens. On request, recover the approved keys (own_recovery.py).
-2. Plan the keys as a rotation does, and divide them between the two routines (_lifecycle/rotation/apply_plans.py).
-3. Provision, but notify no service.
-4. Rotate, once all hosts have been provisioned, and even after a failure in step 3. If the plan has found nothing to
-   do, and step 3 has changed nothing, the plan's result is that of the first pass.
-5. Write ``ca_file`` and ``crl_file``, and notify the services that the rotation has not notified.
+2. Call applied_keys. It observes the host, plans each key, does the upkeep, and usually begins the renewals too.
+3. Obtain the certificates of the upkeep that need errands (first_orders.py).
+4. If the renewals had to wait for all hosts' upkeep, write ``ca_file`` and ``crl_file``, and call applied_keys again.
+5. Run the errands of the renewals (renewals.py).
+6. Write ``ca_file`` and ``crl_file``, and notify the services that the renewals have not notified.
 
-No operator needs to watch: a key is replaced only by a rotation, and a vanished one only with ``lost: replace``
-or after its ban.
+A key's problem stops none of these steps for the other keys.
 """
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Final, TypedDict, cast
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Any, TypedDict
 
-from ....module_utils._base.errors import PolicyRefused
-from ....module_utils._base.formats.names import escape_controls
+from ....module_utils._base.errors import OptionError
 from ....module_utils._base.messages import Message
 from ..._ansible import failures
 from ..._ansible.failures import Failure
-from ..._certificates import ca_lineages
+from ..._certificates import ca_lineages, due_dates
+from ..._items import typed_times
 from ..._lifecycle.declaration import declared_keys
-from ..._lifecycle.rotation import apply_results, rotation_results
-from ..errands import calls
-from . import provision, role_calls, rotate, services
+from ..._lifecycle.rotation import key_results, rotation_results
+from ..errands import calls, order
+from . import role_calls, services
+from .first_orders import FirstOrders
+from .host_work import HostWork
+from .renewals import Renewals
 from .routine import Routine
 from .run import Run, Stopped
 
 if TYPE_CHECKING:
-    from ..._lifecycle.rotation.apply_plans import ApplyPlan
-    from ..._oversight.report.registered import ApplyResult, RotationResult
+    from ..._oversight.report.registered import ApplyResult, TokenValues
 
-#: The values of ``regenerate`` with which provisioning may replace a key that is in use.
-_REPLACING: Final = ("always", "partial_idempotence", "full_idempotence")
+#: The name under which the routine reads and writes ``ca_file`` and ``crl_file``.
+_TRUST_CALLER = "provision"
 
 
-class Inputs(TypedDict):
+class Inputs(TypedDict, total=False):
     """The role's variables, before the modules validate them."""
 
-    #: The options that both routines have, such as ``keys``. A template that is named twice is evaluated twice.
-    options: dict[str, Any]
-    provision: provision.Inputs
-    rotate: rotate.Inputs
+    options: calls.ApplyOptions
+    tokens: list[Any]
     recovers: bool
+    #: The play has batches, so the keys on shared HSMs are switched in a later play with all hosts.
+    defers_shared_keys: bool
+    #: In that later play, the host's result of its batch.
+    earlier_result: ApplyResult
 
 
 class Apply(Routine[Inputs]):
-    """Make a host match its keys."""
+    """Make a host match its keys. The routine's name is that of its scope."""
 
     name = "apply"
     notifies = True
 
     def __init__(self, run: Run, inputs: Inputs) -> None:
         super().__init__(run, inputs)
-        self._declared = declared_keys.read(inputs["options"]["keys"])
-        self._has_trust_files = any(item.has_trust_files for item in self._declared)
-        shared = {**inputs["options"], "keys": [_keep_key(item) for item in inputs["options"]["keys"]]}
-        provision_options = cast(calls.ProvisionOptions, {**shared, **inputs["provision"]["options"]})
-        rotate_options = cast(calls.RotateOptions, {**shared, **inputs["rotate"]["options"]})
-        if not rotate_options["issuer"]:
-            del rotate_options["issuer"]
-        self._provision = provision.Provision(run, {**inputs["provision"], "options": provision_options})
-        self._rotate = rotate.Rotate(run, {**inputs["rotate"], "options": rotate_options})
-        self._is_rotating = False
+        self._work = HostWork(run, {**inputs["options"], "scope": self.name})
+        self._orders = FirstOrders(self._work)
+        self._renewals = Renewals(self._work, inputs.get("defers_shared_keys", False))
+        self._has_trust_files = any(item.has_trust_files for item in self._work.declared)
+        # In an incident, the search of the host reports it.
+        self._unreadable = None if inputs["options"].get("compromised") else role_calls.find_unreadable_lists(run)
+        self._tokens: TokenValues | None = None
         #: The IDs of the keys that this call has recovered, by the option ``key`` of their items.
         self._restored: dict[str, str] = {}
-        #: The keys that still wait for their recovery, and that neither routine may touch.
+        #: The keys that still wait for their recovery, and that no step may touch.
         self._withheld: list[str] = []
-        #: The result of a rotation that could not continue.
-        self._stopped_rotation: RotationResult | None = None
+        self._has_served = False
+        self._service_failures: list[Failure] = []
 
     def proceed(self) -> None:
-        options = self.inputs["options"]
-        self._rotate.check_times()
-        role_calls.check_for_apply(self.run, self._declared, options["disks"], options["issuer"])  # 1
-        self._report_ignored_regenerate()
-        self._provision.create_tokens()
-        if self.inputs["recovers"]:
+        if "earlier_result" in self.inputs:
+            self._continue_after_batches()
+            return
+        work = self._work
+        _check_times(work.options)  # 1
+        self._check_call()
+        self._create_tokens()
+        if self.inputs.get("recovers"):
             self._recover()
-        plan = self._rotate.plan(self._withheld)  # 2
-        has_changed = self._provide(plan)  # 3
-        if plan["has_work"] and not self.run.play.check_mode:
-            self._update_trust()  # the rotation's reload must find these files
-        self.run.begin_phase("rotation")
+        if not work.scope.renews and work.options["keys"] == [] and work.options["disks"] == []:
+            return
+
         try:
-            self._run_rotation(plan, reuses_plan=plan["is_idle"] and not has_changed)  # 4
+            self._execute_plans()
         except Stopped as interruption:
-            self._stopped_rotation = cast("RotationResult", interruption.result)
-        self._serve()  # 5
+            if not (work.scope.keeps_up and (self.run.has_changed or self._tokens or work.losses)):
+                raise
+            work.note_failure(interruption.failure)  # the services must still get what has changed
+        self._serve()  # 6
 
     def build_result(self) -> ApplyResult:
-        result: ApplyResult = {**self._provision.build_result(), "changed": self.run.has_changed}
+        work = self._work
+        found = [*work.failures, self._orders.build_failure(), *self._service_failures, *work.losses, work.failure]
+        result: ApplyResult = {
+            **work.values,
+            "changed": self.run.has_changed,  # the result covers all tasks of the role
+            "services": work.services.describe(),
+            **failures.defer([*found, *self._renewals.list_failures(), self._unreadable]),
+        }
+        if work.scope.keeps_up:
+            result["by_key"] = key_results.describe(work.values, self._restored, work.declared, self._issuer)
+            result["tokens"] = self._tokens
+            result["uncertified"] = self._orders.uncertified
+            result["failures"] = [failure.dump() for failure in work.failures]
+            result["_losses"] = [failure.dump() for failure in work.losses]
         if self._restored:
             result["_recovered"] = self._restored
-        if not self._is_rotating:
-            return result
-        rotation = self._stopped_rotation or self._rotate.build_result()
-        result["_rotation"] = rotation
-        issuer = self.inputs["options"]["issuer"]
-        result["by_key"] = apply_results.add_rotation(result["by_key"], rotation, self._declared, issuer)
-        result["by_key"] = apply_results.add_recovered(result["by_key"], self._restored, self._declared, issuer)
-        result["services"]["is_down"] |= self._rotate.services.is_down
-        failed = [part for part in (result, rotation) if part.get("fails_later") or part.get("failed")]
-        return {**result, **failures.defer([Failure.read(part) for part in failed])}
+        if self._unreadable:
+            result["_unreadable_lists"] = self._unreadable.dump()
+        return result
 
-    def _report_ignored_regenerate(self) -> None:
-        for item in self._declared:
-            value = item.written.get("regenerate")
-            if value in _REPLACING:
-                key = escape_controls(item.key.partition("?")[0])
-                cause = f"{key}: apply ignores regenerate: {value}, and replaces a key only when it is due"
-                self.run.report(Message("regenerate-ignored-by-apply", cause, place=key))
+    @property
+    def _issuer(self) -> object:
+        return self._work.options.get("issuer")
+
+    def _check_call(self) -> None:
+        options = self._work.options
+        role_calls.check_for_apply(self.run, declared_keys.read(options["keys"]), options["disks"], self._issuer)
+
+    def _execute_plans(self) -> None:
+        work = self._work
+        work.options["skipped"] = self._withheld
+        if self._has_trust_files and work.scope.keeps_up:
+            work.options["trust_scope"] = services.name_trust_scope(self.run, _TRUST_CALLER)
+        with self._renewals.renewing_crls_if_down():
+            work.call({})  # 2
+        self._orders.complete()  # 3
+        if not work.scope.renews:
+            return
+
+        if self._needs_second_look():
+            self._look_again()  # 4
+        self._renewals.run_first_pass()  # 5
+        # A host that has nothing left to do can wait for its CAs' CRLs without a further task.
+        can_serve_now = not (self._has_trust_files or self._renewals.has_deferred_keys or self._awaits_ca_change())
+        if can_serve_now:
+            self._serve()
+        self._renewals.run_later_passes(ends_routine=can_serve_now or not work.scope.keeps_up)
+
+    def _awaits_ca_change(self) -> bool:
+        return self._work.scope.keeps_up and self.run.remember(ca_lineages.is_change_coming)
+
+    def _needs_second_look(self) -> bool:
+        """Return whether the renewals have not begun, or lack new certificates whose CA may yet change."""
+        if self._work.values.get("_needs_second_look"):
+            return True
+        return self._orders.has_certified and self._awaits_ca_change()
+
+    def _look_again(self) -> None:
+        work = self._work
+        if work.values.get("_has_due_keys") and not self.run.play.check_mode:
+            self._update_trust()  # a renewal's reload must find these files
+        self.run.stage = order.SECOND_LOOK
+        self.run.wait()
+        work.options["is_second_look"] = True
+        work.options["skipped"] = [*self._withheld, *self._orders.list_unfinished()]
+        with self._renewals.renewing_crls_if_down():
+            work.call({})
+
+    def _continue_after_batches(self) -> None:
+        work = self._work
+        earlier = self.run.remember(lambda: self.inputs["earlier_result"])
+        work.accept(calls.APPLY.read(earlier).values)
+        work.failure = Failure.read(earlier) if earlier.get("error_class") else None
+        self.run.has_changed = earlier["changed"]
+        self._renewals.run_deferred_passes()
+
+    def _create_tokens(self) -> None:
+        """Initialize the declared tokens that are missing."""
+        tokens = self.inputs.get("tokens", [])
+        if tokens == []:
+            return
+        if self._unreadable and any(map(_may_erase, tokens)):
+            cause = "keyops_tokens is skipped, because destroy_objects may erase unknown keys"
+            self.run.report(Message("tokens-skipped", cause))
+            return
+        declared = declared_keys.read(self._work.options["keys"])
+        items = declared_keys.select(declared, "private_key_info", None, False)
+        options = calls.TokenOptions(tokens=tokens, protected_keys=[item["key"] for item in items])
+        result = self.run.call(calls.CREATE_TOKENS, options, duty="archiver")
+        if not result.is_complete:
+            raise Stopped(result.raw)
+        self._tokens = result.values
+        self._work.note_failure(result.failure)
 
     def _recover(self) -> None:
         # Not at the top: few runs recover a key, and its code is slow to load.
         from . import own_recovery
 
-        options = self.inputs["options"]
-        selected = own_recovery.select(self._declared, self.inputs["rotate"]["options"]["only"])
-        recovery = own_recovery.complete(self.run, selected, options["issuer"], options["recovery_groups"])
+        work = self._work
+        selected = own_recovery.select(work.declared, work.options["only"])
+        recovery = own_recovery.complete(self.run, selected, self._issuer, work.options["recovery_groups"])
         self._restored = recovery.restored
         self._withheld = sorted(recovery.withheld)
-        for failure in recovery.failures:
-            self._provision.note_failure(failure)
-
-    def _list_recovered(self) -> list[str]:
-        """Return the keys that are back, and that their services must load. Check mode has none."""
-        return [key for key in self._restored if key not in self._withheld]
-
-    def _provide(self, plan: ApplyPlan) -> bool:
-        """Provision what the plan allows, and return whether that has changed anything."""
-        if {item.key for item in self._declared}.issubset(plan["left_out"]) and not self.inputs["options"]["disks"]:
-            return False  # the host may be switched off
-        had_changed = self.run.has_changed
-        self.run.has_changed = False
-        try:
-            self._provision.require_archives()
-            self._provision.provide(
-                {"left_out": plan["left_out"], "permissions_only": plan["permissions_only"]}, plan["first"]
-            )
-            if self.run.play.check_mode:
-                self._announce_new_cas(plan)
-        except PolicyRefused as error:
-            self._provision.note_failure(Failure.of_error(error))
-        except Stopped as interruption:
-            self._provision.note_failure(interruption.failure)
-        finally:
-            has_changed = self.run.has_changed
-            self.run.has_changed |= had_changed
-        return has_changed
-
-    def _announce_new_cas(self, plan: ApplyPlan) -> None:
-        """Note in check mode the CAs that a real run would have created, so that their CRLs are not missed."""
-        cas = {item.key for item in self._declared if item.usage == "certificate_signing" and item.key in plan["first"]}
-        for row in self._provision.values.get("certified", {}).get("results", []):
-            if row["key"] in cas and row["changed"]:
-                for host in (self.run.play.host, ""):  # an issuer without a host names a CA on the controller
-                    ca_lineages.announce_overdue_renewal(ca_lineages.name_ca(host, row["certificate"]))
-
-    def _run_rotation(self, plan: ApplyPlan, reuses_plan: bool) -> None:
-        are_services_outdated = bool(self._provision.values.get("services_outdated") or self._list_recovered())
-        if not reuses_plan:
-            self.run.wait()
-            self._is_rotating = True
-            notifies_outdated = plan["has_work"] or not are_services_outdated
-            self._rotate.begin({"skipped": self._list_unfinished(plan), "notifies_outdated": notifies_outdated})
-        self._is_rotating = True
-        self._rotate.finish(ends_routine=not (are_services_outdated or self._has_trust_files))
-
-    def _list_unfinished(self, plan: ApplyPlan) -> list[str]:
-        """Return the keys and disks that the rotation would report as missing, or would fail for a second time."""
-        values = self._provision.values
-        is_predicted = self.run.play.check_mode
-        keys = plan["first"] if is_predicted else apply_results.list_unfinished(values, plan["first"])
-        disks = [row["key"] for row in values.get("disks", ()) if row["error"] or (is_predicted and row["changed"])]
-        return [*keys, *disks, *self._withheld]
+        work.failures += recovery.failures
 
     def _update_trust(self, predicted_keys: list[str] | None = None) -> services.TrustUpdate:
         if not self._has_trust_files:
             return services.TrustUpdate()
-        return self._provision.services.update_trust(provision.Provision.name, predicted_keys or ())
+        return self._work.services.update_trust(_TRUST_CALLER, predicted_keys or ())
 
     def _serve(self) -> None:
-        values = self._provision.values
-        rotation = self._stopped_rotation or self._rotate.build_result()
-        trust = self._update_trust(rotation_results.list_replaced(rotation.get("outcomes", {})))
-        if values.get("services_outdated") or trust.served or self._list_recovered():
-            changed_keys = [*values.get("changed_keys", ()), *trust.changed_keys, *self._list_recovered()]
-            notified = self._rotate.services.notified.difference(trust.changed_keys)
-            self._provision.services.notify(None, changed_keys, records_loaded=True, excluded=notified)
+        """Do step 6, once. Without upkeep, the renewals notify all services, and the role writes those files."""
+        work = self._work
+        if self._has_served or not work.scope.keeps_up:
+            return
+        self._has_served = True
+        trust = self._update_trust(rotation_results.list_replaced(work.values.get("outcomes", {})))
+        if trust.failure:
+            self._service_failures.append(trust.failure)
+
+        recovered = [key for key in self._restored if key not in self._withheld]  # check mode has none
+        if not (work.values.get("services_outdated") or trust.served or recovered):
+            return
+        changed_keys = [*work.values.get("changed_keys", ()), *trust.changed_keys, *recovered]
+        notified = work.services.notified.difference(trust.changed_keys)
+        of_renewals = work.services.failure
+        work.services.notify(None, changed_keys, records_loaded=True, excluded=notified)
+        if work.services.failure and work.services.failure is not of_renewals:
+            self._service_failures.append(work.services.failure)
 
 
-def _keep_key(item: dict[str, Any]) -> dict[str, Any]:
-    """Return an item with which provisioning replaces no key."""
-    return {**item, "regenerate": "fail"} if item.get("regenerate") in _REPLACING else item
+class _SeparateRole(Apply):
+    """A role that a play may call together with the other one, for the same items."""
+
+    def _check_call(self) -> None:
+        role_calls.check(self.run, self._work.declared)
+
+
+class Provision(_SeparateRole):
+    """Give a host the keys and certificates that it declares, and renew nothing."""
+
+    name = "provision"
+
+
+class Rotate(_SeparateRole):
+    """Replace the keys and certificates of a host that are due, and do no upkeep."""
+
+    name = "rotate"
+
+
+def _may_erase(token: object) -> bool:
+    return isinstance(token, Mapping) and bool(token.get("destroy_objects"))
+
+
+def _check_times(options: calls.ApplyOptions) -> None:
+    """Refuse a wrong time under its variable's name. The module would name its own option."""
+    if before := options.get("before"):
+        variable = "keyops_rotate_before"
+        due_dates.read_before(typed_times.read_timestamp(str(before), variable), variable)
+    if before := options.get("renew_before"):
+        variable = "keyops_renew_before"
+        if typed_times.resembles_period(str(before)):
+            raise OptionError(
+                f"{variable}: it takes a time, not a period. To renew certificates that long before they expire, "
+                "set keyops_rotate_ahead instead. If the variable is your own, use a prefix other than keyops_"
+            )
+        due_dates.read_before(typed_times.read_timestamp(str(before), variable), variable, due_dates.RENEWAL)

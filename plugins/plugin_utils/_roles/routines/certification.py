@@ -58,8 +58,8 @@ class _Order:
         return self.csr.key
 
 
-#: Returns the options of provisioned_keys that add the certificates of these CSRs to the archive records.
-DescribeRecords = Callable[[Sequence[WaitingCsr]], calls.ProvisionOptions]
+#: Returns the options of applied_keys that add the certificates of these CSRs to the archive records.
+DescribeRecords = Callable[[Sequence[WaitingCsr]], calls.ApplyOptions]
 
 
 class Certification:
@@ -248,9 +248,8 @@ class Certification:
         if not issued:
             return
         options = self._describe_records([order.csr for order, _reply in issued])
-        options.setdefault("key_owner", self._run.play.host)  # required, but used only for records
         options["certify"] = [{**order.options, **reply} for order, reply in issued]
-        result = self._run.call(calls.PROVISION, options, duty="archiver")
+        result = self._run.call(calls.APPLY, options, duty="archiver")
 
         failure = result.failure or Failure()
         rows: list[Row] = result.values.get("certified", {}).get("results", [])

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Relate the CSRs that wait in provision and rotate to the items of ``keyops_keys``."""
+"""Relate the CSRs that wait in the routine apply to the items of ``keyops_keys``."""
 
 from __future__ import annotations
 
@@ -10,7 +10,6 @@ from collections.abc import Sequence
 from typing import Final
 
 from ....module_utils._protocol.key_certificate import WaitingRow, get_declared_key
-from ..._custody.archive import key_locations
 from ..._items.declarations import Declaration
 from ..._lifecycle.declaration import declared_keys
 from ..._lifecycle.declaration.derived_items import build_waiting_item
@@ -34,12 +33,14 @@ def describe_records(
     settings: calls.RecordOptions,
     declared: Sequence[Declaration],
     certified: Sequence[Declaration],
-) -> calls.ProvisionOptions:
-    """Return the options of provisioned_keys that update the archive records of the ``certified`` keys."""
-    options = calls.ProvisionOptions(other_keys=key_locations.list_locations(declared), archive=[])
+) -> calls.ApplyOptions:
+    """Return the options of applied_keys that update the archive records of the ``certified`` keys."""
+    options = calls.ApplyOptions(archive=[])
     for name in _RECORD_OPTIONS:
         if name in settings:
             options[name] = settings[name]
     if settings["recovery_groups"]:
         options["archive"] = declared_keys.select(certified, "key_archive", None, False)
+    if options["archive"]:
+        options["keys"] = [dict(item.written) for item in declared]
     return options

@@ -16,7 +16,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from ....module_utils._base import algorithms, option_specs, remedies
+from ....module_utils._base import algorithms, remedies
 from ....module_utils._base.algorithms import SIGNING
 from ....module_utils._base.errors import OptionError, PolicyRefused
 from ....module_utils._base.formats import canonical
@@ -28,7 +28,7 @@ from ....module_utils._pki.usage.purpose_profiles import PROFILES
 from ..._ansible import validation
 from ..._certificates import issuers
 from ..._items.declarations import Declaration
-from ..._lifecycle.declaration import declared_keys
+from ..._lifecycle.declaration import declared_keys, module_items
 from ..._lifecycle.provisioning import item_mistakes
 from . import entry_policy
 from .entry_policy import Sample
@@ -207,7 +207,7 @@ class _EntryCheck:
             raise OptionError("a CA's key is not delivered to people; declare it in keyops_keys")
         items = {}
         for module in ("private_key", "csr"):
-            spec = option_specs.PROVISIONED_KEYS[option_specs.KEYS_OPTION_BY_MODULE[module]]
+            spec = module_items.SPECS[module]
             selected = declared_keys.select([declaration], module, None, False)
             params, advice = validation.read({_VARIABLE: spec}, {_VARIABLE: selected})
             items[module] = params[_VARIABLE]

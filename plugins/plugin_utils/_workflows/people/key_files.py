@@ -17,7 +17,6 @@ from ..._ansible import validation
 from ..._ansible.managed_host import Placement
 from ..._ansible.outcomes import Outcome
 from ..._lifecycle.operations import generation, isolation
-from ..._lifecycle.provisioning.provisioning_connection import ProvisioningConnection
 from ..._lifecycle.removal.derived_removals import DerivedRemoval
 from .people_run import PeopleRun
 
@@ -41,7 +40,7 @@ def remove(
         {"key": location, "state": "absent", "destroy_unarchived": location in unarchived} for location in removals
     ]
     params, _advice = validation.read(option_specs.NEW_KEYS, {"keys": items})
-    host = replace(run.host, connection=ProvisioningConnection(run.send, []), policy=None)
+    host = replace(run.host, connection=run.connect(), policy=None)
     groups = run.settings.archiving["recovery_groups"] or []
 
     def remove_some(batch: Sequence[private_key.KeyItem]) -> Outcome[private_key.Row]:

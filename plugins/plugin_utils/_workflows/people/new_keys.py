@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Generate, archive and certify the keys of started deliveries, with the pass of provisioned_keys.
+"""Generate, archive and certify the keys of started deliveries, with the provisioning pass.
 
 A person's keys go on to their file only if all of them have a certificate, and each signing key was generated in the
 delivery's own working directory.
@@ -14,21 +14,18 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from ....module_utils._base import messages, option_specs
+from ....module_utils._base import messages
 from ....module_utils._base.algorithms import SIGNING
 from ....module_utils._base.errors import IssuerRefused, OptionError, SigningUsageRefused
 from ....module_utils._base.remedies import offer
 from ....module_utils._protocol._people_keys import PackedKey
 from ....module_utils._protocol.common import ErrorRow
 from ....module_utils._protocol.key_certificate import WaitingRow
-from ..._ansible import validation
 from ..._ansible.managed_host import Placement
 from ..._certificates import delivered_keys, held_orders, observed_certificates
-from ..._items import declarations
-from ..._lifecycle.declaration import declared_keys
+from ..._lifecycle.declaration import declared_keys, module_items
 from ..._lifecycle.provisioning import first_pass
 from ..._lifecycle.provisioning.pass_results import PassOutcome
-from ..._lifecycle.provisioning.provisioning_connection import ProvisioningConnection
 from ..._lifecycle.provisioning.provisioning_pass import PassSettings
 from ..._state.ledger import certificates_in_use, delivered_certificates, holders, location_notes
 from ..._state.ledger.entries import owner_notes
@@ -99,7 +96,7 @@ def provision(
             return []
         return [parcel for job in jobs for parcel in provision(run, [job], issuer_problems, csrs)]
 
-    connection = ProvisioningConnection(run.send, [])
+    connection = run.connect()
     host = replace(run.host, connection=connection)
     placement = Placement(location_notes.find_expected(host.required_vault, host.name))
     settings = PassSettings(run.settings.archiving, placement)
@@ -146,16 +143,8 @@ def provision(
 def _build_lists(run: PeopleRun, jobs: Sequence[Job]) -> dict[str, list[Any]]:
     """Return, by module, the validated option ``keys`` for these deliveries."""
     items = [item for job in jobs for item in job.items.values()]
-    options = {
-        "keys": items,
-        "issuer": run.settings.issuer,
-        "recovery_groups": run.settings.archiving["recovery_groups"],
-    }
-    expanded = declared_keys.expand(options, declarations.read(items))
-    given = {name: expanded.get(name, []) for name in option_specs.KEYS_OPTION_BY_MODULE.values()}
-    params, advice = validation.read(option_specs.PROVISIONED_KEYS, {**given, "key_owner": run.host.name})
-    messages.report(*advice)
-    return {module: params[name] for module, name in option_specs.KEYS_OPTION_BY_MODULE.items()}
+    has_groups = bool(run.settings.archiving["recovery_groups"])
+    return module_items.build_pass_lists(declared_keys.read(items), run.settings.issuer, has_groups, notifies=False)
 
 
 def _record_owners(run: PeopleRun, jobs: Sequence[Job], key_ids: Mapping[str, str]) -> None:

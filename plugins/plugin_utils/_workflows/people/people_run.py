@@ -9,6 +9,7 @@ from __future__ import annotations
 import posixpath
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import cache, partial
 
 from ....module_utils._base import remedies
 from ....module_utils._base.formats import canonical
@@ -18,6 +19,8 @@ from ....module_utils._protocol.key_archive import ArchiveSettings
 from ..._ansible.failures import Failure
 from ..._ansible.host_reply import SendStep, explain_malformed_reply
 from ..._ansible.managed_host import ManagedHost
+from ..._lifecycle.declaration import module_items
+from ..._lifecycle.operations.batch_connection import BatchConnection
 from ..._state.ledger.entries import person_notes
 from ..._state.ledger.person import Delivery, Person
 from ..._state.vault.contract import Vault
@@ -52,7 +55,7 @@ class PeopleRun:
     """A plan, and how far it has been carried out.
 
     Attributes:
-        send: The transport for the steps of provisioned_keys; ``host`` has that for the station's own steps.
+        send: The transport for the steps of applied_keys; ``host`` has that for the station's own steps.
         progress: It includes the earlier tasks of the run.
         people: The latest state of each person of the plan, by normalized ID.
     """
@@ -66,6 +69,11 @@ class PeopleRun:
     progress: protocol.Progress
     people: dict[str, Person] = field(init=False)
     changed: bool = False
+
+    def connect(self) -> BatchConnection:
+        """Return a new connection for the operations on the station's key files."""
+        read_settings = cache(partial(module_items.read_archive_settings, self.settings.archiving))
+        return BatchConnection(self.send, [], read_settings)
 
     def __post_init__(self) -> None:
         self.people = {person_id: planned.before for person_id, planned in self.plan.people.items()}

@@ -10,19 +10,19 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from ....module_utils._base import masking, option_specs
+from ....module_utils._base import masking
 from ....module_utils._base.algorithms import DEFAULT_BY_USAGE
 from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._base.playbook_names import choose
 from ....module_utils._lifecycle.generation import key_plan
-from ....module_utils._protocol.provisioned_keys import ItemsByModule
+from ....module_utils._protocol.applied_keys import ItemsByModule
 from ..._ansible import validation
 from ..._certificates import issuers
 from ..._certificates.issuer_kinds import registry
 from ..._certificates.issuer_kinds.issuer import CheckContext
 from ..._items import unknown_names
 from ..._items.declarations import Declaration
-from ..._lifecycle.declaration import declared_keys
+from ..._lifecycle.declaration import declared_keys, module_items
 from ..._lifecycle.provisioning import first_certificates, item_mistakes
 from ..._policy import policy_enforcement
 from .findings import Findings
@@ -117,12 +117,8 @@ def _is_valid_issuer(options: Mapping[str, Any], issuer: object, label: str, fin
 
 def _read_items(declaration: Declaration, issuer: object, label: str, findings: Findings) -> ItemsByModule:
     """Return the item as each module validates it, or no item for a module that refuses it."""
-    specs = {
-        module: option_specs.PROVISIONED_KEYS[option] for module, option in option_specs.KEYS_OPTION_BY_MODULE.items()
-    }
-    specs["key_rotation"] = option_specs.ROTATED_KEYS["keys"]
-    items: dict[str, list[Any]] = {module: [] for module in specs}
-    for module, spec in specs.items():
+    items: dict[str, list[Any]] = {module: [] for module in module_items.SPECS}
+    for module, spec in module_items.SPECS.items():
         with findings.collect(label):
             selected = declared_keys.select([declaration], module, issuer, False)
             if selected:

@@ -21,7 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import i
 PLUGINS = Path(__file__).parents[5] / "plugins"
 PACKAGE = "ansible_collections.keyops.lifecycle.plugins"
 SAMPLE = f"{PACKAGE}.module_utils._base.sample"
-MODULES = sorted((path.stem for path in PLUGINS.glob("modules/*.py")), key=lambda name: (name != "rotated_keys", name))
+MODULES = sorted((path.stem for path in PLUGINS.glob("modules/*.py")), key=lambda name: (name != "applied_keys", name))
 
 #: Packs a module with and without the lists. It prints the digests of the packed files, and the files that were parsed.
 PACKING = """

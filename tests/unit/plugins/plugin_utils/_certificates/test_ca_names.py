@@ -43,7 +43,7 @@ def declare(bench, purpose, issuer="self_signed", **options):
 
 
 def provision(bench, item):
-    return bench.run("provisioned_keys", {"keys": [item], "key_owner": "owner"})
+    return bench.run("provision", {"keys": [item], "key_owner": "owner"})
 
 
 def read_subject(item):
@@ -84,10 +84,10 @@ def test_a_successor_is_named_after_its_own_key(tmp_path, limited, on_token):
     first_id = read_short_id(item)
     assert read_subject(item) == f"CN=Example {first_id}"
 
-    bench.succeed("rotated_keys", keys=[item], key_ids=[first_id])
+    bench.succeed("rotate", keys=[item], key_ids=[first_id])
     assert read_short_id(item) != first_id
     assert read_subject(item) == f"CN=Example {read_short_id(item)}"
-    assert not bench.succeed("rotated_keys", keys=[item])["changed"]
+    assert not bench.succeed("rotate", keys=[item])["changed"]
     assert not provision(bench, item)["changed"]
 
 

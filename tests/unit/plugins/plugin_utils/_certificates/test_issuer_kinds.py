@@ -70,10 +70,10 @@ def test_a_new_kind_provisions_rotates_and_revokes(tmp_path, monkeypatch):
     keys = [{"key": str(key), "usage": "authentication", "algorithm": "ec-p256", "request": request}]
 
     with pytest.raises(KeyopsError, match="the toy has no key"):
-        host.run("provisioned_keys", keys=keys, key_owner="web1", issuer={"toy": {"directory": str(tmp_path)}})
+        host.run("provision", keys=keys, key_owner="web1", issuer={"toy": {"directory": str(tmp_path)}})
     assert not key.exists()
 
-    host.run("provisioned_keys", keys=keys, key_owner="web1", issuer=issuer)
+    host.run("provision", keys=keys, key_owner="web1", issuer=issuer)
     first = certificate.read_text()
     assert "OK" in verify_with_openssl(ca.certificate, first)
 

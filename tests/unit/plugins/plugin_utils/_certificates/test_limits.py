@@ -29,7 +29,7 @@ def declare(bench, name, purpose, issuer="self_signed", **options):
 
 
 def provision(bench, item):
-    return bench.run("provisioned_keys", {"keys": [item], "key_owner": "owner"})
+    return bench.run("provision", {"keys": [item], "key_owner": "owner"})
 
 
 def show(item):
@@ -48,7 +48,7 @@ def test_only_a_first_certificate_needs_limits_for_each_type_of_name(bench):
     del names["excluded"]
     assert not provision(bench, root).get("failed") and "Excluded" not in show(root)
     key = Path(root["key"]).read_bytes()
-    bench.succeed("rotated_keys", keys=[root], key_ids=[provision(bench, root)["generated"]["results"][0]["key_id"]])
+    bench.succeed("rotate", keys=[root], key_ids=[provision(bench, root)["generated"]["results"][0]["key_id"]])
     assert Path(root["key"]).read_bytes() != key and "Excluded" not in show(root)
 
 
@@ -71,11 +71,11 @@ def test_limits_are_enforced_and_a_change_renews_the_ca_once(bench):
     key = Path(ca["key"]).read_bytes()
     names["permitted"].append("example.org")
     root["path_length"] = 2
-    bench.succeed("rotated_keys", keys=[root, ca])
+    bench.succeed("rotate", keys=[root, ca])
     assert "DNS:example.org" in show(ca) and "pathlen:2" in show(root)
     assert Path(ca["key"]).read_bytes() == key
     names["permitted"].reverse()
-    assert not bench.succeed("rotated_keys", keys=[root, ca])["changed"]
+    assert not bench.succeed("rotate", keys=[root, ca])["changed"]
     assert not provision(bench, ca)["changed"]
 
 
@@ -110,7 +110,7 @@ def test_an_impractical_server_certificate_causes_one_warning(bench, days, algor
     assert len(warnings) == 1 and text in warnings[0], warnings
     assert not provision(bench, item).get("warnings")
     if days == 1:
-        assert "before the next daily run" in str(bench.succeed("rotated_keys", keys=[item])["warnings"])
+        assert "before the next daily run" in str(bench.succeed("rotate", keys=[item])["warnings"])
 
 
 @pytest.mark.parametrize(("others", "subject"), [([], None), (["www.example.com"], {"CN": "www.example.com"})])

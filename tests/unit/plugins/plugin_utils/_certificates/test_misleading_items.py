@@ -31,5 +31,5 @@ def test_a_bare_host_name_is_reported_once(tmp_path: Path, request_options: dict
     host = story.Machine("web", tmp_path, tmp_path / "vault.db")
     keys = [{"key": f"{tmp_path}/www.key", "usage": "authentication", "request": request_options}]
     for expected in (count, 0):
-        warnings = host.run("provisioned_keys", keys=keys, issuer=issuer, key_owner="web").get("warnings", [])
+        warnings = host.run("provision", keys=keys, issuer=issuer, key_owner="web").get("warnings", [])
         assert sum("TLS clients reject" in warning for warning in warnings) == expected

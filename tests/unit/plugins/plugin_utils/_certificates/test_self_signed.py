@@ -39,11 +39,11 @@ def declare(bench, name="www", **options):
 
 
 def provision(bench, *items, issuer="self_signed", **options):
-    return bench.run("provisioned_keys", {"keys": list(items), "issuer": issuer, "key_owner": "owner", **options})
+    return bench.run("provision", {"keys": list(items), "issuer": issuer, "key_owner": "owner", **options})
 
 
 def rotate(bench, *items, issuer="self_signed", **options):
-    return bench.succeed("rotated_keys", keys=list(items), issuer=issuer, **options)
+    return bench.succeed("rotate", keys=list(items), issuer=issuer, **options)
 
 
 def read(item):
@@ -166,7 +166,7 @@ def test_a_root_serves_the_issuer_authority_and_keeps_its_issuer_and_name(bench)
     provision(bench, leaf, issuer={"authority": {"key": root["key"], "certificate": root["certificate"]}})
     verify(leaf, root)
 
-    for action in ("provisioned_keys", "rotated_keys"):
+    for action in ("provision", "rotate"):
         result = bench.succeed(action, keys=[root], issuer=bench.issuer, key_owner="owner")
         assert "It is a root, so it is kept" in " ".join(result["warnings"])
 
@@ -208,12 +208,12 @@ def test_the_vault_shows_that_a_root_is_lost_with_its_certificate(bench):
 
     for _run in range(2):
         assert provision(bench, root)["error_class"] == "KeyLost"
-    assert "lost: replace" in bench.run("rotated_keys", {"keys": [root], "issuer": "self_signed"})["msg"]
+    assert "lost: replace" in bench.run("rotate", {"keys": [root], "issuer": "self_signed"})["msg"]
     assert not Path(root["key"]).exists()
 
 
 @pytest.mark.system
-@pytest.mark.parametrize("action", ["provisioned_keys", "rotated_keys"])
+@pytest.mark.parametrize("action", ["provision", "rotate"])
 def test_a_placeholder_is_reported_and_only_replaced_with_a_purpose(bench, action):
     bench.create_vault()
     item = declare(bench)
@@ -231,7 +231,7 @@ def test_a_placeholder_is_reported_and_only_replaced_with_a_purpose(bench, actio
 
     assert run(declare_short(bench, "tls_server"))["changed"]
     verify(item, bench.issuer["authority"])
-    if action == "provisioned_keys":
+    if action == "provision":
         assert Path(item["key"]).read_bytes() == key
     assert not run(declare_short(bench, "tls_server"))["changed"]
 
@@ -246,7 +246,7 @@ def test_a_placeholder_is_reported_before_the_ca_exists(bench):
     assert "is self-signed, and stays in service" in " ".join(result["warnings"])
 
 
-@pytest.mark.parametrize("action", ["provisioned_keys", "rotated_keys"])
+@pytest.mark.parametrize("action", ["provision", "rotate"])
 def test_a_root_is_no_placeholder(bench, action):
     bench.create_vault()
     root = declare_short(bench, "ca")

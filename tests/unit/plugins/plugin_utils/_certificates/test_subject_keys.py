@@ -117,5 +117,5 @@ def test_other_issuers_refuse_before_the_key_is_generated(host, algorithm, issue
     request = {"path": f"{key}.csr", "subject": "CN=Anna"}
     item = {"key": str(key), "algorithm": algorithm, "usage": USAGES[algorithm], "archive": False, "request": request}
     with pytest.raises(IssuerRefused, match=f"cannot certify {algorithm} keys"):
-        host.run("provisioned_keys", keys=[item], issuer=issuer, check_mode=check_mode, key_owner="anna")
+        host.run("provision", keys=[item], issuer=issuer, check_mode=check_mode, key_owner="anna")
     assert not key.exists()

@@ -58,7 +58,7 @@ class Web:
 
     def provision(self) -> str:
         """Return the warnings."""
-        result = self.host.run("provisioned_keys", keys=self.keys, key_owner="web1", issuer=self.issuer)
+        result = self.host.run("provision", keys=self.keys, key_owner="web1", issuer=self.issuer)
         return " ".join(result.get("warnings", ()))
 
     def rotate(self, force: bool = False) -> dict:

@@ -98,11 +98,11 @@ def test_an_action_parses_each_item_once(tmp_path):
     bench = Bench(tmp_path)
     keys = [bench.declare_certified(), {**ITEM, "key": str(bench.host.folder / "www.key")}]
     options = {"keys": keys, "issuer": bench.issuer, **bench.archiving}
-    assert list_parsed(bench, "provisioned_keys", **options) == ["mail.key", "www.key"]
-    assert list_parsed(bench, "rotated_keys", **options) == ["mail.key", "www.key"]
+    assert list_parsed(bench, "provision", **options) == ["mail.key", "www.key"]
+    assert list_parsed(bench, "rotate", **options) == ["mail.key", "www.key"]
 
     for item in keys:
         item["algorithm"] = "ec-p384"
-    parsed = list_parsed(bench, "rotated_keys", **options)
+    parsed = list_parsed(bench, "rotate", **options)
     assert len(parsed) == len(set(parsed))
     assert set(parsed) - {"mail.key.next", "www.key.next"} == {"mail.key", "www.key"}

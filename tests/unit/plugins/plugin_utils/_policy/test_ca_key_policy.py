@@ -44,7 +44,7 @@ class Site:
 
     def provision(self, policy: object = None, check_mode: bool = False) -> dict:
         options = {"issuer": self.issuer, "key_owner": "web1", "policy": policy}
-        return self.host.run("provisioned_keys", check_mode, keys=[self.item], **options)
+        return self.host.run("provision", check_mode, keys=[self.item], **options)
 
     def rotate(self, **options: object) -> dict:
         return Roles(self.host).rotate([self.item], issuer=self.issuer, key_owner="web1", policy=ON_TOKEN, **options)
@@ -55,7 +55,7 @@ class Site:
 
     def create_key_only(self) -> str:
         """Provision the key and its CSR without a certificate, and return the key ID."""
-        result = self.host.run("provisioned_keys", keys=[{**self.item, "issuer": False}], key_owner="web1")
+        result = self.host.run("provision", keys=[{**self.item, "issuer": False}], key_owner="web1")
         return result["generated"]["results"][0]["key_id"]
 
     def sign(self, csrs: list[str], **options: object) -> dict:

@@ -12,12 +12,12 @@ from guarded.bench import Bench
 POLICY = {"usages": {"key_agreement": {"protection": ["token"]}}}
 
 
-@pytest.mark.parametrize("action", ["private_key", "provisioned_keys"])
+@pytest.mark.parametrize("action", ["private_key", "provision"])
 def test_a_lost_key_is_reported_instead_of_the_rule(tmp_path, action):
     bench = Bench(tmp_path)
     bench.firm.archive("mail1")
     options = {"keys": [bench.declare()], "policy": POLICY}
-    if action == "provisioned_keys":
+    if action == "provision":
         options.update(bench.archiving)
     assert bench.run(action, options)["error_class"] == "PolicyRefused"
 

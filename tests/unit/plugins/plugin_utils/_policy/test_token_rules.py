@@ -34,7 +34,7 @@ def test_no_profile_allows_extractable_keys(profile):
 
 def test_forbidden_memory_stops_generation(tmp_path):
     site = TokenSite(tmp_path, through_memory=True)
-    refused = site.run("provisioned_keys", {"keys": [site.item], "policy": NO_MEMORY, **site.archiving})
+    refused = site.run("provision", {"keys": [site.item], "policy": NO_MEMORY, **site.archiving})
     assert refused["error_class"] == "PolicyRefused" and RULE in refused["msg"]
     assert site.list_objects("privkey", "ID") == []
 
@@ -44,7 +44,7 @@ def test_forbidden_memory_stops_rotation_but_not_recovery(tmp_path):
     site = TokenSite(tmp_path, through_memory=True)
     key_id = get_key_id(site.provision(policy={"usages": {"key_agreement": {"protection": ["token"]}}}))
     options = {"keys": [site.item], "issuer": site.issuer, "key_ids": [key_id], **site.archiving}
-    assert RULE in read_messages(site.run("rotated_keys", {**options, "policy": NO_MEMORY}))
+    assert RULE in read_messages(site.run("rotate", {**options, "policy": NO_MEMORY}))
     assert len(site.list_objects("privkey", "ID")) == 1
 
     site.token.remove("mail", "ops")
@@ -70,12 +70,12 @@ def test_a_yubihsm_key_from_memory_is_refused_or_audited(tmp_path):
         item = {**reference, "usage": "key_agreement"}
         keys = [{**item, "through_memory": True}]
         with pytest.raises(PolicyRefused, match=RULE):
-            host.run("provisioned_keys", keys=keys, policy=NO_MEMORY, **archiving)
+            host.run("provision", keys=keys, policy=NO_MEMORY, **archiving)
         assert not device.list_objects("key")
 
-        key_id = get_key_id(host.run("provisioned_keys", keys=keys, **archiving))
+        key_id = get_key_id(host.run("provision", keys=keys, **archiving))
         # The refusal's remedy, to remove the option, keeps the key.
-        assert get_key_id(host.run("provisioned_keys", keys=[item], policy=NO_MEMORY, **archiving)) == key_id
+        assert get_key_id(host.run("provision", keys=[item], policy=NO_MEMORY, **archiving)) == key_id
         gathered = {"mail1": host.run("private_key_info", keys=[reference])}
 
         device.replace_device()

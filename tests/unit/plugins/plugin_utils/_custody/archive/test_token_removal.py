@@ -84,7 +84,7 @@ def share_certified(site):
         each.keys[0]["request"] = request
         place = each.keys[0]["key"].partition("?")[0]
         with messages.collect([{"id": "cloned-signing-key", "place": place, "key_id": ""}]):
-            result = each.host.run("provisioned_keys", keys=each.keys, issuer=issuer, key_owner="owner")
+            result = each.host.run("provision", keys=each.keys, issuer=issuer, key_owner="owner")
     return other, result["generated"]["results"][0]["key_id"], issuer
 
 

@@ -142,13 +142,13 @@ def test_no_first_key_is_generated_for_a_refused_group(host, agents, check_mode)
     options = {"keys": keys, "key_owner": "alice", "recovery_groups": [smaller]}
 
     with pytest.raises(RecoveryGroupRefused, match=r"new\.key was not generated.*unrecorded-group"):
-        host.run("provisioned_keys", check_mode=check_mode, **options)
+        host.run("provision", check_mode=check_mode, **options)
     assert not (host.folder / "new.key").exists()
     assert (host.folder / "signer.key").exists() != check_mode
 
     run_agents(host, smaller)
 
-    host.run("provisioned_keys", **options)
+    host.run("provision", **options)
     assert (host.folder / "new.key").exists()
 
 

@@ -63,7 +63,7 @@ def provision(firm, **options):
     host = firm.scene.machine("mail1")
     key = {"key": str(host.folder / "mail.key"), "usage": "key_agreement"}
     lists = {"generate": [{**key, "algorithm": "ec-p256"}], "archive": [key], "request": []}
-    return host.run("provisioned_keys", key_owner="owner", recovery_groups=firm.groups(), **lists, **options)
+    return host.run("provision", key_owner="owner", recovery_groups=firm.groups(), **lists, **options)
 
 
 def list_agents(firm, host="mail1"):

@@ -24,7 +24,7 @@ def host(scene):
 def provision(scene, host):
     def run(**options):
         item = {"key": str(host.folder / "mail.key"), "usage": "key_agreement", "algorithm": "ec-p256", **options}
-        return host.run("provisioned_keys", keys=[item], key_owner=host.name, recovery_groups=scene.groups())
+        return host.run("provision", keys=[item], key_owner=host.name, recovery_groups=scene.groups())
 
     return run
 

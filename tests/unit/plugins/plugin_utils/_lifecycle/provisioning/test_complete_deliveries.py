@@ -46,7 +46,7 @@ class Station:
         self.archive()
         authority = {"key": str(self.folder / f"{ca}.key"), "certificate": str(self.folder / f"{ca}.pem"), "days": 5}
         options = {"recovery_groups": self.scene.groups(), "key_owner": "dora", "issuer": {"authority": authority}}
-        self.machine.run("provisioned_keys", keys=[{**item, "algorithm": "ec-p256"}], **options)
+        self.machine.run("provision", keys=[{**item, "algorithm": "ec-p256"}], **options)
 
     def archive(self) -> None:
         self.scene.archive(self.machine, key_owner="dora")

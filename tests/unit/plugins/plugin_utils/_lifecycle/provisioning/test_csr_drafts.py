@@ -46,7 +46,7 @@ class Site:
 
     def provision(self, *items):
         self.host.calls.clear()
-        return self.host.run("provisioned_keys", keys=list(items), **self.settings)
+        return self.host.run("provision", keys=list(items), **self.settings)
 
     def rotate(self, items, key_ids):
         self.host.calls.clear()

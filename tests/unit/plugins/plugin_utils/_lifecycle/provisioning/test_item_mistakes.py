@@ -56,7 +56,7 @@ def test_only_the_key_with_a_mistake_is_not_generated(host, name):
     request, options, message = MISTAKES[name]
     keys = [build_item(host, "bad", request, **options), build_item(host, "good")]
     with pytest.raises(OptionError, match=f"bad.key was not generated: .*{message}"):
-        host.run("provisioned_keys", key_owner="web", keys=keys)
+        host.run("provision", key_owner="web", keys=keys)
     assert not (host.folder / "bad.key").exists()
     assert (host.folder / "good.csr").exists()
 
@@ -64,21 +64,21 @@ def test_only_the_key_with_a_mistake_is_not_generated(host, name):
 def test_check_mode_reports_the_mistake(host):
     with pytest.raises(OptionError, match="extended_key_usage: "):
         host.run(
-            "provisioned_keys", True, key_owner="web", keys=[build_item(host, "bad", {"extended_key_usage": ["web"]})]
+            "provision", True, key_owner="web", keys=[build_item(host, "bad", {"extended_key_usage": ["web"]})]
         )
 
 
 def test_a_key_is_not_replaced_while_its_item_has_a_mistake(host):
-    host.run("provisioned_keys", key_owner="web", keys=[build_item(host, "www")])
+    host.run("provision", key_owner="web", keys=[build_item(host, "www")])
     before = (host.folder / "www.key").read_bytes()
     item = build_item(host, "www", {"subject_alt_name": ["www"]}, regenerate="always")
     with pytest.raises(OptionError, match="write DNS:www"):
-        host.run("provisioned_keys", key_owner="web", keys=[item])
+        host.run("provision", key_owner="web", keys=[item])
     assert (host.folder / "www.key").read_bytes() == before
 
 
 def provision(host, *keys, **options):
-    return host.run("provisioned_keys", key_owner="web", keys=list(keys), **options)
+    return host.run("provision", key_owner="web", keys=list(keys), **options)
 
 
 def list_keys(host):
@@ -187,7 +187,7 @@ def test_a_decryption_key_without_a_subject_is_not_generated_on_a_token(tmp_path
     del site.item["request"]["subject"]
     site.item["request"].pop("subject_alt_name", None)
     good = {"key": str(tmp_path / "good.key"), "usage": "signature"}
-    result = site.run("provisioned_keys", {"keys": [site.item, good], **site.archiving})
+    result = site.run("provision", {"keys": [site.item, good], **site.archiving})
     assert "was not generated: subject: is empty" in result["msg"]
     assert site.list_objects("privkey", "ID") == []
     assert (tmp_path / "good.key").exists()

@@ -48,7 +48,7 @@ def options(scene, host, names=tuple(KEYS), archived=("mail",), **changed):
 
 def provision(scene, host, check_mode=False, **changed):
     host.calls.clear()
-    return host.run("provisioned_keys", check_mode, **options(scene, host, **changed))
+    return host.run("provision", check_mode, **options(scene, host, **changed))
 
 
 def by_hand(host, check_mode=False, **wanted):

@@ -49,7 +49,7 @@ class Site:
         return {"issuer": self.issuer, "key_owner": self.host.name, "recovery_groups": self.scene.groups()}
 
     def provision(self, *items, check_mode=False):
-        result = self.host.run("provisioned_keys", check_mode, keys=list(items), **self._settings())
+        result = self.host.run("provision", check_mode, keys=list(items), **self._settings())
         if not check_mode:
             assert self.roles.serve(list(items), self.issuer).get("errors", {}) == {}
         return result

@@ -176,5 +176,5 @@ def test_a_short_item_on_a_token_needs_only_the_path_of_its_certificate(host, tm
     item = host.key("www", purpose="tls_server", names=["www.example.com"], certificate=str(directory / "www.pem"))
     ca = authority(tmp_path / "ca", days=900)
     issuer = {"authority": {"key": str(ca.key), "certificate": str(ca.certificate)}}
-    assert host.machine.run("provisioned_keys", keys=[item], issuer=issuer, key_owner="web1")["changed"]
+    assert host.machine.run("provision", keys=[item], issuer=issuer, key_owner="web1")["changed"]
     assert sorted(path.name for path in directory.iterdir()) == ["www.csr", "www.pem"]

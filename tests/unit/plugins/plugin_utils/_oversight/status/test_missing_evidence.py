@@ -289,5 +289,5 @@ def test_a_key_that_was_in_use_is_no_unused_successor(site, was_in_use):
     item = {"key": str(origin), "usage": "signature", "algorithm": "ec-p384"}
     waiting_id = site.host.run("private_key", keys=[item])["results"][0]["key_id"]
     origin.replace(successor)
-    site.host.run("rotated_keys", keys=site.keys, key_ids=[key_id])
+    site.host.run("rotate", keys=site.keys, key_ids=[key_id])
     assert site.has(waiting_id) == was_in_use

@@ -16,7 +16,7 @@ def test_a_path_is_refused_in_favour_of_the_certificate(tmp_path):
     bench.create_vault()
     key = bench.host.folder / "www.key"
     item = {"key": str(key), "purpose": "tls_server", "names": ["www.example.com"], "algorithm": "ec-p256"}
-    provisioned = bench.succeed("provisioned_keys", keys=[item], issuer="self_signed", key_owner="owner")
+    provisioned = bench.succeed("provision", keys=[item], issuer="self_signed", key_owner="owner")
 
     refused = bench.run("key_compromise", {"key_ids": [str(key)], "reason": "stolen"})
     assert refused["error_class"] == "OptionError"

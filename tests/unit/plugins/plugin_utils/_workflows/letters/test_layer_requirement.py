@@ -105,7 +105,7 @@ def test_no_key_is_generated_that_could_not_be_archived(firm):
     unprepared = {"key_owner": "owner", "recovery_groups": firm.groups()}
     for check_mode in (True, False):
         with pytest.raises(PostQuantumLayerRefused, match=r"kem\.key was not generated"):
-            host.run("provisioned_keys", check_mode, keys=[kem, other], **unprepared)
+            host.run("provision", check_mode, keys=[kem, other], **unprepared)
     assert [path.name for path in host.folder.glob("*.key")] == ["ec.key"]
     assert len(list_objects(firm, "sealed/")) == 3
 
@@ -118,8 +118,8 @@ def test_no_key_is_generated_that_could_not_be_archived(firm):
     firm.people["emil"].make_post_quantum_key()
     prepared = {"key_owner": "owner", "recovery_groups": firm.groups()}
     assert not Roles(host).rotate([migrated], **prepared).get("failed")
-    assert host.run("provisioned_keys", keys=[kem, migrated], **prepared)["changed"]
-    assert not host.run("provisioned_keys", keys=[kem, migrated], **unprepared)["changed"]
+    assert host.run("provision", keys=[kem, migrated], **prepared)["changed"]
+    assert not host.run("provision", keys=[kem, migrated], **unprepared)["changed"]
 
 
 def test_an_agents_own_ml_kem_key_is_not_archived(firm):

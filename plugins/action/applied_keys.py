@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The action plugin of rotated_keys."""
+"""The action plugin of applied_keys."""
 
 from __future__ import annotations
 
@@ -13,11 +13,12 @@ from typing import Any
 
 from ..module_utils._base import playbook_names
 from ..module_utils._base.errors import OptionError
-from ..module_utils._protocol.common import TaskResult
-from ..modules.rotated_keys import ARGUMENT_SPEC
-from ..plugin_utils._ansible import fact_names, guards, item_origins, key_lists, run_notes, unreadable_lists
+from ..module_utils._protocol.common import ErrorRow, TaskResult
+from ..modules.applied_keys import ARGUMENT_SPEC
+from ..plugin_utils._ansible import fact_names, guards, item_origins, key_lists, run_files, run_notes, unreadable_lists
 from ..plugin_utils._ansible.ansible_internals import iterate_host_variables, read_registered
 from ..plugin_utils._ansible.controller_task import ControllerTask
+from ..plugin_utils._ansible.declared_cas import DeclaredCas
 from ..plugin_utils._ansible.disk_variable import DiskVariable
 from ..plugin_utils._ansible.host_reply import AnyHostReply
 from ..plugin_utils._ansible.lifecycle_action import HostUnreachable, LifecycleAction
@@ -27,20 +28,19 @@ from ..plugin_utils._items import declarations, unknown_names
 from ..plugin_utils._items.declarations import Declaration
 from ..plugin_utils._lifecycle.batches import timetable
 from ..plugin_utils._lifecycle.declaration import declared_keys
-from ..plugin_utils._lifecycle.rotation import apply_plans, rotation_peers
+from ..plugin_utils._lifecycle.rotation import actions, rotation_peers
 from ..plugin_utils._lifecycle.rotation.rotation_peers import Peers
 from ..plugin_utils._lifecycle.rotation.rotation_progress import Progress
 from ..plugin_utils._state.vault.contract import Vault
-from ..plugin_utils._tasks import rotated_keys
+from ..plugin_utils._tasks import applied_keys
 
-#: The variable in which the role rotate registers this module's result.
-_RESULT = "keyops_rotation"
-#: That of the role apply, which has this module's result in its member ``_rotation``.
-_APPLY_RESULT = "keyops_provisioned"
+#: By scope, the variable in which its role registers this module's result.
+_RESULTS = {"apply": "keyops_provisioned", "provision": "keyops_provisioned", "rotate": "keyops_rotation"}
+_ITEM_LISTS = ("keys", "certify", "archive")
 
 
 class ActionModule(LifecycleAction):
-    """Rotate the keys of a host that are due, in one task."""
+    """Make a host match its keys, in one task."""
 
     argument_spec = ARGUMENT_SPEC
     declared_guards = guards.Guards(
@@ -56,7 +56,6 @@ class ActionModule(LifecycleAction):
         ),
     )
     vault_guard = DiskVaultGuard
-    accepts_missing_vault = True
     # A host without keys is usually not contacted, and may have a connection that cannot pipeline.
     _requires_connection = False
     #: By key reference, the names that the inventory leaves to the host's facts.
@@ -65,8 +64,10 @@ class ActionModule(LifecycleAction):
     _declared: Sequence[Declaration] = ()
 
     def run(self, tmp: Any = None, task_vars: dict[str, Any] | None = None) -> TaskResult:
-        """Rotate the keys, and add what the role and the other hosts need."""
+        """Do the work, and add what the role and the other hosts need."""
         result = super().run(tmp, task_vars)
+        unknown_names.add_to_rows(result.get("certified", {}).get("waiting", ()), self._names)
+        self._add_recipients(result)
         rotation_peers.announce(str(self._variables.get("inventory_hostname")), result)
         if "progress" not in result:
             return result
@@ -76,6 +77,23 @@ class ActionModule(LifecycleAction):
             unknown_names.add_to_rows(progress.requests.waiting, progress.names)
             result["progress"] = progress.dump()
         return result
+
+    def _add_recipients(self, result: TaskResult) -> None:
+        """Set the fact keyops_age_recipients, which other hosts and later plays can read without a further task."""
+        recipients = result.pop("_recipients", {})
+        examined = {row["key"] for row in result.get("generated", {}).get("results", ())}
+        own_keys = {item.key for item in self._declared if item.key in examined and item.options.get("format") == "age"}
+        if not (recipients or own_keys):
+            return
+        name = f"age recipients {self._get_target_host()}"
+        earlier = run_files.read(name) or {}
+        recipients = {**{key: value for key, value in earlier.items() if key not in own_keys}, **recipients}
+        run_files.write(name, recipients)
+        result["ansible_facts"] = {"keyops_age_recipients": recipients}
+
+    @property
+    def _scope(self) -> actions.Scope:
+        return actions.SCOPES[self._user_options.get("scope") or "apply"]
 
     def _read_progress(self) -> Progress | None:
         """Return the state of the run's previous task, if there was one."""
@@ -89,35 +107,43 @@ class ActionModule(LifecycleAction):
         return super()._call_host(params, step, relay)
 
     def _may_create_vault(self) -> bool:
-        """Allow creating the vault only after a first task has found keys to rotate that can have none yet."""
+        """Allow creating the vault for the upkeep, or after a first task has found keys to rotate."""
+        options = self._user_options
+        if options.get("certify"):
+            return bool(options.get("archive"))
+        if self._scope.keeps_up:
+            return bool(options.get("keys") or options.get("disks"))
         progress = self._read_progress()
         return progress is not None and progress.requests.creates_vault
 
     def _validate_options(self) -> dict[str, Any]:
-        """Validate the options except ``keys``, whose items the modules that use them validate."""
+        """Validate the options except the lists of items, which the modules that use them validate."""
         options = self._user_options
         declared = declared_keys.read(options.get("keys", []))
+        self.accepts_missing_vault = not options.get("certify")
         self._names = self._find_names(declared)
         self._declared = fact_names.fill(declared, self._names)
-        self._user_options = {name: value for name, value in options.items() if name != "keys"}
+        self._user_options = {name: value for name, value in options.items() if name not in _ITEM_LISTS}
         try:
             params = super()._validate_options()
         finally:
             self._user_options = options
-        return {**params, "keys": options.get("keys", [])}
+        return {**params, **{name: options.get(name, []) for name in _ITEM_LISTS}}
 
     def _find_names(self, declared: Sequence[Declaration]) -> Mapping[str, unknown_names.Names]:
         """Return the names that need facts. A run gathers them once, and never to replace stolen keys."""
         progress = self._read_progress()
         if progress:
             return dict(progress.names)
-        return {} if self._user_options.get("compromised") else self._gather_names(declared)
+        if self._user_options.get("compromised") or self._user_options.get("certify"):
+            return {}
+        return self._gather_names(declared)
 
     def _run_entry_file(self, task: ControllerTask[Any, Vault | None]) -> TaskResult:
         try:
-            return self._rotate(task)
+            return applied_keys.run(task, self._describe_play(task))
         except HostUnreachable as error:
-            if task.params["previous"] or self._host_changes:
+            if task.params["previous"] or task.params["certify"] or self._host_changes or not self._scope.renews:
                 raise
             if task.is_offline_host(task.host):
                 return self._skip_offline_host(task, error)
@@ -134,7 +160,7 @@ class ActionModule(LifecycleAction):
             message = f"{str(error).rstrip()}. {absent_cas.NEEDED}, and repeat this command"
             raise HostUnreachable(message) from None
         task.show(f"{task.host} is unreachable and skipped, because its CA is offline.")
-        result: TaskResult = {
+        return {
             "changed": False,
             "results": [],
             "key_ids": {},
@@ -144,11 +170,8 @@ class ActionModule(LifecycleAction):
             "switched": [],
             "removed": [],
         }
-        if (params["_apply"] or {}).get("plans"):
-            result["_plan"] = apply_plans.build_for_skipped_host([item.key for item in self._declared])
-        return result
 
-    def _rotate(self, task: ControllerTask[Any, Vault | None]) -> TaskResult:
+    def _describe_play(self, task: ControllerTask[Any, Vault | None]) -> applied_keys.Play:
         others = [name for name in self._variables.get("ansible_play_hosts_all", ()) if name != task.host]
         peers = Peers(
             names=others,
@@ -164,16 +187,26 @@ class ActionModule(LifecycleAction):
             may_call_again=playbook_names.is_apply() and "__keyops_role" not in self._variables,
         )
         read_origin = partial(item_origins.read, self._templar, self._variables)
-        return rotated_keys.run(task, peers, self._declared, read_origin)
+        cas = DeclaredCas(self._templar, self._variables, task.transport == "local", task.lockstep)
+        return applied_keys.Play(peers, self._declared, read_origin, cas, partial(self._find_undeclared_root, task))
+
+    def _find_undeclared_root(self, task: ControllerTask[Any, Vault | None]) -> ErrorRow | None:
+        scope = task.params["trust_scope"]
+        if scope is None:
+            return None
+        # Not at the top: most hosts have no ca_file or crl_file.
+        from ..plugin_utils._lifecycle.trust import members
+
+        return members.find_undeclared_root(self._templar, self._variables, task.transport == "local", scope)
 
     @property
     def _result_variable(self) -> str:
-        return _RESULT if self._user_options.get("_apply") is None else _APPLY_RESULT
+        return _RESULTS[self._user_options.get("scope") or "apply"]
 
     def _read_result(self, host: str) -> Mapping[str, Any]:
         """Return another host's latest result of this module."""
         result: Mapping[str, Any] = read_registered(host, self._variables, self._result_variable, {})
-        return result if self._result_variable == _RESULT else result.get("_rotation", {})
+        return result
 
     def _name_scope(self) -> str:
         """Return ``Peers.scope``. A host that has a result already may be running the same play a second time."""

@@ -2,36 +2,36 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller side of rotated_keys: execute the plan of each of a host's keys (key_plans.py), in one pass.
+"""The controller side of applied_keys: observe a host, plan each of its keys (key_plans.py), and act.
 
-1. Inspect and plan the keys. Renew the CRLs that are due, and warn of managed keys that the task does not declare.
-   Register or archive the keys that a restored vault lacks (unknown_keys.py).
-2. Finish the rotations whose services were observed with the new key: old signing keys are destroyed.
-3. Discard the successors that must not be used.
-4. Check what can be known before anything is spent. Then generate, archive and certify the successors, and renew the
+1. Observe the host with one call, and plan the keys (rotation_survey.py).
+2. Do the upkeep: generate, correct, archive, certify and remove keys (upkeep.py). Describe the items in the vault.
+   The task ends here if the run renews nothing, or if the renewals must wait for the other hosts (second_look.py).
+3. Renew the CRLs that are due. Register or archive the keys that a restored vault lacks (unknown_keys.py).
+4. Finish the rotations whose services were observed with the new key: old signing keys are destroyed.
+   Discard the successors that must not be used.
+5. Check what can be known before anything is spent. Then generate, archive and certify the successors, and renew the
    certificates of the keys that stay (provisioning_pass.py). Archive the keys that are about to be replaced.
-5. Switch to the successors that are ready. A key without services, notify tasks or handlers is finished at once.
+6. Switch to the successors that are ready. A key without services, notify tasks or handlers is finished at once.
    A key on a shared HSM is switched only when all its hosts are ready (shared_switches.py).
-6. Remove the old keys whose retention period has passed.
-7. Check the disks, and replace their keys that are due, once per run (disk_enrolment.py).
-8. Warn of undeclared keys that are lost, unrecoverable or without a current CRL, once per run (undeclared_warnings.py).
-
-For the role apply, a call may end after its survey, and return only a plan (apply_plans.py).
+7. Remove the old keys whose retention period has passed.
+8. Check the disks, enrol the new ones, and replace the keys that are due, once per run (disk_enrolment.py).
+9. Warn of undeclared keys that are lost, unrecoverable or without a current CRL, once per run (undeclared_warnings.py).
 
 Each step is the operation of a single module, and the keys that it has touched are then planned again. A key with a
-problem stops, and the others continue. Where only Ansible can go on, the result says what it must do, and the role
-rotate calls this module again afterwards (rotation_progress.py), and for each level of CAs on hosts (ca_passes.py).
+problem stops, and the others continue. Where only Ansible can go on, the result says what it must do, and the routine
+calls this module again afterwards (rotation_progress.py), and for each level of CAs on hosts (ca_passes.py).
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, field, replace
 from functools import partial
 
 from ...module_utils._base import messages, remedies
 from ...module_utils._base.algorithms import SIGNING
-from ...module_utils._base.errors import KeyopsError, PolicyRefused
+from ...module_utils._base.errors import OptionError
 from ...module_utils._base.formats.names import escape_controls
 from ...module_utils._base.formats.record import check_id
 from ...module_utils._base.locations.location import KeyLocation
@@ -39,30 +39,44 @@ from ...module_utils._base.messages import Message
 from ...module_utils._base.playbook_names import PROVISION
 from ...module_utils._base.remedies import Remedy
 from ...module_utils._protocol import disk_keys
-from ...module_utils._protocol.common import TaskResult
+from ...module_utils._protocol.applied_keys import Options
+from ...module_utils._protocol.common import ErrorRow, TaskResult
 from ...module_utils._protocol.disk_keys import DiskItem
-from ...module_utils._protocol.rotated_keys import Options
+from ...module_utils._protocol.key_archive import ArchiveSettings
 from .._ansible.controller_task import ControllerTask
+from .._ansible.declared_cas import DeclaredCas
+from .._ansible.failures import Failure
 from .._ansible.host_reply import HostFailed, KeysFailed
 from .._ansible.item_origins import Origin
-from .._ansible.managed_host import ManagedHost
+from .._ansible.managed_host import ManagedHost, Placement
 from .._ansible.outcomes import Outcome
-from .._certificates import due_dates
+from .._certificates import absent_cas, due_dates
 from .._custody.archive import lost_keys
 from .._custody.disks import declared_disks, undeclared_disks
 from .._custody.disks.disk_plans import Rotation
 from .._custody.owners import former_owners
 from .._items import declarations, refused_items
 from .._items.declarations import Declaration
-from .._lifecycle.declaration import described_items, required_archives, unarchivable_keys
+from .._lifecycle.declaration import described_items, module_items, required_archives, unarchivable_keys
 from .._lifecycle.operations import disk_enrolment, hsm_sharers, passphrase_changes, undeclared_warnings
-from .._lifecycle.provisioning import cloned_keys, service_reloads
+from .._lifecycle.operations.batch_connection import BatchConnection, Overtaken
+from .._lifecycle.provisioning import (
+    ca_order,
+    cloned_keys,
+    installation,
+    pass_results,
+    service_reloads,
+    split_addresses,
+)
+from .._lifecycle.provisioning.first_pass import Provisioning
+from .._lifecycle.provisioning.provisioning_pass import PassSettings
 from .._lifecycle.rotation import (
     absent_tokens,
-    apply_plans,
     ca_passes,
     kept_predecessors,
+    left_out,
     offline_cas,
+    rotation_items,
     rotation_observations,
     rotation_peers,
     rotation_predictions,
@@ -71,14 +85,15 @@ from .._lifecycle.rotation import (
     rotation_results,
     rotation_steps,
     rotation_survey,
+    second_look,
     shared_switches,
     supplied_certificates,
     unexpected_keys,
     unknown_keys,
+    upkeep,
 )
-from .._lifecycle.rotation.key_plans import NextStep
+from .._lifecycle.rotation.actions import BUSY_STEPS, SCOPES, NextStep
 from .._lifecycle.rotation.planned_keys import PlannedKey, depends_on_sharing
-from .._lifecycle.rotation.rotation_connection import Overtaken, RotationConnection
 from .._lifecycle.rotation.rotation_inspections import Inspections
 from .._lifecycle.rotation.rotation_items import RotationItems
 from .._lifecycle.rotation.rotation_peers import Peers
@@ -87,80 +102,225 @@ from .._lifecycle.rotation.rotation_state import RotationState
 from .._state.ledger import location_notes, slot_notes, standing
 from .._state.ledger.entries import owner_notes, token_users
 from .._state.vault.contract import Vault
-from . import key_rotation_info, provisioned_keys
+from . import key_rotation_info
 
 _Task = ControllerTask[Options, Vault | None]
 
 
-def run(
-    task: _Task,
-    peers: Peers | None = None,
-    declared: Sequence[Declaration] | None = None,
-    read_origin: Callable[[], Origin] | None = None,
-) -> TaskResult:
-    """Rotate the keys that are due as far as possible without further tasks, and return the task's result.
+@dataclass(frozen=True)
+class Play:
+    """What the action adds to the task.
 
-    ``declared`` has the items of the option ``keys``, if the caller has read them. They are described in the vault only
-    with ``read_origin``.
+    Attributes:
+        declared: The items of the option ``keys``, if the action has read them.
+        read_origin: Without it, the items are not described in the vault.
+        cas, find_root_error: See ``upkeep.Context``.
+    """
+
+    peers: Peers = field(default_factory=Peers)
+    declared: Sequence[Declaration] | None = None
+    read_origin: Callable[[], Origin] | None = None
+    cas: DeclaredCas | None = None
+    find_root_error: Callable[[], ErrorRow | None] = lambda: None
+
+
+def run(task: _Task, play: Play | None = None) -> TaskResult:
+    """Make the host match its keys as far as possible without further tasks, and return the task's result.
 
     Raises:
         KeysFailed: Some keys have a problem.
         HostFailed: The host or the vault has failed.
     """
-    peers = peers or Peers()
-    if declared is None:
-        declared = declarations.read(task.params["keys"])
-    state = _start(task, peers, declared)
+    play = play or Play()
+    declared = declarations.read(task.params["keys"]) if play.declared is None else play.declared
+    if task.params["certify"]:
+        return _install(task, declared)
+
+    state = _start(task, play, declared)
+    offline = _list_offline_cas(task, state)
     _attempt(state, lambda: _change_passphrases(state))
-    before_survey = rotation_results.build_changes(state)
-    plan = _survey(state, peers)  # 1
-    if read_origin and _describes_items(state, plan):
-        described_items.record(state.host, described_items.Findings.of(declared), read_origin())
-    if plan and not plan["is_idle"]:
-        return {**before_survey, "changed": state.changed, "_plan": plan}
+    _attempt(state, lambda: _observe(state, play.peers))  # 1
+    if not state.is_upkeep_due:
+        _describe_items(state, play, None)
+        return _renew(task, state, play.peers, None)
+
+    context = upkeep.Context(
+        _build_clone_context(task), _build_address_context(task), play.cas, offline, play.find_root_error
+    )
+    kept = upkeep.run(state, context)  # 2
+    failure = _accept_upkeep(state, kept)
+    if kept.is_complete:
+        _describe_items(state, play, kept)
+    if not state.scope.renews:
+        return _end_without_renewals(task, state, kept, failure)
+    if second_look.is_needed(state, kept):
+        return _end_before_second_look(task, state, kept, failure)
+    return _renew(task, state, play.peers, kept, failure)
+
+
+def _observe(state: RotationState, peers: Peers) -> None:
+    """Inspect and plan the keys."""
+    if state.is_upkeep_due:
+        upkeep.foresee(state)
+    try:
+        _repeat_if_overtaken(state, lambda _is_repeated: rotation_survey.survey(state, peers))
+    except Exception:
+        if state.is_upkeep_due:  # the CRLs would have followed the upkeep, and other hosts need them
+            rotation_survey.renew_crls(state, peers)
+        raise
+
+
+def _accept_upkeep(state: RotationState, kept: upkeep.Kept) -> Failure | None:
+    """Add the upkeep to the task's result, and return its failure."""
+    result = pass_results.build_result(kept.outcome)
+    failure = Failure.find(result)
+    for part in kept.outcome.list_all():
+        state.absorb(part)
+    values = {name: value for name, value in result.items() if name in pass_results.UpkeepValues.__annotations__}
+    state.upkeep_values = {**values, **kept.values}
+    if failure:
+        state.upkeep_values["_upkeep_failure"] = failure.dump()
+    return failure
+
+
+def _describe_items(state: RotationState, play: Play, kept: upkeep.Kept | None) -> None:
+    """Describe the items in the vault, in the first task of a run that is no incident."""
+    is_first = state.progress.is_first and not state.params["is_second_look"]
+    if play.read_origin is None or not (is_first and state.items.declared) or state.criteria.compromised:
+        return
+    rows = kept.outcome.generated.rows if kept else ()
+    encrypted_files = {row["key"]: row["encrypted"] for row in rows}
+    findings = replace(described_items.Findings.of(state.items.declared), encrypted_files=encrypted_files)
+    described_items.record(state.host, findings, play.read_origin())
+
+
+def _end_without_renewals(task: _Task, state: RotationState, kept: upkeep.Kept, failure: Failure | None) -> TaskResult:
+    """Name what is due, enrol the disks, and return the result."""
+    if failure and not kept.is_complete:
+        raise HostFailed({**rotation_results.build_changes(state), **failure.build_result()})
+    left_out.report_renewals(state, [row["key"] for row in kept.outcome.certificate_rows if row["problem"]])
+    _compare_addresses(task, state, kept)
+    if not task.params["disks"]:
+        return _finish(state, {}, [failure])
+
+    disks = Outcome[disk_keys.Row].attempt(lambda: _enrol_disks(task, state, None))  # 8
+    state.absorb(disks)
+    failure = Failure.join([part for part in (failure, disks.failure) if part])
+    if failure:
+        state.upkeep_values["_upkeep_failure"] = failure.dump()
+    return _finish(state, {"disks": list(disks.rows)}, [failure])
+
+
+def _end_before_second_look(
+    task: _Task, state: RotationState, kept: upkeep.Kept, failure: Failure | None
+) -> TaskResult:
+    if task.params["previous"] is None:
+        cause = "the renewals must follow the upkeep, which only the role keyops.lifecycle.apply can arrange; run that"
+        return _finish(state, {}, [failure, Failure.of_error(OptionError(cause))])
+    return _finish(state, {"_needs_second_look": True, "_has_due_keys": bool(state.select(*BUSY_STEPS))}, [failure])
+
+
+def _renew(
+    task: _Task, state: RotationState, peers: Peers, kept: upkeep.Kept | None, upkeep_failure: Failure | None = None
+) -> TaskResult:
+    """Take every step of the renewals that is possible now, and return the result."""
+    set_aside = []
+    if kept:
+        if state.list_open() or kept.touched:
+            _attempt(state, lambda: rotation_survey.renew_crls(state, peers))  # 3
+        set_aside = second_look.set_aside(state, kept)
+    if state.progress.is_first:
+        state.progress.leaves_outdated = state.scope.keeps_up and not state.select(*BUSY_STEPS)
     _attempt(state, lambda: _advance(task, state, peers))
+    state.progress.results += [key.build_result_row() for key in set_aside]
 
     rotation_observations.record(state)
-    _check_undeclared_keys(state)  # 8
-    # An incident replaces a shared key on each host, and must be able to end. The next ordinary run fails.
-    provisioned_keys.compare_addresses(
-        task, state.items.rotated.values(), () if task.params["compromised"] else declared
-    )
+    _check_undeclared_keys(state)  # 9
+    _compare_addresses(task, state, kept)
     values, failure = rotation_results.conclude(state)
     # The playbook compromise updates these files itself, after its revocations.
-    if not task.params["compromised"] and any(item.has_trust_files for item in declared):
+    if not task.params["compromised"] and any(item.has_trust_files for item in state.items.declared):
         values["has_trust_files"] = True
-    if plan:
-        values["_plan"] = plan
+    return _finish(state, values, [upkeep_failure, failure])
+
+
+def _finish(state: RotationState, values: Mapping[str, object], failures: Sequence[Failure | None]) -> TaskResult:
+    """Return the task's result, or raise KeysFailed with it."""
+    for path, recipients in state.recipients.items():
+        state.host.show(escape_controls(f"{state.host.name}: the recipient of {path} is {recipients[0]}"))
     result = {**rotation_results.build_changes(state), **values}
-    if failure:
-        raise KeysFailed({**failure.build_result(), **result})  # its remedies include the failure's
+    failure = Failure.join([failure for failure in failures if failure])
+    if failure is None:
+        return result
+    steps = remedies.list_steps([failure.remedy, remedies.read(result)])
+    raise KeysFailed({**result, **replace(failure, remedies=steps).build_result()})
+
+
+def _install(task: _Task, declared: Sequence[Declaration]) -> TaskResult:
+    """Install the certificates in the option ``certify``, and add them to the records of the keys in ``archive``."""
+    params = task.params
+    lists: module_items.ModuleLists = {module: [] for module in module_items.PASS_MODULES}
+    lists["key_certificate"] = module_items.validate("key_certificate", params["certify"])
+    lists["key_archive"] = module_items.validate("key_archive", params["archive"])
+    settings: ArchiveSettings = rotation_items.read_given_settings(params, task.host)
+    if lists["key_archive"]:
+        settings = module_items.read_archive_settings(settings, declared)
+
+    connection = BatchConnection(task.send, [], lambda: settings)
+    pass_settings = PassSettings(settings, Placement(task.expected), fatal_at_first=upkeep.MISTAKES)
+    outcome = installation.install(Provisioning(task.describe_host(connection), connection, lists, pass_settings))
+    addresses = _build_address_context(task)
+    if addresses and outcome.certified:
+        split_addresses.report(addresses, lists["key_certificate"], ())
+
+    result = pass_results.build_result(outcome)
+    if result.get("failed"):
+        raise KeysFailed(result) if outcome.certified else HostFailed(result)
     return result
 
 
-def _describes_items(state: RotationState, plan: apply_plans.ApplyPlan | None) -> bool:
-    """Return whether this is the run's one task that describes the items. Under apply, provisioning usually does."""
-    if not state.progress.is_first or state.criteria.compromised or not state.items.declared:
-        return False
-    if state.params["_apply"] is None:
-        return True
-    return plan is not None and all(item.key in plan["left_out"] for item in state.items.declared)
+def _list_offline_cas(task: _Task, state: RotationState) -> list[str]:
+    """Return and report the keys of the offline CAs that are in use, if the upkeep would otherwise touch them."""
+    keys = []
+    for key, item in state.items.rotated.items():
+        if not state.is_upkeep_due or item["usage"] != "certificate_signing":
+            continue
+        copies = [absent_cas.read_copy(task.vault, host, key) for host in (task.host, "localhost")]
+        replaces_lost = state.items.get_declaration(key).options.get("lost") == "replace"
+        # Only then is the inventory searched.
+        may_be_offline = replaces_lost or any(copy and copy.is_offline for copy in copies)
+        if may_be_offline and task.is_offline(task.host, key):
+            keys.append(key)
+
+    if not state.scope.renews:  # otherwise they are inspected, if their host is switched on
+        for key in keys:
+            state.progress.of(key).is_stopped = True
+            remedy = f"To change it, run {PROVISION.name} without offline in its issuers"
+            task.show(escape_controls(f"{task.host}: {key} is skipped, because its CA is offline. {remedy}."))
+    return keys
 
 
-def _survey(state: RotationState, peers: Peers) -> apply_plans.ApplyPlan | None:
-    """Inspect and plan the keys. Return the plan for the role apply, if that asks for one."""
-    found: list[Message] = []
-    plan = None
-    try:
-        with messages.hold() as found:
-            work = partial(_repeat_if_overtaken, state, lambda _is_repeated: rotation_survey.survey(state, peers))
-            _attempt(state, work)
-            if (state.params["_apply"] or {}).get("plans"):
-                plan = apply_plans.build(state)
-    finally:
-        if plan is None or plan["is_idle"]:  # otherwise the survey after provisioning reports what is still true
-            messages.report(*found)
-    return plan
+def _build_clone_context(task: _Task) -> cloned_keys.Context:
+    return cloned_keys.Context(
+        task.vault, task.host, task.hosts, task.inventory, task.list_key_locations, task.read_shared_keys
+    )
+
+
+def _build_address_context(task: _Task) -> split_addresses.Context | None:
+    if task.vault is None:
+        return None
+    return split_addresses.Context(task.vault, task.host, task.hosts, task.inventory, task.check_mode)
+
+
+def _compare_addresses(task: _Task, state: RotationState, kept: upkeep.Kept | None) -> None:
+    """Report each of the host's email addresses for which another host has another decryption key."""
+    context = _build_address_context(task)
+    items: list[Mapping[str, object]] = list(state.items.rotated.values()) if state.scope.renews else []
+    if kept:
+        items += [*kept.items["private_key"], *kept.items["key_certificate"]]
+    if context:
+        # An incident replaces a shared key on each host, and must be able to end. The next ordinary run fails.
+        split_addresses.report(context, items, () if state.criteria.compromised else state.items.declared)
 
 
 def _attempt(state: RotationState, work: Callable[[], None]) -> None:
@@ -171,7 +331,7 @@ def _attempt(state: RotationState, work: Callable[[], None]) -> None:
         raise HostFailed({**stopped.further_values, **stopped.failure.build_result(), **changes})
 
 
-def _start(task: _Task, peers: Peers, declared: Sequence[Declaration]) -> RotationState:
+def _start(task: _Task, play: Play, declared: Sequence[Declaration]) -> RotationState:
     """Validate the options, and continue where the previous task of the run has stopped."""
     params = task.params
     items = RotationItems(params, declared, task.host)
@@ -182,7 +342,7 @@ def _start(task: _Task, peers: Peers, declared: Sequence[Declaration]) -> Rotati
     if (
         params["only"] and not task.explain_unreadable_lists()
     ):  # such a list may have the path, and the role fails for it
-        rotation_peers.require_known_paths(params["only"], locations, peers)
+        rotation_peers.require_known_paths(params["only"], locations, play.peers)
     compromised = frozenset(check_id(key_id, "compromised") for key_id in params["compromised"])
     renew_before = None
     if params["renew_before"]:
@@ -196,13 +356,14 @@ def _start(task: _Task, peers: Peers, declared: Sequence[Declaration]) -> Rotati
         rotation_progress.start_retry(progress)
         if previous.get("starts_ca_pass"):
             ca_passes.start_pass(progress, task.check_mode)
-    for key in _list_skipped(task):
+    for key in params["skipped"]:
         if key in items.rotated:
             progress.of(key).is_stopped = True
     _stop_refused(task, items, progress)
 
-    connection = RotationConnection(task.send, _select_disks(task), lambda: items.archive_settings)
-    return RotationState(
+    scope = SCOPES[params["scope"]]
+    connection = BatchConnection(task.send, _select_disks(task), lambda: items.archive_settings)
+    state = RotationState(
         params=params,
         host=task.describe_host(connection),
         expected=task.expected,
@@ -211,7 +372,18 @@ def _start(task: _Task, peers: Peers, declared: Sequence[Declaration]) -> Rotati
         progress=progress,
         connection=connection,
         inspections=Inspections(task.policy),
+        scope=scope,
+        is_upkeep_due=scope.keeps_up and progress.is_first and not params["is_second_look"],
+        unobserved=set(params["skipped"]),
     )
+    if params["disks"] and not scope.renews:
+        disk_enrolment.validate(_build_disk_job(task, state))
+    # Check mode creates no CA, so its later tasks still await one.
+    if play.cas and scope.keeps_up and scope.renews and (state.is_upkeep_due or task.check_mode):
+        for key in items.rotated:
+            if ca_order.is_to_be_created(items.get_issuer(key), play.cas, task.playbook_dir):
+                state.awaiting_ca.add(key)
+    return state
 
 
 def _stop_refused(task: _Task, items: RotationItems, progress: Progress) -> None:
@@ -242,12 +414,13 @@ def _advance(task: _Task, state: RotationState, peers: Peers) -> None:
         _repeat_if_overtaken(state, lambda _is_repeated: unknown_keys.record(state))
         ca_passes.defer(state, peers)
     rotation_survey.show_plans(state)
+    rotation_predictions.predict_for_new_cas(state)
 
     _repeat_if_overtaken(state, partial(_execute, state, peers))
     rotation_results.request_tasks(state)
     ca_passes.end_task(state)
     if state.progress.disks is None:
-        disks = Outcome[disk_keys.Row].attempt(lambda: _rotate_disks(task, state))  # 7
+        disks = Outcome[disk_keys.Row].attempt(lambda: _rotate_disks(task, state))  # 8
         _record_disks(state, disks)
 
 
@@ -257,16 +430,11 @@ def _check_clones(task: _Task, state: RotationState) -> None:
         return
     staying = [key for key in state.select(NextStep.CERTIFY) if not key.inspected.item["shared_hsm"]]
     key_ids = {key.key: str(key.row["key_id"]) for key in staying if key.row["usage"] in SIGNING}
-    for key, message in cloned_keys.find_signing_clones(provisioned_keys.build_clone_context(task), key_ids).items():
+    for key, message in cloned_keys.find_signing_clones(_build_clone_context(task), key_ids).items():
         if state.planned[key].row["leaf"]:
             messages.report(message)
         else:
             state.progress.fail(key, cloned_keys.refuse(message))
-
-
-def _list_skipped(task: _Task) -> list[str]:
-    limits = task.params["_apply"]
-    return limits.get("skipped", []) if limits else []
 
 
 def _change_passphrases(state: RotationState) -> None:
@@ -274,6 +442,8 @@ def _change_passphrases(state: RotationState) -> None:
     if state.criteria.compromised or not (state.progress.is_first or state.host.check_mode):
         return
     keys = [key for key in state.list_open() if state.items.get_declaration(key).has_old_passphrase]
+    if state.is_upkeep_due:
+        keys += [item.key for item in state.items.selected if item.is_absent and item.has_old_passphrase]
     if not keys:
         return
     standing.require_in_service(state.host.vault, state.host.name)
@@ -285,25 +455,29 @@ def _change_passphrases(state: RotationState) -> None:
 
 def _select_disks(task: _Task) -> list[DiskItem]:
     only = task.params["only"]
-    skipped = _list_skipped(task)
-    disks = [item for item in task.params["disks"] if item["device"] not in skipped]
-    return [item for item in disks if not only or item["device"] in only]
+    return [item for item in task.params["disks"] if not only or item["device"] in only]
 
 
 def _rotate_disks(task: _Task, state: RotationState) -> Outcome[disk_keys.Row]:
     """Check the disks, and replace the keys that are due by the run's criteria."""
     criteria = state.criteria
     is_partial = bool(task.params["only"] or criteria.compromised)
-    disks = _select_disks(task)
-    if not disks:
+    if not _select_disks(task):
         if not is_partial and not task.params["disks"]:
             _check_undeclared_disks(state.host)
         return Outcome()
 
+    return _enrol_disks(task, state, Rotation(criteria.key_ids, criteria.before, criteria.compromised, is_partial))
+
+
+def _enrol_disks(task: _Task, state: RotationState, rotation: Rotation | None) -> Outcome[disk_keys.Row]:
+    return disk_enrolment.enrol(_build_disk_job(task, state), state.connection.volumes, rotation)
+
+
+def _build_disk_job(task: _Task, state: RotationState) -> disk_enrolment.DiskEnrolment:
     settings = state.items.archive_settings
-    job = disk_enrolment.DiskEnrolment(state.host, disks, settings, task.expected, task.read_disk_credential)
-    rotation = Rotation(criteria.key_ids, criteria.before, criteria.compromised, is_partial)
-    return disk_enrolment.enrol(job, state.connection.volumes, rotation)
+    disks = _select_disks(task)
+    return disk_enrolment.DiskEnrolment(state.host, disks, settings, task.expected, task.read_disk_credential)
 
 
 def _check_undeclared_keys(state: RotationState) -> None:
@@ -348,25 +522,25 @@ def _execute(state: RotationState, peers: Peers, is_repeated: bool = False) -> N
     if is_repeated:
         state.refresh(state.list_open())
     rotation_steps.forget_outdated_notifications(state)
-    rotation_steps.finish(state)  # 2
+    rotation_steps.finish(state)  # 4
     ca_passes.defer(state, peers, only_finished=True)
     rotation_steps.continue_after_discarding(state)
     if state.host.check_mode:
         rotation_predictions.stop_failing_keys(state)
-    rotation_steps.discard(state)  # 3
+    rotation_steps.discard(state)
     supplied_certificates.install(state)
-    rotation_preparation.prepare(state)  # 4
+    rotation_preparation.prepare(state)  # 5
     _record_owners(state)
     shared_switches.agree(state)
     shared_switches.decide(state, peers)
     shared_switches.renew_postponed(state)
-    has_ended = rotation_steps.switch(state)  # 5
+    has_ended = rotation_steps.switch(state)  # 6
     has_finished = rotation_steps.finish(state)
     if (has_ended or has_finished) and state.select(NextStep.PREPARE, NextStep.CERTIFY, NextStep.DISCARD):
         state.partners.clear()
         _execute(state, peers)  # a key whose earlier rotation is now finished is due again
     supplied_certificates.remove_installed(state)
-    rotation_steps.retire(state)  # 6
+    rotation_steps.retire(state)  # 7
 
 
 def _record_owners(state: RotationState) -> None:
@@ -440,7 +614,7 @@ def _record_findings(task: _Task, state: RotationState) -> None:
     considered = [item for item in state.items.declared if item.key in keys]
     for item in required_archives.list_required(considered, task.policy, task.params["recovery_groups"]):
         usage = state.planned[item.key].row["usage"]
-        progress.fail(item.key, _explain_required_archive(item.key, usage))
+        progress.fail(item.key, required_archives.explain(item.key, usage))
 
 
 def _list_unrecorded(planned: Iterable[PlannedKey], expected: Mapping[str, str]) -> list[str]:
@@ -473,10 +647,3 @@ def _report_missing_keys(state: RotationState) -> None:
         elif key.plan.state == "missing" and not problem:
             remedy = Remedy(f"Generate it with {PROVISION.playbook}", advice.steps)
             messages.report(Message("key-not-generated-yet", f"{advice.text}{key.key} does not exist", remedy, key.key))
-
-
-def _explain_required_archive(key: str, usage: str | None) -> KeyopsError:
-    return PolicyRefused(
-        f"The policy requires archiving {key} (rule usages.{usage}.archive), but it would not be archived. Set "
-        "keyops_recovery_groups and remove archive: false from this key in keyops_keys, or change the policy"
-    )

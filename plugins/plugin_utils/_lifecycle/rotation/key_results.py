@@ -2,23 +2,67 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Combine what the provisioning and the rotation of the role apply have done with each key."""
+"""The documented result ``by_key``, from which a caller writes its configuration."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from typing import TypedDict
 
 from ..._certificates import issuers
 from ..._items.declarations import Declaration
-from ..provisioning.pass_results import ProvisionedValues
-from ..provisioning.provision_results import ProvisionedKey
+from ..provisioning.pass_results import UpkeepValues
+from ..provisioning.provisioning_pass import NEW_KEY_ACTIONS
 from .rotation_results import RotatedValues
 
 
-def add_rotation(
+class KeyValues(UpkeepValues, RotatedValues, total=False):
+    """The return values of applied_keys."""
+
+
+class ProvisionedKey(TypedDict):
+    """One key after the role. In check mode, a key that would be generated has no ID."""
+
+    key_id: str | None
+    #: The path of its certificate, if its item has one.
+    certificate: str | None
+    key_changed: bool
+    certificate_changed: bool
+    changed: bool
+
+
+def describe(
+    values: KeyValues, recovered: Mapping[str, str], declared: Sequence[Declaration], issuer: object
+) -> dict[str, ProvisionedKey]:
+    """Return, by the option ``key`` of its item, each key that is to exist. ``issuer`` is their default."""
+    described = _add_rotation(_describe_upkeep(values, declared), values, declared, issuer)
+    return _add_recovered(described, recovered, declared, issuer)
+
+
+def _describe_upkeep(values: UpkeepValues, declared: Sequence[Declaration]) -> dict[str, ProvisionedKey]:
+    certificates = {row["key"]: row for row in values.get("certified", {}).get("results", [])}
+    present = {item.key: item for item in declared if item.is_present}
+    described = {}
+    for row in values.get("generated", {}).get("results", []):
+        if row["key"] not in present:
+            continue
+        certificate = certificates.get(row["key"])
+        key_changed = row["action"] in NEW_KEY_ACTIONS
+        certificate_changed = bool(certificate and certificate["changed"])
+        described[row["key"]] = ProvisionedKey(
+            key_id=row["key_id"],
+            certificate=certificate["certificate"] if certificate else present[row["key"]].certificate,
+            key_changed=key_changed,
+            certificate_changed=certificate_changed,
+            changed=key_changed or certificate_changed,
+        )
+    return described
+
+
+def _add_rotation(
     described: Mapping[str, ProvisionedKey], rotation: RotatedValues, declared: Sequence[Declaration], issuer: object
 ) -> dict[str, ProvisionedKey]:
-    """Return the keys after the rotation that has followed their provisioning. ``issuer`` is their default."""
+    """Return the keys after the renewals that have followed their upkeep."""
     items = {item.key: item for item in declared}
     keys = dict(described)
     for row in rotation.get("results", ()):
@@ -42,7 +86,7 @@ def add_rotation(
     return keys
 
 
-def add_recovered(
+def _add_recovered(
     described: Mapping[str, ProvisionedKey], key_ids: Mapping[str, str], declared: Sequence[Declaration], issuer: object
 ) -> dict[str, ProvisionedKey]:
     """Return the keys, with those in ``key_ids`` marked as changed by their recovery. Check mode adds them."""
@@ -52,16 +96,6 @@ def add_recovered(
             before = keys.get(item.key) or _describe_unchanged(item, key_ids[item.key], issuer)
             keys[item.key] = {**before, "key_changed": True, "changed": True}
     return keys
-
-
-def list_unfinished(values: ProvisionedValues, keys: Sequence[str]) -> list[str]:
-    """Return those of the keys that provisioning has left without the key or without the certificate."""
-    unfinished = {*values.get("failed_keys", ()), *values.get("staged", ())}
-    for row in values.get("certified", {}).get("results", []):
-        if row["problem"] and not row["changed"]:
-            unfinished.add(str(row["key"]))
-    generated = {row["key"] for row in values.get("generated", {}).get("results", []) if row["key_id"]}
-    return [key for key in keys if key in unfinished or key not in generated]
 
 
 def _describe_unchanged(item: Declaration, key_id: str, issuer: object) -> ProvisionedKey:

@@ -3,28 +3,32 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Rotate the keys of a host that are due, in one task."""
+"""Make a host match its keys, in one task."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
-module: rotated_keys
-short_description: "Internal: Rotate the keys of a host that are due, in one task"
-version_added: 1.1.0
+module: applied_keys
+short_description: "Internal: Make a host match its keys, in one task"
+version_added: 2.0.0
 description:
-  - Plans each key as M(keyops.lifecycle.key_rotation_info) does, and executes the plan with the checks of
-    M(keyops.lifecycle.provisioned_keys), M(keyops.lifecycle.key_rotation) and M(keyops.lifecycle.private_key). A host
-    with nothing to do is contacted once.
-  - It also obtains missing certificates, removes old keys whose retention period has passed, and renews the CRL of a CA
-    on the controller.
+  - Observes the host, plans each key, and executes the plans with the checks of M(keyops.lifecycle.private_key),
+    M(keyops.lifecycle.key_archive), M(keyops.lifecycle.csr), M(keyops.lifecycle.key_certificate) and
+    M(keyops.lifecycle.key_rotation). A host with key files and nothing to do is contacted once.
+  - It also removes old keys whose retention period has passed, and renews the CRL of a CA on the controller.
   - If a key has a problem, the other keys are processed before the task fails and names it.
-  - Each call locks the keys and checks that no other run has changed them. A key that another run has changed is left
+  - A rotation locks the keys and checks that no other run has changed them. A key that another run has changed is left
     to that run, with a warning.
   - Services, task files, handlers, and a CA on a token or another host require the role
-    P(keyops.lifecycle.rotate#role). Without the role, the task succeeds only if it needs none of these.
+    P(keyops.lifecycle.apply#role). Without the role, a renewal succeeds only if it needs none of these.
 options:
+  scope:
+    description: The actions that are allowed, named after the role that allows them.
+    type: str
+    choices: [apply, provision, rotate]
+    default: apply
   keys:
-    description: The host's keys, like C(keyops_keys) of the role P(keyops.lifecycle.rotate#role).
+    description: The host's keys, like C(keyops_keys) of the role P(keyops.lifecycle.apply#role).
     type: list
     elements: dict
     default: []
@@ -50,7 +54,6 @@ options:
         and must be in the past.
       - A CA's certificate is renewed only if O(only) names its key.
     type: str
-    version_added: 1.7.0
   ahead:
     description: How long before its expiry a key is due at most, as in M(keyops.lifecycle.key_rotation_info).
     type: str
@@ -72,6 +75,10 @@ options:
     type: list
     elements: dict
     default: []
+  keeps_delivered:
+    description: Whether the host keeps the keys that it has delivered, so that one of them is lost if it is missing.
+    type: bool
+    default: false
   key_owner:
     description: The person or service that the keys belong to. The default is the host's inventory name.
     type: str
@@ -89,7 +96,6 @@ options:
     type: list
     elements: raw
     default: []
-    version_added: 1.7.0
   on_refusal:
     description: What happens if a successor is not eligible for archiving, as in M(keyops.lifecycle.key_archive).
     type: str
@@ -102,7 +108,6 @@ options:
     description: The role's C(keyops_settling_time).
     type: float
     default: 10
-    version_added: 1.2.0
   handlers:
     description: Whether the play may have handlers that the role must run before an old key is destroyed.
     type: bool
@@ -112,10 +117,30 @@ options:
       Internal. The role sets it, to an empty dictionary at first, and then to the state of the run and the results of
       its own tasks.
     type: dict
-  _apply:
-    description: Private. The role P(keyops.lifecycle.apply#role) sets it. It may change in any release.
-    type: dict
-    version_added: 1.7.0
+  skipped:
+    description: Internal. The keys that wait for their recovery or their first certificate, and are not inspected.
+    type: list
+    elements: str
+    default: []
+  is_second_look:
+    description: Internal. An earlier task of the run has done the upkeep, and has left the renewals to this one.
+    type: bool
+    default: false
+  trust_scope:
+    description: Internal. The role sets it if it is going to write C(ca_file) or C(crl_file).
+    type: str
+  certify:
+    description: >-
+      Internal. Items of M(keyops.lifecycle.key_certificate) with the certificates that the role has obtained. The task
+      then only installs these.
+    type: list
+    elements: dict
+    default: []
+  archive:
+    description: Internal. Items of M(keyops.lifecycle.key_archive) for the keys whose records get those certificates.
+    type: list
+    elements: dict
+    default: []
 extends_documentation_fragment:
   - keyops.lifecycle.disks
   - keyops.lifecycle.options.policy
@@ -126,14 +151,13 @@ extends_documentation_fragment:
   - keyops.lifecycle.attributes
 seealso:
   - module: keyops.lifecycle.key_rotation_info
-  - module: keyops.lifecycle.provisioned_keys
 author:
   - keyops.lifecycle maintainers (@keyops)
 """
 
 EXAMPLES = r"""
-- name: Rotate the keys that are due
-  keyops.lifecycle.rotated_keys:
+- name: Make the host match its keys
+  keyops.lifecycle.applied_keys:
     keys: "{{ keyops_keys }}"
     issuer: "{{ keyops_issuer }}"
     recovery_groups: "{{ keyops_recovery_groups }}"
@@ -142,20 +166,47 @@ EXAMPLES = r"""
 """
 
 RETURN = r"""
+generated:
+  description: What M(keyops.lifecycle.private_key) returns for the keys of the upkeep.
+  returned: when this step was reached
+  type: dict
+archived:
+  description: The same for M(keyops.lifecycle.key_archive).
+  returned: when this step was reached
+  type: dict
+requested:
+  description: The same for M(keyops.lifecycle.csr).
+  returned: when this step was reached
+  type: dict
+certified:
+  description: >-
+    The same for M(keyops.lifecycle.key_certificate). Its member C(waiting) has the CSRs of issuers that require further
+    tasks. Each has a C(round), which is higher than that of its CA's own CSR.
+  returned: when this step was reached
+  type: dict
+failed_keys:
+  description: The keys whose upkeep has failed.
+  returned: when there are any
+  type: list
+  elements: str
+key_errors:
+  description: For each of RV(failed_keys), the C(class) and C(message) of its first problem.
+  returned: when there are any
+  type: dict
 results:
   description: >-
     The keys as the run has found them, like RV(keyops.lifecycle.key_rotation_info#module:results). A key that cannot be
     read is only in RV(outcomes).
-  returned: unless the host or the vault has failed
+  returned: if the task has examined the keys for renewal
   type: list
   elements: dict
 key_ids:
   description: As in M(keyops.lifecycle.key_rotation_info).
-  returned: unless the host or the vault has failed
+  returned: if the task has examined the keys for renewal
   type: dict
 lost:
   description: As in M(keyops.lifecycle.key_rotation_info).
-  returned: unless the host or the vault has failed
+  returned: if the task has examined the keys for renewal
   type: str
 outcomes:
   description:
@@ -165,18 +216,18 @@ outcomes:
       C(message) of a failure.
     - If the switch of a key on a shared HSM waits, C(outcome) is V(waiting) or V(failed), and C(waits_for) lists the
       hosts that are not ready.
-  returned: unless the host or the vault has failed
+  returned: if the task has examined the keys for renewal
   type: dict
 expires:
   description:
     - By key reference, when its certificate expires (UTC), or V(none) if it has none. A key that cannot be read is left
       out.
     - This is the new certificate if the run has put one into service, and otherwise the one that the run has found.
-  returned: unless the host or the vault has failed
+  returned: if the task has examined the keys for renewal
   type: dict
 switched:
   description: The references of the keys that were rotated, or would be.
-  returned: unless the host or the vault has failed
+  returned: if the task has examined the keys for renewal
   type: list
   elements: str
 instructions:
@@ -188,15 +239,13 @@ not_notified:
   description: By key reference and service name, why a service was not notified of the key's change.
   returned: if there is any
   type: dict
-  version_added: 1.2.0
 recorded:
   description: By key reference, V(archived) or V(registered) for each existing key that a restored vault lacked.
   returned: if there is any
   type: dict
-  version_added: 1.3.0
 removed:
   description: The old keys that were removed at the end of their retention period or as stolen, or would be.
-  returned: unless the host or the vault has failed
+  returned: if the task has examined the keys for renewal
   type: list
   elements: dict
 disks:
@@ -204,7 +253,6 @@ disks:
   returned: when there are disks, and this step was reached
   type: list
   elements: dict
-  version_added: 1.1.0
 error_class:
   description: Class of the first error, stable across releases.
   returned: on failure
@@ -221,6 +269,7 @@ ARGUMENT_SPEC = {
     **option_specs.DISKS,
     **option_specs.STATE_DIR,
     **option_specs.CURRENT_GROUPS,
+    "scope": {"type": "str", "choices": ["apply", "provision", "rotate"], "default": "apply"},
     "keys": {"type": "list", "elements": "dict", "default": [], "no_log": True},
     "issuer": {"type": "dict", "no_log": True},
     "only": {"type": "list", "elements": "str", "default": []},
@@ -231,6 +280,7 @@ ARGUMENT_SPEC = {
     "keep": {"type": "str"},
     "compromised": {"type": "list", "elements": "str", "default": []},
     "exports": {"type": "list", "elements": "dict", "default": []},
+    "keeps_delivered": {"type": "bool", "default": False},
     "key_owner": {"type": "str", "no_log": False},
     "minimum_threshold": {"type": "int", "default": 2},
     **option_specs.VOUCHED_CERTIFICATES,
@@ -239,16 +289,20 @@ ARGUMENT_SPEC = {
     **option_specs.SETTLING_TIME,
     "handlers": {"type": "bool", "default": False},
     "previous": {"type": "dict"},
-    "_apply": {"type": "dict"},
+    "skipped": {"type": "list", "elements": "str", "default": []},
+    "is_second_look": {"type": "bool", "default": False},
+    "trust_scope": {"type": "str"},
+    "certify": {"type": "list", "elements": "dict", "default": [], "no_log": True},
+    "archive": {"type": "list", "elements": "dict", "default": [], "no_log": True},
 }
 
 
 def main() -> None:
     """Run the module on the host."""
     # Imported here, because the controller imports this file only for its argument spec.
-    from ..module_utils._tasks import rotated_keys
+    from ..module_utils._tasks import applied_keys
 
-    run_module(ARGUMENT_SPEC, rotated_keys.run)
+    run_module(ARGUMENT_SPEC, applied_keys.run)
 
 
 if __name__ == "__main__":
