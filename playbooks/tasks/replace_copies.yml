@@ -11,7 +11,6 @@
         tasks_from: keys.yml  # the playbook checks the inventory itself
         rolespec_validate: false  # the module validates the variables that it uses
       vars:
-        __keyops_own_play: true
         keyops_rotate_only: []
         keyops_rotate_key_ids: []
   rescue:

@@ -7,5 +7,3 @@
     name: keyops.lifecycle.apply
     tasks_from: keys.yml  # the playbook checks the inventory itself
     rolespec_validate: false  # it would cost a task per host; the modules validate the variables that they use
-  vars:
-    __keyops_own_play: true

@@ -7,5 +7,3 @@
     name: keyops.lifecycle.rotate
     tasks_from: keys.yml  # the playbook checks the inventory itself
     rolespec_validate: false  # it would cost a task per host; the module validates the variables that it uses
-  vars:
-    __keyops_own_play: true

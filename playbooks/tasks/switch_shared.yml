@@ -24,7 +24,6 @@
         tasks_from: shared.yml
         rolespec_validate: false
       vars:
-        __keyops_own_play: true
         __keyops_in_batches: true
 
     - name: Fail for the keys that have a problem

@@ -15,7 +15,16 @@ from ..module_utils._base import playbook_names
 from ..module_utils._base.errors import OptionError
 from ..module_utils._protocol.common import ErrorRow, TaskResult
 from ..modules.applied_keys import ARGUMENT_SPEC
-from ..plugin_utils._ansible import fact_names, guards, item_origins, key_lists, run_files, run_notes, unreadable_lists
+from ..plugin_utils._ansible import (
+    batch_sizes,
+    fact_names,
+    guards,
+    item_origins,
+    key_lists,
+    run_files,
+    run_notes,
+    unreadable_lists,
+)
 from ..plugin_utils._ansible.ansible_internals import iterate_host_variables, read_registered
 from ..plugin_utils._ansible.controller_task import ControllerTask
 from ..plugin_utils._ansible.declared_cas import DeclaredCas
@@ -176,6 +185,7 @@ class ActionModule(LifecycleAction):
         peers = Peers(
             names=others,
             has_later_batches=self._has_later_batches(),
+            has_own_serial=not self._variables.get(batch_sizes.IN_BATCHES),
             are_sharers_in_batch=lambda: task.host in timetable.load().compared_hosts,
             list_keys=self._list_keys,
             have_all_answered=self._have_all_answered,

@@ -109,7 +109,7 @@ options:
     type: float
     default: 10
   handlers:
-    description: Whether the play may have handlers that the role must run before an old key is destroyed.
+    description: Whether the play has a listener, which the role must run before an old key is destroyed.
     type: bool
     default: false
   previous:

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The use of Ansible's private API to read variables, the inventory and the results that callbacks get.
+"""The use of Ansible's private API to read variables, the inventory, handlers and the results that callbacks get.
 
 private_names.py lists each private name, and what happens if a release of ansible-core lacks it.
 """
@@ -10,6 +10,7 @@ private_names.py lists each private name, and what happens if a release of ansib
 from __future__ import annotations
 
 import dataclasses
+import inspect
 import os
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
@@ -175,6 +176,35 @@ def evaluate(templar: Any, variables: Mapping[str, Any], name: str) -> Any:
         return templar.copy_with_new_env(available_variables=variables).template(variables.get(name))
     except AnsibleError:
         return None
+
+
+def list_listeners(topic: str) -> list[str] | None:
+    """Return where the running play's handlers for a topic were written, or None if Ansible does not show them."""
+    iterator = _find_play_iterator()
+    play = private_names.find(iterator, "_play") if iterator else None
+    if play is None:
+        return None
+    handlers = [handler for block in play.handlers for handler in block.block]
+    listeners = [handler for handler in handlers if topic == handler.name or topic in _list_topics(handler)]
+    return [str(private_names.read(handler, "get_path")()) for handler in listeners]
+
+
+def _list_topics(handler: Any) -> Sequence[str]:
+    """Return the keyword ``listen``, which ansible-core 2.16 does not convert to a list."""
+    return [handler.listen] if isinstance(handler.listen, str) else handler.listen or ()
+
+
+def _find_play_iterator() -> Any:
+    """Return the argument ``iterator`` of the strategy's method ``run``, from which this worker was forked.
+
+    Only its copy of the play has all handlers. A task's own play may lack those of other roles.
+    """
+    frame = inspect.currentframe()
+    while frame:
+        if frame.f_code.co_name == "run" and {"iterator", "play_context"} <= set(frame.f_code.co_varnames):
+            return frame.f_locals["iterator"]
+        frame = frame.f_back
+    return None
 
 
 def is_still_encrypted(value: object) -> bool:

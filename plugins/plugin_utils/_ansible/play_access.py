@@ -43,6 +43,7 @@ class PlayAccess:
         call_site: Identifies the play, and the place in it from which the role was called.
         are_errors_fatal: Whether ``any_errors_fatal`` applies to the task.
         has_failure_limit: Whether the play has ``max_fail_percentage``.
+        has_listener: Whether the play has a handler of its own for ``keyops key rotated``.
     """
 
     host: str
@@ -56,6 +57,7 @@ class PlayAccess:
     call_site: str = ""
     are_errors_fatal: bool = False
     has_failure_limit: bool = False
+    has_listener: bool = False
     _results: list[TaskResult] = field(default_factory=list, repr=False)
 
     def run_module(

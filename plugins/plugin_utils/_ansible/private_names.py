@@ -91,6 +91,7 @@ NAMES = {
     "get_variable_manager": PrivateName(_FAILS, "read a play's variables"),
     "_parent": PrivateName(_FAILS, "let the hosts of a play work together"),
     "_uuid": PrivateName(_FAILS, "recognize a play in all its batches"),
+    "_play": PrivateName(_SILENT, "run no handlers after a renewal if none listens to it"),
     "_included_path": PrivateName(_SILENT, "recognize a playbook that is the whole run"),
     "_ansible_no_log": PrivateName(_SILENT, "confirm what the keyword no_log of a rescued task shows"),
     # Variables, the inventory and roles

@@ -25,7 +25,6 @@
         keeps_delivered: "{{ not keyops_remove_delivered | default(true) | bool }}"
         notify_tasks: "{{ keyops_rotation_notify | default(omit) }}"
         settling_time: "{{ keyops_settling_time | default(omit) }}"
-        handlers: "{{ not __keyops_own_play | default(false) }}"  # the collection's playbooks have none
       tokens: "{{ keyops_tokens }}"
       defers_shared_keys: "{{ __keyops_defers_shared_keys | default(false) }}"
       recovers: "{{ keyops_apply_recover | bool }}"

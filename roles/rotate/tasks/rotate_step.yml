@@ -25,7 +25,6 @@
         vouched_certificates: "{{ keyops_vouched_certificates }}"
         notify_tasks: "{{ keyops_rotation_notify | default(omit) }}"
         settling_time: "{{ keyops_settling_time | default(omit) }}"
-        handlers: "{{ not __keyops_own_play | default(false) }}"  # the collection's playbooks have none
       defers_shared_keys: "{{ __keyops_defers_shared_keys | default(false) }}"
       earlier_result: "{{ __keyops_batch_result | default(omit) }}"
     policy: "{{ keyops_policy | default(omit) }}"

@@ -11,7 +11,6 @@
       notifies: "{{ keyops_rotation_notify is defined }}"
       settling_time: "{{ keyops_settling_time | default(omit) }}"
       distributes_after: rotate
-      handlers: "{{ not __keyops_own_play | default(false) }}"
       outcomes: "{{ keyops_rotation.outcomes }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
   register: __keyops_served

@@ -105,6 +105,24 @@ def test_a_host_that_is_down_separates_no_switch_from_its_handler(fleet, root, k
     assert ("RELOADED" in run.stdout) is switches, run.stdout
 
 
+def test_a_renewal_leaves_other_handlers_pending(fleet, root):
+    key = Path(fleet.declare("web1", "www", "tls_server", build_issuer(root, "ca1"))["key"])
+    assert fleet.provision().succeeded
+    old_id = key_id(key)
+    fleet.hosts["web1"]["keyops_rotate_key_ids"] = [old_id]
+    tasks = [
+        {"debug": {}, "changed_when": True, "notify": "Restart"},
+        include("apply"),
+        {"name": "Migrate", "debug": {}},
+    ]
+
+    run = own_plays.run(fleet, [build_play("web1", *tasks, handlers=[{"name": "Restart", "debug": {}}])])
+
+    assert run.returncode == 0 and key_id(key) != old_id, run.stdout
+    assert run.stdout.index("TASK [Migrate]") < run.stdout.index("HANDLER [Restart]")
+    assert "keyops key rotated" not in run.stdout
+
+
 def test_issuer_tasks_find_the_certificates_of_earlier_issuers(fleet, root, tmp_path):
     signing = (
         f"openssl x509 -req -CA {root['certificate']} -CAkey {root['key']} -copy_extensions copy -days 90 "

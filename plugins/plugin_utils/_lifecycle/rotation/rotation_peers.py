@@ -31,6 +31,7 @@ class Peers:
     Attributes:
         names: Their names, in the order of the play.
         has_later_batches: Whether the play has ``serial``, and some hosts have yet to start.
+        has_own_serial: Whether any batches are those of the user's own play, and not of the collection's playbooks.
         are_sharers_in_batch: Returns whether this batch has all hosts with decryption keys that are not archived.
         list_keys: Yields the references of a host's declared keys.
         have_all_answered: Returns whether every host that can has such a result. That is not so in an early batch.
@@ -44,6 +45,7 @@ class Peers:
 
     names: Sequence[str] = ()
     has_later_batches: bool = False
+    has_own_serial: bool = False
     are_sharers_in_batch: Callable[[], bool] = lambda: False
     list_keys: Callable[[str], Iterable[str]] = lambda _host: ()
     have_all_answered: Callable[[], bool] = lambda: True

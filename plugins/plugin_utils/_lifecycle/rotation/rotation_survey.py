@@ -343,10 +343,10 @@ def _compare_with_peers(state: RotationState, peers: Peers) -> None:
     if key_ids:
         state.sharers = rotation_peers.find_sharers(key_ids, peers)
     if key_ids and peers.has_later_batches and not peers.are_sharers_in_batch():
-        _refuse_uncompared(state, key_ids)
+        _refuse_uncompared(state, key_ids, peers)
 
 
-def _refuse_uncompared(state: RotationState, key_ids: Collection[str]) -> None:
+def _refuse_uncompared(state: RotationState, key_ids: Collection[str], peers: Peers) -> None:
     """Stop the decryption keys that a host of a later batch may share. In the user's own play, only warn."""
     for row in state.progress.results:
         # A key that is archived in this run is in the vault by the time of a later batch, which then refuses.
@@ -355,7 +355,7 @@ def _refuse_uncompared(state: RotationState, key_ids: Collection[str]) -> None:
         key = row["key"]
         cause = f"{key} is not archived, so it is unknown whether a host of a later batch decrypts with it too"
         remedy = "Rotate it without batches, or set split_shared: true to give this host its own key"
-        if state.params["handlers"]:
+        if peers.has_own_serial:
             messages.report(Message("sharers-not-compared", cause, Remedy(remedy), place=key))
         else:
             state.progress.fail(key, RotationRefused(f"{cause}. {remedy}"))

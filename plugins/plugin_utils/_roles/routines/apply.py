@@ -77,10 +77,11 @@ class Apply(Routine[Inputs]):
         self._service_failures: list[Failure] = []
 
     def proceed(self) -> None:
+        work = self._work
+        work.options["handlers"] = self.run.has_listener()
         if "earlier_result" in self.inputs:
             self._continue_after_batches()
             return
-        work = self._work
         _check_times(work.options)  # 1
         self._check_call()
         self._create_tokens()

@@ -137,6 +137,10 @@ class Run:
         """Call ``read`` once, and return the same JSON value whenever a later task replays this step."""
         return self._take_step("remember", read)
 
+    def has_listener(self) -> bool:
+        """Return whether the play's handlers must be notified. A replay ignores one that a task has added since."""
+        return self.remember(lambda: self.play.has_listener)
+
     def report(self, *reported: Message) -> None:
         """Report messages, but not again when a later task replays this step."""
         if self._position == len(self._journal):

@@ -32,8 +32,6 @@ class Inputs(TypedDict, total=False):
     duty: str
     #: ``rotate`` or ``compromise``: write ``ca_file`` and ``crl_file``, and notify only the services of these files.
     distributes_after: str
-    #: Whether the play's handlers are notified of those files.
-    handlers: bool
     #: The ``outcomes`` of the rotation.
     outcomes: dict[str, OutcomeRow]
 
@@ -59,7 +57,7 @@ class Serve(Routine[Inputs]):
         replaced = rotation_results.list_replaced(inputs.get("outcomes", {}))
         trust = self._services.update_trust(inputs["distributes_after"], replaced)
         if trust.served:
-            self._services.notify(trust.served, trust.changed_keys, inputs.get("handlers", False))
+            self._services.notify(trust.served, trust.changed_keys, self.run.has_listener())
 
     def build_result(self) -> ServeResult:
         return {"services": self._services.describe(), **failures.defer(self._services.list_failures())}

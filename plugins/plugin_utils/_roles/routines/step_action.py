@@ -11,7 +11,7 @@ from typing import Any, ClassVar
 
 from ....module_utils._base.errors import KeyopsError
 from ....module_utils._protocol.common import TaskResult
-from ..._ansible import module_runner
+from ..._ansible import module_runner, rotation_listeners
 from ..._ansible.failures import Failure
 from ..._ansible.lifecycle_action import LifecycleAction
 from ..._ansible.play_access import Entry, PlayAccess, StatResult
@@ -75,6 +75,7 @@ class CallingAction(LifecycleAction):
             call_site=self._identify_call_site(),
             are_errors_fatal=self._are_errors_fatal,
             has_failure_limit=self._has_failure_limit,
+            has_listener=rotation_listeners.has_any(),
         )
 
 

@@ -27,6 +27,7 @@ from hsm.tokens import SOFTHSM
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _module
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base import messages, predictions
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import ansible_internals
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.step_deadlines import ServiceOverdue
 from simulation import services
 from simulation.player.runs import Site
@@ -121,9 +122,14 @@ def _run_action(call: Call) -> dict:
 
     if call.configure:
         call.configure(action)
-    with _own_process():
+    with _own_process(), mock.patch.object(ansible_internals, "list_listeners", _list_listeners):
         result = action.run(task_vars=dict(call.variables.unevaluated))
     return _serialize({**result, "displayed": displayed})
+
+
+def _list_listeners(_topic: str) -> list[str]:
+    """Return none, because no simulated play has a handler of its own."""
+    return []
 
 
 def _run_nested(

@@ -38,6 +38,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import (
     ansible_internals,
     module_runner,
     private_names,
+    rotation_listeners,
     step_deadlines,
     validation,
 )
@@ -109,6 +110,8 @@ class Release:
         )
         self.action._shared_loader_obj = SimpleNamespace(action_loader=SimpleNamespace(get=self._load_nested))
         self.old_result = SimpleNamespace(_task="a task", _result={}, _host=inventory.get_host("web1"))
+        listener = SimpleNamespace(name="Reload", listen=rotation_listeners.TOPIC, get_path=lambda: "site.yml:9")
+        self.iterator = SimpleNamespace(_play=SimpleNamespace(handlers=[SimpleNamespace(block=[listener])]))
 
     def _answer(self, module_name, **_call):
         self.sent.append(module_name)
@@ -132,6 +135,7 @@ class Release:
         self.action._task.get_play = lambda: Without(self.play, name)
         self.action._task = Without(self.action._task, name)
         self.loader = Without(self.loader, name)
+        self.iterator = Without(self.iterator, name)
         for instance in (self.action, self.connection, self.nested, self.old_result):
             vars(instance).pop(name, None)
 
@@ -165,6 +169,12 @@ class Release:
     def read_inventory_variables(self):
         return ansible_internals.read_inventory_variables(self.variables)["inventory_hostname"]
 
+    def has_listener(self):
+        def run(iterator, play_context):
+            return rotation_listeners.has_any()
+
+        return run(self.iterator, None)
+
     def read_group(self):
         return ansible_internals.read_group("all", "keyops_keys", self.variables)
 
@@ -185,6 +195,7 @@ USES = {
     **dict.fromkeys(("_nonpersistent_fact_cache", "_vars_cache", "safe_basedir"), Release.read_inventory_variables),
     **dict.fromkeys(("_inventory", "_sources", "get_vars_from_inventory_sources"), Release.read_group),
     "_compile_module_ast": Release.pack_module,
+    "_play": Release.has_listener,
     "_engine": Release.evaluate_lazily,
     "ansible_pos": Release.find_source_in_old_release,
     "raw_get": lambda release: ansible_internals.read_host_variables("web1", release.variables),
