@@ -267,7 +267,9 @@ def _install(task: _Task, declared: Sequence[Declaration]) -> TaskResult:
         settings = module_items.read_archive_settings(settings, declared)
 
     connection = BatchConnection(task.send, [], lambda: settings)
-    pass_settings = PassSettings(settings, Placement(task.expected), fatal_at_first=upkeep.MISTAKES)
+    pass_settings = PassSettings(
+        settings, Placement(task.expected), fatal_at_first=upkeep.MISTAKES, adds_missing_names=True
+    )
     outcome = installation.install(Provisioning(task.describe_host(connection), connection, lists, pass_settings))
     addresses = _build_address_context(task)
     if addresses and outcome.certified:

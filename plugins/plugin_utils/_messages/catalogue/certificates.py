@@ -90,6 +90,12 @@ ENTRIES: tuple[Entry, ...] = (
         "Correct the item, or replace the key with the printed command",
     ),
     Entry(
+        "foreign-certificate-lacks-names",
+        Kind.PROBLEM,
+        "Another tool's certificate lacks names of its item, and the declared one could break its clients",
+        "Correct the item, or renew the certificate with the printed command",
+    ),
+    Entry(
         "foreign-certificate-replaced",
         Kind.ADVICE,
         "A valid certificate of another key is replaced, and kept in the state directory",
