@@ -219,10 +219,9 @@ class Apply(Routine[Inputs]):
         if trust.failure:
             self._service_failures.append(trust.failure)
 
-        recovered = [key for key in self._restored if key not in self._withheld]  # check mode has none
-        if not (work.values.get("services_outdated") or trust.served or recovered):
+        if not (work.values.get("services_outdated") or trust.served):
             return
-        changed_keys = [*work.values.get("changed_keys", ()), *trust.changed_keys, *recovered]
+        changed_keys = [*work.values.get("changed_keys", ()), *trust.changed_keys]
         notified = work.services.notified.difference(trust.changed_keys)
         of_renewals = work.services.failure
         work.services.notify(None, changed_keys, records_loaded=True, excluded=notified)
