@@ -4,6 +4,7 @@
 
 """The playbooks apply and rotate in a scheduled job. Here, each batch has three hosts in addition to the CA's."""
 
+import json
 import shutil
 from pathlib import Path
 
@@ -91,6 +92,23 @@ def test_unarchived_decryption_keys_are_compared_although_batches_follow(fleet):
 
     assert rotated == [own]
     assert "host4" in outcome.message and "later batch" not in outcome.message
+
+
+@pytest.mark.parametrize("is_own_play", [False, True])
+def test_only_a_team_play_replaces_a_key_that_a_later_batch_may_share(fleet, is_own_play):
+    item = fleet.add_key("host0", "mail", "key_agreement", **UNARCHIVED)
+    provision(fleet)
+    old_id = key_id(Path(item["key"]))
+    item["algorithm"] = "ec-p384"
+    tasks = [{"ansible.builtin.include_role": {"name": "keyops.lifecycle.rotate"}}]
+    play = {"name": "Site", "hosts": "host0,host1", "serial": 1, "tasks": tasks}
+    (fleet.directory / "site.yml").write_text(json.dumps([play]))
+    run = Run(str(fleet.directory / "site")) if is_own_play else Run("rotate", {"keyops_serial": 1})
+
+    outcome = fleet.measure(run).outcome
+
+    assert "whether a host of a later batch decrypts with it" in outcome.screen
+    assert (key_id(Path(item["key"])) != old_id) is is_own_play
 
 
 @pytest.mark.parametrize(
