@@ -3,8 +3,7 @@ breaking_changes:
   - >-
     keyops_keys - an option on the wrong side of ``request`` fails its key, instead of giving a CSR or certificate without
     it. In an item without ``purpose``, move ``subject`` and the other options of the CSR into ``request``. Move ``key``,
-    ``usage``, ``passphrase`` and ``pin`` out of ``request``. The playbook ``validate`` lists these items. The return
-    value ``without_request`` of ``provisioned_keys`` is removed.
+    ``usage``, ``passphrase`` and ``pin`` out of ``request``. The playbook ``validate`` lists these items.
   - >-
     keyops_keys - a missing key with the usage ``certificate_signing`` is reported as lost if its certificate exists or the
     vault knows it, also if its item has no ``purpose``. ``provision`` generated another key, which started a new CA.

@@ -9,9 +9,6 @@ breaking_changes:
     fails ``provision`` and ``apply`` at their end, gets no successor, and is a mistake for ``validate``. Set ``keyops_vault`` and ``keyops_recovery_groups``
     for the host, or ``archive: false`` in the item. The module ``private_key`` is exempt. ``inventory_check`` has no result ``unarchived_key``.
   - >-
-    The same applies to a decryption key that ``provisioned_keys`` has in ``generate`` but not in ``archive``. Add it there, or use the option ``keys``
-    with ``archive: false``. To find such keys, run the task with ``--check``.
-  - >-
     The role ``archive`` fails for an item without ``usage``, after it has archived the other keys, and ``key_options('key_archive')`` returns such an item.
     It was skipped with a warning. Set its ``usage``, or ``archive: false``.
 minor_changes:

@@ -10,7 +10,7 @@ breaking_changes:
     The module names ``private_key_on_token``, ``csr_on_token`` and ``key_archive_on_token`` are removed, so each module
     has one name. Write ``private_key``, ``csr`` and ``key_archive``, with the same options.
   - >-
-    The variable ``keyops_rotation_certify`` is removed, with the option ``certify_tasks`` of ``rotated_keys``. The issuer
+    The variable ``keyops_rotation_certify`` is removed. The issuer
     ``tasks`` runs the same task file, and can also obtain first certificates, wait for an approval and revoke. Replace
     ``keyops_rotation_certify: FILE`` with ``keyops_issuer: {tasks: FILE}``. If the host has another default issuer,
     set ``issuer: {tasks: FILE}`` in the items that had ``issuer: false``. Each such item needs a ``request`` or a

@@ -38,7 +38,7 @@ EXCEPTIONS = {
         "module_utils/_stores/proposals.py",
     ),
     "apply makes the change itself, or runs the tasks": (
-        "plugin_utils/_lifecycle/rotation/unapplied_changes.py",
+        "plugin_utils/_lifecycle/rotation/left_out.py",
         "plugin_utils/_lifecycle/rotation/rotation_results.py",
     ),
     "its texts are for the manual": (
