@@ -22,9 +22,9 @@ description:
     the play has rescued or ignored the failure.
   - If the run is terminated, the file names the hosts for which it was waiting.
   - For the playbook C(people), it has the numbers of people who are listed, have a change or have a problem.
-  - Only numbers, key references, error classes and a digest are read from M(keyops.lifecycle.key_archive),
-    M(keyops.lifecycle.disk_keys), M(keyops.lifecycle.private_key),
-    M(keyops.lifecycle.applied_keys), M(keyops.lifecycle.fleet_audit) and M(keyops.lifecycle.lifecycle_log_info).
+  - Only numbers, key references, error classes and a digest are read from the roles C(apply), C(provision), C(rotate)
+    and C(people), and from M(keyops.lifecycle.key_archive), M(keyops.lifecycle.disk_keys),
+    M(keyops.lifecycle.private_key), M(keyops.lifecycle.fleet_audit) and M(keyops.lifecycle.lifecycle_log_info).
     Tasks with C(no_log) are not counted.
 requirements:
   - Enable it with C(callbacks_enabled = keyops.lifecycle.job_statistics), and set O(path).
@@ -54,8 +54,8 @@ from ansible.plugins.callback import CallbackBase
 
 from ..plugin_utils._ansible import run_problems
 from ..plugin_utils._ansible.ansible_internals import get_callback_host, unpack_callback_result
-from ..plugin_utils._ansible.apply_statistics import APPLY, ApplyStatistics
-from ..plugin_utils._ansible.job_statistics import Statistics, name_counted_module
+from ..plugin_utils._ansible.apply_statistics import ApplyStatistics
+from ..plugin_utils._ansible.job_statistics import APPLY, Statistics
 from ..plugin_utils._oversight.report.host_progress import HostProgress
 
 #: In seconds. Only a run that is killed without notice loses the results since the last write.
@@ -155,17 +155,14 @@ class CallbackModule(CallbackBase):
         task, returned = unpack_callback_result(result)
         host = get_callback_host(result)
         outcome = {**returned, **(status or {})}
-        self._progress.end_task(host, _name_action(task), outcome)
-        self._apply.end_task(host, _name_action(task), str(task.get_name()), outcome)
+        action = _name_action(task)
+        self._progress.end_task(host, action, outcome)
+        self._apply.end_task(host, action, str(task.get_name()), outcome)
 
-        module = name_counted_module(_name_action(task))
         check_mode = bool(task.check_mode)
-        self._statistics.take(module, outcome, task.args or {}, check_mode)
-        self._statistics.take_keys(host, module, outcome, check_mode)
-        self._statistics.take_people(host, module, outcome)
-        if module == APPLY:
-            call = self._apply.enter_step(host, is_resumed=bool(outcome.get("is_resumed")))
-            self._statistics.take_apply(host, call, outcome, check_mode)
+        self._statistics.take(action, outcome, task.args or {}, check_mode)
+        self._statistics.take_keys(host, action, outcome, check_mode)
+        self._statistics.take_people(host, action, outcome)
         if time.monotonic() - self._last_write >= _WRITE_INTERVAL:
             self._write_statistics()
 
@@ -173,7 +170,8 @@ class CallbackModule(CallbackBase):
         """Write the statistics to the file that the option ``path`` names, if it is set."""
         path = self.get_option("path")
         if path and os.getpid() == self._main_process:  # a worker inherits the signal handler, and outdated statistics
-            self._statistics.write(Path(path), **self._progress.dump(), **self._apply.dump())
+            calls = self._apply.dump(self._statistics.list_hosts_with_failed_keys(APPLY))
+            self._statistics.write(Path(path), **self._progress.dump(), **calls)
         self._last_write = time.monotonic()
 
 

@@ -7,17 +7,17 @@
 That play has no verdict, and Ansible's final counts leave out the failures that it has rescued or ignored. The runner
 therefore needs to know where the role has run and failed (roles/schedule/files/keyops_job/job_apply.py).
 
-A host may have several calls, each with several steps. A step's result replaces those of the call's earlier steps, but
-no call removes the failures of another. Only host names and key references are kept.
+Only host names are kept. job_statistics.py follows the keys.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-APPLY = "keyops.lifecycle._apply"
+from .job_statistics import APPLY
+
 #: Ansible puts the role's name before the name of each of its tasks.
 _TASK_PREFIX = "keyops.lifecycle.apply : "
 #: The role's other actions whose failure ends a call. It rescues those of its errands, and reports them with ``_fail``.
@@ -31,26 +31,6 @@ _KEYS_VARIABLE = "__keyops_keys"
 
 
 @dataclass
-class Call:
-    """The latest call on a host.
-
-    Attributes:
-        earlier_failed_keys: The keys that the host's earlier calls have failed.
-        failed_keys: The keys that have failed or are unfinished, according to the call's latest step.
-        is_counted: Whether its archived keys have been counted. Each later step repeats them.
-    """
-
-    earlier_failed_keys: set[str] = field(default_factory=set)
-    failed_keys: set[str] = field(default_factory=set)
-    is_counted: bool = False
-
-    @property
-    def all_failed_keys(self) -> set[str]:
-        """The keys that this call or an earlier one has failed."""
-        return self.earlier_failed_keys | self.failed_keys
-
-
-@dataclass
 class ApplyStatistics:
     """The calls so far.
 
@@ -60,7 +40,6 @@ class ApplyStatistics:
         failed: The hosts on which a call has failed.
         interrupted: The hosts on which any task has failed or was unreachable, so that a call may not have run.
         has_empty_play: Whether a play has matched no host.
-        calls: By host, the latest call.
     """
 
     is_called: bool = False
@@ -68,13 +47,6 @@ class ApplyStatistics:
     failed: set[str] = field(default_factory=set)
     interrupted: set[str] = field(default_factory=set)
     has_empty_play: bool = False
-    calls: dict[str, Call] = field(default_factory=dict)
-
-    def enter_step(self, host: str, is_resumed: bool) -> Call:
-        """Return the call to which a step belongs. A step that is not resumed begins a new one."""
-        call = self.calls.get(host, Call())
-        self.calls[host] = call if is_resumed else Call(earlier_failed_keys=call.all_failed_keys)
-        return self.calls[host]
 
     def end_task(self, host: str, action: str, task_name: str, result: Mapping[str, Any]) -> None:
         """Record the result of any task."""
@@ -93,14 +65,13 @@ class ApplyStatistics:
             self.is_called = True
             self.reached.add(host)
 
-    def dump(self) -> dict[str, object]:
+    def dump(self, hosts_with_failed_keys: Iterable[str]) -> dict[str, object]:
         """Return the member ``apply`` for the statistics file, or nothing if the run has not called the role."""
         if not self.is_called:
             return {}
-        with_failed_keys = {host for host, call in self.calls.items() if call.all_failed_keys}
         calls = {
             "reached_hosts": sorted(self.reached),
-            "failed_hosts": sorted(self.failed | with_failed_keys),
+            "failed_hosts": sorted(self.failed.union(hosts_with_failed_keys)),
             "interrupted_hosts": sorted(self.interrupted),
             "has_empty_play": self.has_empty_play,
         }

@@ -4,9 +4,9 @@
 
 """Collect the statistics of one run of ansible-playbook from the results of the collection's tasks.
 
-Only numbers, one digest, host and service names and key references are written, and no message. References come from
-results and never from options, where one that the product refuses may contain a PIN. A result in an unexpected form is
-ignored, and never fails the play.
+Only numbers, one digest, host and service names and key references are written, and no message. A reference that
+the product refuses may contain a PIN, which is masked. A result in an unexpected form is ignored, and never fails the
+play.
 """
 
 from __future__ import annotations
@@ -20,26 +20,47 @@ from pathlib import Path
 from typing import Any
 
 from ...module_utils._base.errors import KeyLost
-from .apply_statistics import Call
 from .rotation_statistics import RotatedKey, read_disk_outcomes, read_rotated_keys
 
 FORMAT = "keyops-job-statistics/1"
 ARCHIVE = "keyops.lifecycle.key_archive"
+APPLY = "keyops.lifecycle._apply"
 PROVISION = "keyops.lifecycle._provision"
 ROTATE = "keyops.lifecycle._rotate"
+SERVE = "keyops.lifecycle._serve"
 DISKS = "keyops.lifecycle.disk_keys"
 GENERATE = "keyops.lifecycle.private_key"
 AUDIT = "keyops.lifecycle.fleet_audit"
 LOG = "keyops.lifecycle.lifecycle_log_info"
-PEOPLE = "keyops.lifecycle._people_keys"
-SERVE = "keyops.lifecycle._serve"
-_MODULES_OF_ROUTINES = {
-    "keyops.lifecycle._people": PEOPLE,
-}
+PEOPLE = "keyops.lifecycle._people"
+#: The steps of the roles that work on a host's keys. Each result has some of the members of that of ``APPLY``.
+_STEPS = (APPLY, PROVISION, ROTATE, SERVE)
 #: The totals of a station that are counted.
 _PEOPLE_COUNTS = ("listed", "changed", "failed")
 #: The audit's finding for a lost key. Its ID is stable.
 _LOST_KEY_FINDING = "KL031"
+#: The PIN in a PKCS#11 URI that is within a JSON string.
+_PIN = re.compile(r'(?<=pin-value=)(?:[^&;"\\]|\\.)+', re.IGNORECASE)
+
+
+@dataclass
+class _Call:
+    """The latest call of one role on one host. A step's result replaces those of the call's earlier steps.
+
+    Attributes:
+        earlier_failed_keys: The keys that the role's earlier calls have failed. No call removes another's failures.
+        failed_keys: The keys that have failed or are unfinished, according to the call's latest step.
+        counted_keys: The keys and disks that are in the counts of archiving, since each later step repeats them.
+    """
+
+    earlier_failed_keys: set[str] = field(default_factory=set)
+    failed_keys: set[str] = field(default_factory=set)
+    counted_keys: set[str] = field(default_factory=set)
+
+    @property
+    def all_failed_keys(self) -> set[str]:
+        """The keys that this call or an earlier one has failed."""
+        return self.earlier_failed_keys | self.failed_keys
 
 
 @dataclass
@@ -71,6 +92,8 @@ class Statistics:
     failed_keys: dict[str, list[str]] = field(default_factory=dict)
     slow_services: dict[str, list[str]] = field(default_factory=dict)
     people: dict[str, dict[str, int]] = field(default_factory=dict)
+    #: By host and the action of the role's steps. It is not written.
+    _calls: dict[str, dict[str, _Call]] = field(default_factory=dict)
 
     def take_failure(self, host: str, is_unreachable: bool = False) -> None:
         """Record that a task has failed on a host, in case the run is killed before ``finish``."""
@@ -93,39 +116,21 @@ class Statistics:
 
     def take_keys(self, host: str, action: str, result: Mapping[str, Any], check_mode: bool) -> bool:
         """Record which of a host's keys a task or loop has rotated or failed for; return whether its module does so."""
-        if action not in (ARCHIVE, PROVISION, GENERATE, DISKS, ROTATE, AUDIT, SERVE):
+        if action not in (*_STEPS, ARCHIVE, GENERATE, DISKS, AUDIT):
             return False
-        self._record_slow_services(host, result)
         loop_results = [row for row in _list_rows(result) if "ansible_loop_var" in row]
         for task_result in loop_results or [result]:
-            if action == ROTATE:
-                self._record_rotation(host, task_result, check_mode)
+            if action in _STEPS:
+                self._record_step(host, action, task_result, check_mode)
             elif action == AUDIT:
                 self._record_audit(task_result)
-            elif _has_failed(task_result):
+            elif task_result.get("failed") or task_result.get("error_class") == KeyLost.__name__:  # it fails later
                 self._update_failed_keys(host, _list_failed_keys(action, task_result))
-                self._record_service_errors(host, task_result)
         return True
 
-    def take_apply(self, host: str, call: Call, result: Mapping[str, Any], check_mode: bool) -> None:
-        """Record a step of a call of the role apply. Its result is that of a provisioning, with one of a rotation."""
-        if not call.is_counted and ("archived" in result or "disks" in result):
-            call.is_counted = True
-            self._count_provisioned(result, None, check_mode)
-
-        self._record_slow_services(host, result)
-        rotated = read_rotated_keys(result, check_mode) or {}
-        failed = {key for key, row in rotated.items() if row["outcome"] == "failed"}
-        if _has_failed(result):
-            failed.update(_list_failed_keys(PROVISION, result), map(str, _get_mapping(result, "uncertified")))
-            failed.update(_list_service_errors(result))
-
-        finished = call.failed_keys.intersection(rotated)
-        call.failed_keys = (call.failed_keys - finished) | failed
-        self._update_failed_keys(host, call.all_failed_keys, superseded=finished)
-        if rotated:
-            self.rotation.setdefault(host, {}).update(rotated)
-        self._mark_failed(host, call.all_failed_keys)
+    def list_hosts_with_failed_keys(self, action: str) -> list[str]:
+        """Return the hosts on which the steps of one role have failed for a key, or have not finished one."""
+        return [host for host, calls in self._calls.items() if action in calls and calls[action].all_failed_keys]
 
     def take_people(self, host: str, action: str, result: Mapping[str, Any]) -> bool:
         """Record a station's totals, and return whether the result has any. They include the run's earlier tasks."""
@@ -135,22 +140,55 @@ class Statistics:
         self.people[host] = {name: totals[name] for name in _PEOPLE_COUNTS if isinstance(totals.get(name), int)}
         return True
 
+    def _record_step(self, host: str, action: str, result: Mapping[str, Any], check_mode: bool) -> None:
+        """Record a step of a role. One that is not resumed begins a new call."""
+        calls = self._calls.setdefault(host, {})
+        call = calls.get(action, _Call())
+        if not result.get("is_resumed"):
+            call = _Call(earlier_failed_keys=call.all_failed_keys)
+        calls[action] = call
+
+        if action != ROTATE:  # it does not check the archive of the keys that stay
+            self._count_upkeep(call, result, check_mode)
+        self._record_slow_services(host, result)
+
+        failed = set(_list_failed_in_step(result))
+        rotated = read_rotated_keys(result, check_mode)
+        if rotated is not None:
+            failed.update(key for key, row in rotated.items() if row["outcome"] == "failed")
+            self.rotation.setdefault(host, {}).update(rotated)
+            if result.get("_unreadable_lists") and host not in self.partial_hosts:
+                self.partial_hosts.append(host)
+
+        finished = call.failed_keys.intersection(rotated or ())
+        call.failed_keys = (call.failed_keys - finished) | failed
+        all_failed = set().union(*(latest.all_failed_keys for latest in calls.values()))
+        self._update_failed_keys(host, all_failed, superseded=finished)
+        self._mark_failed(host, all_failed)
+
+    def _count_upkeep(self, call: _Call, result: Mapping[str, Any], check_mode: bool) -> None:
+        """Count the archived keys and the disks that no earlier step of the call has reported."""
+        archived = _list_rows(_get_mapping(result, "archived"))
+        disks = _list_rows(result, "disks")
+        self._count_archived([row for row in archived if str(row.get("key")) not in call.counted_keys], check_mode)
+        self._count_disks([row for row in disks if str(row.get("key")) not in call.counted_keys], check_mode)
+        call.counted_keys.update(str(row.get("key")) for row in [*archived, *disks])
+
     def _record_slow_services(self, host: str, result: Mapping[str, Any]) -> None:
-        services = result.get("services")
-        names = services.get("_slow") if isinstance(services, Mapping) else None
+        names = _get_mapping(result, "services").get("_slow")
         if isinstance(names, list):
             self.slow_services[host] = sorted({*self.slow_services.get(host, ()), *map(str, names)})
 
-    def _record_service_errors(self, host: str, result: Mapping[str, Any]) -> None:
-        """Record the keys whose services have failed, as after a rotation has written their ``crl_file``."""
-        keys = _list_service_errors(result)
-        self._update_failed_keys(host, keys)
-        self._mark_failed(host, keys)
-
     def _mark_failed(self, host: str, keys: Iterable[str]) -> None:
-        """Replace the outcome that a rotation has reported for these keys."""
-        for key in self.rotation.get(host, {}).keys() & keys:
-            self.rotation[host][key]["outcome"] = "failed"
+        """Give these keys the outcome ``failed``, if the run has considered the host's keys for rotation.
+
+        A key that the rotation has skipped gets a row too, so that the job keeps its last expiry time.
+        """
+        if host not in self.rotation:
+            return
+        for key in keys:
+            row = self.rotation[host].setdefault(key, RotatedKey(outcome="failed", expires=None, is_masked=False))
+            row["outcome"] = "failed"
 
     def _record_audit(self, result: Mapping[str, Any]) -> None:
         """Record the lost keys of all hosts from a result of fleet_audit, if its findings fail the run."""
@@ -160,17 +198,6 @@ class Statistics:
         for finding in _list_rows(audit, "findings"):
             if finding.get("id") == _LOST_KEY_FINDING and not finding.get("accepted"):
                 self._update_failed_keys(str(finding.get("host")), [str(finding.get("place"))])
-
-    def _record_rotation(self, host: str, result: Mapping[str, Any], check_mode: bool) -> None:
-        """Record a result of applied_keys. The role calls it several times, and the last result for a key counts."""
-        keys = read_rotated_keys(result, check_mode)
-        if keys is None:
-            return
-        if result.get("_unreadable_lists") and host not in self.partial_hosts:
-            self.partial_hosts.append(host)
-        self.rotation.setdefault(host, {}).update(keys)
-        failed = [key for key, row in keys.items() if row["outcome"] == "failed"]
-        self._update_failed_keys(host, failed, superseded=keys)
 
     def _update_failed_keys(self, host: str, failed: Iterable[str], superseded: Iterable[str] = ()) -> None:
         keys = set(self.failed_keys.pop(host, ()))
@@ -182,9 +209,9 @@ class Statistics:
     def take(self, action: str, result: Mapping[str, Any], options: Mapping[str, Any], check_mode: bool) -> bool:
         """Add the result of a finished task or loop to the playbook run's statistics.
 
-        Return False, and count nothing, unless the module ``action`` archives keys or verifies the event log.
+        Return False, and count nothing, unless ``action`` is a module that archives keys or verifies the event log.
         """
-        if action not in (ARCHIVE, PROVISION, DISKS, LOG) or result.get("is_resumed"):  # an earlier step had its rows
+        if action not in (ARCHIVE, DISKS, LOG):
             return False
         rows = result.get("results")
         items = rows if isinstance(rows, list) else []
@@ -193,8 +220,6 @@ class Statistics:
                 self.take(action, row, (row.get("invocation") or {}).get("module_args") or {}, check_mode)
         elif action == LOG:
             self._record_log(result)
-        elif action == PROVISION:
-            self._count_provisioned(result, options.get("archive"), check_mode)
         elif action == DISKS and items:
             self._count_disks(items, check_mode)
         elif items:
@@ -203,12 +228,6 @@ class Statistics:
             wanted = options.get("disks" if action == DISKS else "keys")
             self._count("pending", len(wanted) if isinstance(wanted, list) else 0)
         return True
-
-    def _count_provisioned(self, result: Mapping[str, Any], to_archive: object, check_mode: bool) -> None:
-        archived = result.get("archived")
-        if isinstance(archived, Mapping) and not archived.get("skipped"):
-            self.take(ARCHIVE, archived, {"keys": to_archive}, check_mode)
-        self._count_disks(result.get("disks"), check_mode)
 
     def _count_archived(self, rows: Iterable[Mapping[str, Any]], check_mode: bool) -> None:
         for row in rows:
@@ -243,19 +262,10 @@ class Statistics:
         """Replace the statistics file atomically, readable only by its owner. ``more`` has further members for it."""
         draft = path.with_name(f".{path.name}.{os.getpid()}")
         descriptor = os.open(draft, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_NOFOLLOW | os.O_CLOEXEC, 0o600)
+        members = {name: value for name, value in vars(self).items() if not name.startswith("_")}
         with os.fdopen(descriptor, "w", encoding="utf-8") as file:
-            file.write(json.dumps({"format": FORMAT, **vars(self), **more}))
+            file.write(_PIN.sub("...", json.dumps({"format": FORMAT, **members, **more})))
         os.replace(draft, path)
-
-
-def name_counted_module(action: str) -> str:
-    """Return the name under which a task's results count. A routine's step returns those of its main module."""
-    return _MODULES_OF_ROUTINES.get(action, action)
-
-
-def _has_failed(result: Mapping[str, Any]) -> bool:
-    """Return whether a task has failed, or a later one will fail for its result, as for a lost key."""
-    return bool(result.get("failed") or result.get("fails_later") or result.get("error_class") == KeyLost.__name__)
 
 
 def _get_mapping(result: Mapping[str, Any], member: str) -> Mapping[str, Any]:
@@ -272,21 +282,35 @@ def _list_rows(result: Mapping[str, Any], member: str = "results") -> list[Mappi
     return [row for row in rows if isinstance(row, Mapping)]
 
 
-def _list_service_errors(result: Mapping[str, Any]) -> list[str]:
-    """Return the keys whose services have failed."""
-    services = _get_mapping(result, "services")
-    return [str(key) for key in _get_mapping(services, "errors")]
+def _list_failed_in_step(result: Mapping[str, Any]) -> list[str]:
+    """Return the keys and disks that a step reports as lost, or for which its upkeep, issuers or services failed."""
+    keys = [*_list_names(result, "failed_keys"), *_list_names(result, "uncertified")]
+    keys += _list_names(_get_mapping(result, "services"), "errors")
+    for operation in ("generated", "archived"):
+        keys += _list_names(_get_mapping(result, operation), "lost_keys")
+    return keys + _list_failed_disks(result.get("disks"))
 
 
 def _list_failed_keys(action: str, result: Mapping[str, Any]) -> list[str]:
     """Return the keys that a failed result of a module that generates or archives keys is known to be about."""
-    keys = [row.get("key") for row in _list_rows(result) if row.get("refusal")]
-    disks = read_disk_outcomes(result.get("results" if action == DISKS else "disks"), check_mode=False)
-    keys += [device for device, outcome in disks.items() if outcome == "failed"]
-    for member in ("failed_keys", "lost_keys"):
-        if isinstance(result.get(member), (list, Mapping)):
-            keys.extend(result[member])
-    return [key for key in keys if isinstance(key, str)]
+    refused = [row.get("key") for row in _list_rows(result) if row.get("refusal")]
+    keys = [key for key in refused if isinstance(key, str)]
+    if action == DISKS:
+        keys += _list_failed_disks(result.get("results"))
+    return [*keys, *_list_names(result, "failed_keys"), *_list_names(result, "lost_keys")]
+
+
+def _list_failed_disks(rows: object) -> list[str]:
+    outcomes = read_disk_outcomes(rows, check_mode=False)
+    return [device for device, outcome in outcomes.items() if outcome == "failed"]
+
+
+def _list_names(result: Mapping[str, Any], member: str) -> list[str]:
+    """Return the texts in a list of a result, or the keys of a dictionary."""
+    names = result.get(member)
+    if not isinstance(names, (list, Mapping)):
+        return []
+    return [name for name in names if isinstance(name, str)]
 
 
 def _classify(row: Mapping[str, Any], check_mode: bool) -> str:

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Read what became of each key from a result of applied_keys, for the statistics of a scheduled job.
+"""Read what became of each key from a step of the role apply or rotate, for the statistics of a scheduled job.
 
 The only text that is taken from the result is the keys' references.
 """
@@ -31,7 +31,7 @@ class RotatedKey(TypedDict):
 
 
 def read_rotated_keys(result: Mapping[str, Any], check_mode: bool) -> dict[str, RotatedKey] | None:
-    """Return the keys by reference, or None if the task has failed as a whole."""
+    """Return the keys by reference, or None if the step has failed as a whole, or has not planned any renewal."""
     outcomes = result.get("outcomes")
     expiry_times = result.get("expires")
     if not isinstance(outcomes, Mapping) or not isinstance(expiry_times, Mapping):

@@ -114,6 +114,7 @@ def test_the_playbook_is_a_job(tmp_path: Path) -> None:
     assert site.run("keyops.lifecycle.apply", keyops_keys=[site.declare("shop"), site.declare("blog")]) == 0
     assert site.read_metrics() == site.read_certificates("shop", "blog")
     assert "verdict on the hosts: 1 done" in site.job.read("log/job/job.log")
+    assert json.loads(site.job.read("state/job/history.json"))["visited"] == ["web"]
 
     assert site.run("keyops.lifecycle.apply", keyops_keys=[site.declare("shop")]) == 0
     assert site.read_metrics().keys() == {"shop"}

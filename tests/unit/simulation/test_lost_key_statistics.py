@@ -15,7 +15,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.job_stat
 pytestmark = pytest.mark.system
 
 
-@pytest.mark.parametrize("playbook", ["archive", "provision", "rotate", "audit"])
+@pytest.mark.parametrize("playbook", ["apply", "archive", "provision", "rotate", "audit"])
 def test_a_lost_key_is_failed_and_not_pending(simulation, monkeypatch, playbook):
     world = simulation.world
     host = world.add_host("mail")

@@ -113,11 +113,19 @@ class Apply(Routine[Inputs]):
             result["uncertified"] = self._orders.uncertified
             result["failures"] = [failure.dump() for failure in work.failures]
             result["_losses"] = [failure.dump() for failure in work.losses]
+        if "expires" in result:
+            result["expires"] = self._list_expiry_times()
         if self._restored:
             result["_recovered"] = self._restored
         if self._unreadable:
             result["_unreadable_lists"] = self._unreadable.dump()
         return result
+
+    def _list_expiry_times(self) -> dict[str, str | None]:
+        """Return the observed expiry times, and those of the upkeep's orders unless a renewal has followed them."""
+        values = self._work.values
+        ordered = {key: time for key, time in self._orders.expiry_times.items() if key not in values["outcomes"]}
+        return {**values["expires"], **ordered}
 
     @property
     def _issuer(self) -> object:

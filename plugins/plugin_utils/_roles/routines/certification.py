@@ -67,6 +67,7 @@ class Certification:
 
     Attributes:
         certified: The keys that have got a certificate.
+        expiry_times: By key, when that certificate expires.
         held: By key, its request that the CA holds for approval or has denied.
         failures: By key, the first failure of each that has failed.
     """
@@ -80,6 +81,7 @@ class Certification:
     ) -> None:
         """Prepare to certify keys. ``creates_cas`` is true if the run also provisions the CAs that are declared."""
         self.certified: list[str] = []
+        self.expiry_times: dict[str, str | None] = {}
         self.held: dict[str, HeldRow] = {}
         self.failures: dict[str, Failure] = {}
         self._run = run
@@ -149,7 +151,7 @@ class Certification:
             else:
                 continue
             failure = Failure.of_error(held_orders.explain_urgency(held, cause))
-            found[row["key"]] = failure.add_context(f"No certificate for {row['key']}")
+            found[row["key"]] = replace(failure, key=row["key"] or "").add_context(f"No certificate for {row['key']}")
         return list(found.values())
 
     def _group_by_issuer(self, csrs: Sequence[WaitingCsr]) -> list[tuple[issuers.IssuerGroup, list[_Order]]]:
@@ -257,6 +259,7 @@ class Certification:
             key = str(row["key"])
             if row["changed"]:
                 self.certified.append(key)
+                self.expiry_times[key] = row["not_after"]
             self.held.pop(key, None)
             if row["held"]:
                 self.held[key] = row["held"]

@@ -30,10 +30,12 @@ class FirstOrders:
 
     Attributes:
         uncertified: By the key of an item, why its issuer has failed.
+        expiry_times: By the key of an item, when the certificate that an errand has obtained expires.
     """
 
     def __init__(self, work: HostWork) -> None:
         self.uncertified: dict[str, str] = {}
+        self.expiry_times: dict[str, str | None] = {}
         self._work = work
         self._run = work.run
         issuer = work.options.get("issuer")
@@ -49,7 +51,10 @@ class FirstOrders:
         work = self._work
         self._certify()
         rows = [row for row in self._certificate_rows if row["key"] not in self.uncertified]
-        work.failures += self._certification.list_urgent_requests(rows, work.declared)
+        urgent = self._certification.list_urgent_requests(rows, work.declared)
+        if urgent:
+            work.failures += urgent
+            work.values["failed_keys"] = [*work.values.get("failed_keys", ()), *(failure.key for failure in urgent)]
         self._find_cas(work.values.get("unchecked_cas", ()))
 
     def build_failure(self) -> Failure | None:
@@ -86,6 +91,8 @@ class FirstOrders:
         # A staged key waits under another path than that of its item.
         declared_keys_by_path = {row["key"]: get_declared_key(row) for row in waiting}
         self._mark_certified({declared_keys_by_path[path] for path in self._certification.certified}, is_certified=True)
+        obtained = self._certification.expiry_times
+        self.expiry_times = {declared_keys_by_path[path]: not_after for path, not_after in obtained.items()}
         causes = self._certification.list_causes()
         self.uncertified = {declared_keys_by_path[path]: cause for path, cause in causes.items()}
         self._publish(set(work.values.get("staged", ())).intersection(declared_keys_by_path.values()))

@@ -8,23 +8,23 @@ from __future__ import annotations
 
 import pytest
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.apply_statistics import APPLY, ApplyStatistics
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.job_statistics import Statistics
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.apply_statistics import ApplyStatistics
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.job_statistics import APPLY, Statistics
 
 FAIL = "keyops.lifecycle._fail"
 TASK = "keyops.lifecycle.apply : Any task"
 
 
 def rotation(key: str, outcome: str = "unchanged") -> dict:
-    return {"_rotation": {"outcomes": {key: {"outcome": outcome}}, "expires": {key: "1970-01-02T00:00:00Z"}}}
+    return {"outcomes": {key: {"outcome": outcome}}, "expires": {key: "1970-01-02T00:00:00Z"}}
 
 
 def follow(*results: dict) -> tuple[Statistics, dict]:
     statistics, calls = Statistics(), ApplyStatistics()
     for result in results:
         calls.end_task("web", APPLY, TASK, result)
-        statistics.take_apply("web", calls.enter_step("web", "is_resumed" in result), result, False)
-    return statistics, calls.dump()["apply"]
+        statistics.take_keys("web", APPLY, result, False)
+    return statistics, calls.dump(statistics.list_hosts_with_failed_keys(APPLY))["apply"]
 
 
 def test_the_keys_of_all_calls_are_reported() -> None:
@@ -38,6 +38,8 @@ def test_the_keys_of_all_calls_are_reported() -> None:
     [
         rotation("/shop", "failed"),
         {"failed_keys": ["/shop"]},
+        {"generated": {"lost_keys": {"/shop": "its ID"}}},
+        {"archived": {"lost_keys": {"/shop": "its ID"}}},
         {"uncertified": {"/shop": "The CA is down"}},
         {"services": {"errors": {"/shop": {}}}, **rotation("/shop", "renewed")},
     ],
@@ -55,20 +57,20 @@ def test_a_later_call_hides_no_failed_key(failure: dict) -> None:
 )
 def test_a_key_has_failed_unless_its_call_finishes_it(last: dict, failed_hosts: list[str]) -> None:
     first = {"results": [{"key": "/a", "state": "due"}], "progress": {"requests": {"resumes": True}}}
-    statistics, calls = follow({"_rotation": {**first, "outcomes": {}, "expires": {"/a": None}}}, last)
+    statistics, calls = follow({**first, "outcomes": {}, "expires": {"/a": None}}, last)
     assert list(statistics.failed_keys) == calls["failed_hosts"] == failed_hosts
 
 
 def test_the_archived_keys_count_once_for_each_call() -> None:
-    archived = {"archived": {"results": [{"state": "archived", "changed": True}]}}
+    archived = {"archived": {"results": [{"key": "/a", "state": "archived", "changed": True}]}}
     resumed = {"is_resumed": True, **archived}
     statistics, _calls = follow({"waits": True}, resumed, resumed, archived, resumed)
     assert statistics.keys["archived"] == 2
 
 
-def test_the_slow_services_of_both_parts_are_named() -> None:
-    statistics, _calls = follow({"services": {"_slow": ["nginx"]}, "_rotation": {"services": {"_slow": ["postfix"]}}})
-    assert statistics.slow_services == {"web": ["nginx", "postfix"]}
+def test_a_failed_key_that_the_renewals_skip_has_a_row() -> None:
+    statistics, _calls = follow({"failed_keys": ["/shop"], **rotation("/blog")})
+    assert statistics.rotation["web"]["/shop"] == {"outcome": "failed", "expires": None, "is_masked": False}
 
 
 def test_an_unreachable_host_is_neither_reached_nor_failed() -> None:
@@ -89,11 +91,11 @@ def test_an_unreachable_host_is_neither_reached_nor_failed() -> None:
 def test_only_the_roles_own_failures_count(action: str, task_name: str, counts: bool) -> None:
     calls = ApplyStatistics()
     calls.end_task("web", action, task_name, {"failed": True})
-    assert bool(calls.failed) == bool(calls.dump()) == counts
+    assert bool(calls.failed) == bool(calls.dump([])) == counts
 
 
 @pytest.mark.parametrize(("condition", "counts"), [("__keyops_keys != []", True), ("site_has_tls", False)])
 def test_a_skipped_call_counts_only_if_it_has_no_keys(condition: str, counts: bool) -> None:
     calls = ApplyStatistics()
     calls.skip_task("web", APPLY, {"false_condition": condition})
-    assert bool(calls.reached) == bool(calls.dump()) == counts
+    assert bool(calls.reached) == bool(calls.dump([])) == counts

@@ -21,7 +21,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.job_stat
     PROVISION,
     ROTATE,
     Statistics,
-    name_counted_module,
 )
 
 SECRET = "s3cret-in-every-corner"
@@ -65,12 +64,17 @@ def test_a_loop_counts_its_items() -> None:
     assert counted({"results": [good, bad]}) == {"archived": 1, "pending": 2}
 
 
-def test_of_a_provisioning_the_archive_counts() -> None:
+@pytest.mark.parametrize(
+    ("action", "expected"),
+    [(PROVISION, {"archived": 1, "present": 1, "refused": 0, "pending": 0}), (ROTATE, None)],
+)
+def test_of_an_upkeep_the_archive_and_the_disks_count(action: str, expected: dict | None) -> None:
     statistics = Statistics()
     archived = {"generated": {"results": [row("present", True)]}, "archived": {"results": [row("archived", True)]}}
-    for result in (archived, {"archived": {"skipped": True}}, {"failed": True}, {"archived": {"failed": True}}):
-        assert statistics.take(PROVISION, result, {"archive": TWO_KEYS["keys"]}, False)
-    assert statistics.keys == {"archived": 1, "present": 0, "refused": 0, "pending": 2}
+    later = {**archived, "disks": [{"key": "/dev/sda2"}], "is_resumed": True}
+    for result in (archived, later, later, {"archived": {"skipped": True}}, {"failed": True}):
+        assert statistics.take_keys("web", action, result, False)
+    assert statistics.keys == expected
 
 
 @pytest.mark.parametrize("valid", [True, False])
@@ -109,12 +113,22 @@ def test_the_file_is_whole_private_and_has_no_secret(tmp_path: Path) -> None:
     assert [file.name for file in tmp_path.iterdir()] == [path.name]
 
 
+def test_the_pin_in_a_refused_reference_is_masked(tmp_path: Path) -> None:
+    statistics = Statistics()
+    key = f'pkcs11:object=www?pin-value=1"{SECRET}&module-name=hsm'
+    statistics.take_keys("web", ROTATE, {"outcomes": {key: {"outcome": "failed"}}, "expires": {}}, False)
+    path = tmp_path / "numbers.json"
+    statistics.write(path)
+    assert SECRET not in path.read_text()
+    assert json.loads(path.read_text())["failed_keys"] == {"web": ["pkcs11:object=www?pin-value=...&module-name=hsm"]}
+
+
 def test_the_last_result_of_a_rotation_counts() -> None:
     statistics = Statistics()
     failed = {"outcome": "failed", "error": {"message": SECRET}}
     first = {"outcomes": {"/a": failed, "/b": failed}, "expires": {"/a": "1970-01-01T00:00:09Z", "/c": None}}
     second = {"outcomes": {"/a": {"outcome": "rotated"}, "/b": failed}, "expires": {"/a": "1970-01-02T00:00:00Z"}}
-    for result in (first, second, {"failed": True, "msg": SECRET}):
+    for result in (first, {**second, "is_resumed": True}, {"failed": True, "msg": SECRET}):
         assert statistics.take_keys("web", ROTATE, result, False)
     outcomes = {key: (row["outcome"], row["expires"]) for key, row in statistics.rotation["web"].items()}
     assert outcomes == {"/a": ("rotated", 86400), "/b": ("failed", None), "/c": ("unchanged", None)}
@@ -172,10 +186,12 @@ def test_the_last_totals_of_a_station_count() -> None:
     assert statistics.people == {"station": {"changed": 2, "failed": 1}}
 
 
-def test_a_routine_counts_as_its_main_module() -> None:
-    assert name_counted_module("keyops.lifecycle._rotate") == ROTATE
-    assert name_counted_module("keyops.lifecycle._people") == PEOPLE
-    assert name_counted_module("other.collection._rotate") != ROTATE
+def test_a_rotation_hides_no_failure_of_a_provisioning() -> None:
+    statistics = Statistics()
+    statistics.take_keys("web", PROVISION, {"failed_keys": ["/a"]}, False)
+    statistics.take_keys("web", ROTATE, {"outcomes": {}, "expires": {"/a": None}}, False)
+    assert statistics.failed_keys == {"web": ["/a"]}
+    assert statistics.rotation["web"]["/a"]["outcome"] == "failed"
 
 
 def test_a_rotation_that_does_not_end_has_failed() -> None:
@@ -183,10 +199,10 @@ def test_a_rotation_that_does_not_end_has_failed() -> None:
     result = {"results": rows, "outcomes": {}, "expires": {"/due": None, "/idle": None}}
     statistics = Statistics()
     statistics.take_keys("web", ROTATE, {**result, "progress": {"requests": {"resumes": True}}}, False)
-    statistics.take_keys("web", ROTATE, {"unreachable": True}, False)
     assert statistics.failed_keys == {"web": ["/due"]}
 
-    statistics.take_keys("web", ROTATE, {**result, "outcomes": {"/due": {"outcome": "rotated"}}}, False)
+    last = {**result, "outcomes": {"/due": {"outcome": "rotated"}}, "is_resumed": True}
+    statistics.take_keys("web", ROTATE, last, False)
     assert statistics.failed_keys == {}
 
 
