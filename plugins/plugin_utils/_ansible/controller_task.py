@@ -76,7 +76,6 @@ class ControllerTask(Generic[OptionsT_co, VaultT_co]):
         show: Displays a line to the user immediately, while the task continues.
         playbook_dir: The playbook's directory, in which a CA's files may be.
         lockstep: Whether all hosts of the play finish a task before any host starts the next.
-        expected: The IDs of the keys that the vault expects on the host, by location; None if not read yet.
     """
 
     params: OptionsT_co = field(repr=False)
@@ -110,7 +109,6 @@ class ControllerTask(Generic[OptionsT_co, VaultT_co]):
     show: Callable[[str], None] = field(default=_show_nothing, repr=False)
     playbook_dir: str = ""
     lockstep: bool = False
-    expected: Mapping[str, str] | None = field(default=None, repr=False)
 
     def call(
         self,

@@ -148,12 +148,8 @@ class Guard(Protocol):
         Call this before creating a new vault (key archive) at ``path``, since the keys are then in another one.
         """
 
-    def watch(self, vault: Vault) -> Mapping[str, str]:
-        """Make the next module run on the host check that the host archived its keys in this vault, not another.
-
-        Returns:
-            The IDs of the archived keys that the vault expects on the host, by path or PKCS#11 URI.
-        """
+    def watch(self, vault: Vault) -> None:
+        """Make the next module run on the host check that the host archived its keys in this vault, not another."""
 
     def call(self, step: str | None, relay: object = None, predicting: bool = False, **changed: object) -> AnyHostReply:
         """Run the named step of the task's module on the host, or the whole module for None, and return its reply.
@@ -414,9 +410,8 @@ class LifecycleAction(ModuleRunner):
         for vault in vaults.values():
             if isinstance(vault, Vault):
                 vault.evidence.is_authentic = is_authentic
-        expected = None
         if guard and not new_path:
-            expected = guard.watch(vaults["vault"])
+            guard.watch(vaults["vault"])
 
         issuers = DeclaredIssuers(self._templar, self._variables)
         return ControllerTask(
@@ -451,7 +446,6 @@ class LifecycleAction(ModuleRunner):
             show=self._show,
             playbook_dir=str(self._variables.get("playbook_dir", "")),
             lockstep=self._is_in_lockstep(),
-            expected=expected,
         )
 
     def _read_inventory_groups(self, is_required: bool) -> list[Mapping[str, Any]]:

@@ -65,14 +65,15 @@ class Placement:
     """What is known about the locations of a host's keys, beyond those that an operation is run for.
 
     Attributes:
-        expected: The IDs of the keys that the vault expects on the host, by location; None if they must be read.
         other_locations: The locations of the task's other keys on tokens.
         reserved_locations: The declared locations from which no archived key may move to a copy.
+        corrections: By normalized location, the ID of the key that is expected there although the vault has no such
+            note, or an empty string for none.
     """
 
-    expected: Mapping[str, str] | None = field(default=None, repr=False)
     other_locations: Sequence[str] = ()
     reserved_locations: Sequence[str] = ()
+    corrections: Mapping[str, str] = field(default_factory=dict)
 
 
 @dataclass(frozen=True)

@@ -267,9 +267,7 @@ def _install(task: _Task, declared: Sequence[Declaration]) -> TaskResult:
         settings = module_items.read_archive_settings(settings, declared)
 
     connection = BatchConnection(task.send, [], lambda: settings)
-    pass_settings = PassSettings(
-        settings, Placement(task.expected), fatal_at_first=upkeep.MISTAKES, adds_missing_names=True
-    )
+    pass_settings = PassSettings(settings, Placement(), fatal_at_first=upkeep.MISTAKES, adds_missing_names=True)
     outcome = installation.install(Provisioning(task.describe_host(connection), connection, lists, pass_settings))
     addresses = _build_address_context(task)
     if addresses and outcome.certified:
@@ -365,10 +363,11 @@ def _start(task: _Task, play: Play, declared: Sequence[Declaration]) -> Rotation
 
     scope = SCOPES[params["scope"]]
     connection = BatchConnection(task.send, _select_disks(task), lambda: items.archive_settings)
+    host = task.describe_host(connection)
     state = RotationState(
         params=params,
-        host=task.describe_host(connection),
-        expected=task.expected,
+        host=host,
+        initial_key_ids=frozenset(lost_keys.find_expected_keys(host, []).on_host.values()),
         criteria=replace(key_rotation_info.read_criteria(task), compromised=compromised, renew_before=renew_before),
         items=items,
         progress=progress,
@@ -479,7 +478,7 @@ def _enrol_disks(task: _Task, state: RotationState, rotation: Rotation | None) -
 def _build_disk_job(task: _Task, state: RotationState) -> disk_enrolment.DiskEnrolment:
     settings = state.items.archive_settings
     disks = _select_disks(task)
-    return disk_enrolment.DiskEnrolment(state.host, disks, settings, task.expected, task.read_disk_credential)
+    return disk_enrolment.DiskEnrolment(state.host, disks, settings, task.read_disk_credential)
 
 
 def _check_undeclared_keys(state: RotationState) -> None:
@@ -489,7 +488,7 @@ def _check_undeclared_keys(state: RotationState) -> None:
     found_ids = {row["key_id"] for row in state.progress.results}
     groups = state.params["recovery_groups"] or []
     declared = [item.coverage for item in state.items.declared]
-    undeclared_warnings.report(state.host, declared, found_ids, groups, state.expected)
+    undeclared_warnings.report(state.host, declared, found_ids, groups)
 
 
 def _check_undeclared_disks(host: ManagedHost) -> None:
@@ -566,7 +565,6 @@ def _leave(state: RotationState, keys: Iterable[str]) -> None:
         taken.clear()
     state.take_key_inspection()
     state.take_archive_facts()
-    state.expected = None
 
 
 def _record_findings(task: _Task, state: RotationState) -> None:
@@ -594,7 +592,7 @@ def _record_findings(task: _Task, state: RotationState) -> None:
     )
     progress.results = [key.build_result_row() for key in planned]
     progress.remedies += remedies.list_steps(key.reported_remedy for key in planned)
-    progress.unrecorded = _list_unrecorded(planned, task.expected or {})
+    progress.unrecorded = _list_unrecorded(planned, state.initial_key_ids)
     reply = state.inspections.build_reply(keys)
     progress.key_ids = key_rotation_info.find_known_key_ids(task, reply, sorted(state.criteria.key_ids))
 
@@ -619,12 +617,11 @@ def _record_findings(task: _Task, state: RotationState) -> None:
         progress.fail(item.key, required_archives.explain(item.key, usage))
 
 
-def _list_unrecorded(planned: Iterable[PlannedKey], expected: Mapping[str, str]) -> list[str]:
+def _list_unrecorded(planned: Iterable[PlannedKey], expected_ids: frozenset[str]) -> list[str]:
     """Return the due decryption keys that the vault does not expect on this host, so that it knows no sharers either.
 
     A key may have a record only under the host's former name.
     """
-    expected_ids = set(expected.values())
     unrecorded = []
     for key in planned:
         is_known_here = key.has_record and key.row["key_id"] in expected_ids

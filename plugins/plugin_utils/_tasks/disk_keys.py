@@ -23,5 +23,5 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         on_refusal="fail",
         vouched_certificates=[],
     )
-    job = DiskEnrolment(task.describe_host(), params["disks"], settings, task.expected, task.read_disk_credential)
+    job = DiskEnrolment(task.describe_host(), params["disks"], settings, task.read_disk_credential)
     return enrol(job).report()

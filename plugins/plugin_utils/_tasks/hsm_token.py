@@ -28,7 +28,7 @@ from .._ansible.controller_task import ControllerTask
 from .._ansible.failures import Failure
 from .._ansible.host_reply import KeysFailed, explain_malformed_reply
 from .._lifecycle.removal.token_removal import format_hosts
-from .._state.ledger import holders, holdings
+from .._state.ledger import holders, holdings, location_notes
 from .._state.ledger.key_evidence import KeyEvidence
 from .._state.vault.contract import Vault
 
@@ -73,7 +73,8 @@ def _list_expected_tokens(task: _Task) -> list[str]:
         return []
     declared = task.list_declared_keys(["lost"])
     given_up = {item.location.identity_in_use for item in declared if item.options.get("lost") == "replace"}
-    known = map(KeyLocation.parse, holdings.list_key_locations(task.vault, task.host, task.expected or ()))
+    expected = location_notes.find_expected(task.vault, task.host)
+    known = map(KeyLocation.parse, holdings.list_key_locations(task.vault, task.host, expected))
     stores = {location.store_identity for location in known if location.identity_in_use not in given_up}
     return [item["uri"] for item in task.params["tokens"] if KeyLocation.parse(item["uri"]).store_identity in stores]
 

@@ -38,7 +38,7 @@ def run(
     others = {path: passphrases.get(path) for path in signing_files}
 
     def archive_some(items: Sequence[protocol.KeyItem]) -> Archived:
-        placement = Placement(task.expected)
+        placement = Placement()
         if len(items) < len(all_items):
             placement = Placement(reserved_locations=[item["key"] for item in all_items])
         job = Archiving(
@@ -63,7 +63,7 @@ def run(
     if declared is not None:
         found_ids = {row["key_id"] for row in outcome.rows if row["state"] != "lost"}
         groups = task.params["recovery_groups"] or []
-        undeclared_warnings.report(host, declared, found_ids, groups, task.expected)
+        undeclared_warnings.report(host, declared, found_ids, groups)
     if outcome.lost_keys:
         return outcome.report()
     return outcome.build_result()

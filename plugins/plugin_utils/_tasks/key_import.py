@@ -182,7 +182,7 @@ def _import_batch(
     sealer = _FileSealer(host.connection, state, groups)
     owners = {str(key["key_id"]): key["owner"] for key in keys}
     key_facts: list[archive_protocol.FactsRow] = list(keys)
-    job = archiving.Archiving(host, items, settings, Placement(task.expected), sealer, owners)
+    job = archiving.Archiving(host, items, settings, Placement(), sealer, owners)
     archived = archiving.archive(job, HostReply(facts.changed, key_facts, facts.relay, facts.raw, facts.messages))
     if archived.failure:
         raise HostFailed(archived.build_result())

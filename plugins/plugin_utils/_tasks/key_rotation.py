@@ -15,7 +15,7 @@ from .._state.vault.contract import Vault
 
 def run(task: ControllerTask[protocol.Options, Vault | None]) -> TaskResult:
     """Replace keys with the successors that are ready or, with ``state: announced``, finish earlier rotations."""
-    job = switching.Switching(task.describe_host(), task.params["keys"], task.expected)
+    job = switching.Switching(task.describe_host(), task.params["keys"])
     if task.params["state"] == "announced":
         return switching.finish(job).report()
     return switching.switch(job).report()

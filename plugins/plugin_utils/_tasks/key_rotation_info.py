@@ -24,6 +24,7 @@ from ...module_utils._protocol.common import TaskResult
 from ...module_utils._protocol.key_rotation import INSPECT, InspectionReply, InspectionRow
 from .._ansible.controller_task import ControllerTask
 from .._ansible.host_reply import HostReply
+from .._ansible.managed_host import Placement
 from .._certificates import due_dates
 from .._certificates.key_facts import Criteria
 from .._custody.archive import lost_keys, short_ids
@@ -120,7 +121,7 @@ def find_lost(task: _Task, reply: _InspectionReply, planned: Sequence[PlannedKey
     lost = {location: key_id for location, key_id in receipted.items() if location in missing}
     if missing and task.vault is not None:
         declared = [key.key for key in planned]
-        expected = lost_keys.find_expected_keys(task.vault, task.host, missing, task.expected, declared)
+        expected = lost_keys.find_expected_keys(task.describe_host(), missing, Placement(other_locations=declared))
         lost.update(expected.in_task)
     for key in planned:
         if KeyLocation.of_item(key.inspected.item).capabilities.holds_key_history:
@@ -132,7 +133,7 @@ def _find_lost_identities(task: _Task, key: PlannedKey, receipted: dict[str, str
     """Return, by location, the IDs of the archived identities that an age identity file lacks."""
     expected = dict(receipted)
     if task.vault is not None:
-        expected.update(lost_keys.find_expected_keys(task.vault, task.host, [key.key], task.expected).in_task)
+        expected.update(lost_keys.find_expected_keys(task.describe_host(), [key.key]).in_task)
     identities = age_locations.select(expected, [location_notes.normalize(key.key)])
     present = {old["key_id"] for old in key.row["old"]} | {key.row["key_id"]}
     return {location: key_id for location, key_id in identities.items() if key_id not in present}

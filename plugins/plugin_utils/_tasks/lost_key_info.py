@@ -824,7 +824,7 @@ def _find_expected_by_owner(
         if owner not in owners or host in task.hosts:
             continue
         expected = location_notes.find_expected(task.vault, host)
-        if lost_keys.find_expected_keys(task.vault, host, declared, expected).in_task:
+        if lost_keys.select_expected_keys(expected, declared).in_task:
             expected_by_host[host] = expected
 
     matching = sorted(expected_by_host)

@@ -22,7 +22,6 @@ def run(task: ControllerTask[protocol.Options, Vault | None]) -> TaskResult:
     host = task.describe_host()
     retirement = task.params.get("_retirement")
     groups = task.params["recovery_groups"] or []
-    placement = Placement(task.expected)
     key_owner = task.params["key_owner"]
     locations = [item["key"] for item in task.params["keys"] if item["through_memory"]]
     owners = dict.fromkeys(locations, key_owner) if key_owner else {}
@@ -30,7 +29,7 @@ def run(task: ControllerTask[protocol.Options, Vault | None]) -> TaskResult:
         host,
         task.params["keys"],
         groups,
-        placement,
+        Placement(),
         retiring=retirement["hosts"] if retirement else (),
         derived=_collect_evidence(host, task.params),
         presealing=presealing.build(groups, owners),

@@ -42,7 +42,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controll
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.failures import Failure
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed, HostReply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._custody.archive.vault_guard import VaultGuard
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations, typed
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import typed
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.rotation import actions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._messages.catalogue import entries
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._messages.catalogue.entry import Kind
@@ -230,7 +230,8 @@ class Machine:
             )
         try:
             actor = "tester@controller"
-            expected = guard.watch(vault) if guard else None
+            if guard:
+                guard.watch(vault)
             checked_call = guard.call if guard else call
             task = ControllerTask(
                 params,
@@ -242,7 +243,6 @@ class Machine:
                 hosts=self.hosts,
                 read_inventory_groups=lambda _is_required: self.inventory_groups,
                 list_absent_keys=lambda host: self.absent_keys.get(host, ()),
-                expected=expected,
                 log_signing_key=signing_key,
                 policy=policy,
                 inventory=inventory,

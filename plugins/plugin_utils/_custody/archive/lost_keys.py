@@ -30,7 +30,7 @@ from ....module_utils._base.playbook_names import choose
 from ....module_utils._base.remedies import Remedy, offer
 from ..._ansible.failures import Failure
 from ..._ansible.host_reply import AnyHostReply, explain_malformed_reply
-from ..._ansible.managed_host import ManagedHost
+from ..._ansible.managed_host import ManagedHost, Placement
 from ..._ansible.outcomes import OutcomeT
 from ..._state.ledger import differences, holdings, location_notes, records, standing
 from ..._state.ledger.commands import format_command, format_variable, format_variables
@@ -184,24 +184,23 @@ def _read_string_mapping(reply: AnyHostReply, name: str) -> dict[str, str]:
     return value
 
 
-def find_expected_keys(
-    vault: Vault | None,
-    host: str,
-    keys: Iterable[str],
-    expected: Mapping[str, str] | None = None,
-    others: Iterable[str] = (),
-) -> ExpectedKeys:
-    """Return the archived keys that the vault expects on a host, and at the paths or URIs in ``keys`` in particular.
+def find_expected_keys(host: ManagedHost, keys: Iterable[str], placement: Placement | None = None) -> ExpectedKeys:
+    """Return the archived keys that the vault expects on a host, and at the paths or URIs in ``keys`` in particular."""
+    if host.vault is None:
+        return ExpectedKeys({}, {})
+    placement = placement or Placement()
+    noted = location_notes.find_expected(host.vault, host.name)
+    if placement.corrections:
+        noted = {location: key_id for location, key_id in {**noted, **placement.corrections}.items() if key_id}
+    return select_expected_keys(noted, keys, placement.other_locations)
+
+
+def select_expected_keys(expected: Mapping[str, str], keys: Iterable[str], others: Iterable[str] = ()) -> ExpectedKeys:
+    """Match the paths or URIs in ``keys`` with a result of ``location_notes.find_expected``.
 
     Args:
-        expected: The result of ``location_notes.find_expected`` for the host, if the caller already has it.
         others: The host's other declared locations, whose keys are not those of ``keys``.
     """
-    if vault is None:
-        expected = {}
-    elif expected is None:
-        expected = location_notes.find_expected(vault, host)
-
     keys = list(keys)
     key_ids = age_locations.select(expected, {location_notes.normalize(key) for key in keys})
     noted_at = spellings.match([*keys, *others], expected)
@@ -220,14 +219,12 @@ def list_reserved(key_ids: Mapping[str, str | None]) -> list[str]:
     return [location for location, key_id in key_ids.items() if not key_id or counts[key_id] > 1]
 
 
-def find_reserved(
-    vault: Vault | None, host: str, locations: Iterable[str], expected: Mapping[str, str] | None
-) -> dict[str, str]:
+def find_reserved(host: ManagedHost, locations: Iterable[str], placement: Placement | None = None) -> dict[str, str]:
     """Return, for each location, the ID of the key that the vault expects there, or an empty string."""
     unique = list(dict.fromkeys(locations))
-    if vault is None or not unique:
-        return dict.fromkeys(unique, "")
-    key_ids = find_expected_keys(vault, host, unique, expected).in_task
+    if not unique:
+        return {}
+    key_ids = select_expected_keys(find_expected_keys(host, (), placement).on_host, unique).in_task
     return {location: key_ids.get(location, "") for location in unique}
 
 
@@ -434,7 +431,7 @@ def _is_noted(vault: Vault, hosts: Sequence[str], key: str, key_id: str) -> bool
     """Return whether the vault expects a key at this location on any of the hosts, so that a request finds it there."""
     expected_by_host = holdings.find_archived_keys(vault, hosts)
     for host in hosts:
-        expected = find_expected_keys(vault, host, [key], expected_by_host[host])
+        expected = select_expected_keys(expected_by_host[host], [key])
         if expected.in_task.get(key) == key_id:
             return True
     return False

@@ -111,13 +111,10 @@ class VaultGuard:
             raise _explain_mismatch(self._host, self._inventory, f"there is no vault at {path}")
         messages.report(self._explain_other_vault(path))
 
-    def watch(self, vault: Vault) -> Mapping[str, str]:
+    def watch(self, vault: Vault) -> None:
         """Make the next module run on the host check that the host archived its keys in this vault, not another.
 
         The vault caches its reads from now on, because the guard sees every call to the host.
-
-        Returns:
-            The IDs of the archived keys that the vault expects on the host, by path or PKCS#11 URI.
         """
         vault.cache_reads()
         prefetching.fetch_locations(vault, self._host)
@@ -128,7 +125,6 @@ class VaultGuard:
         of_task = [key_id for key, key_id in expected.items() if identify_location(key) in locations]
         sampled_key_ids = (of_task or list(expected.values()))[-1:]
         self._archives = _sample_archives(vault, sampled_key_ids)
-        return expected
 
     def call(
         self, step: str | None, relay: object = None, predicting: bool = False, **option_overrides: object

@@ -9,7 +9,7 @@ Nothing in this file changes a host or the vault, except that the event log reco
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, replace
 from functools import cache, partial
 
@@ -90,7 +90,8 @@ def read_host(job: Archiving, agents: Agents, received: Reply | None) -> HostRep
                 break
             if not job.items and not job.patterns:
                 return None
-            expected = _select_expected_keys(job, expected.on_host)
+            locations = [item["key"] for item in job.items]
+            expected = lost_keys.select_expected_keys(expected.on_host, locations, job.placement.other_locations)
             received = None
 
         reply = replace(reply, results=archive_plans.presume_new_keys(job.items, reply.results, job.new_keys))
@@ -105,18 +106,9 @@ def read_host(job: Archiving, agents: Agents, received: Reply | None) -> HostRep
 def _read_expected_keys(job: Archiving) -> lost_keys.ExpectedKeys:
     """Return the archived keys that the vault expects on the host, which must be in service."""
     host = job.host
-    if job.placement.expected is None:
-        prefetching.fetch_host(host.required_vault, host.name)
+    prefetching.fetch_host(host.required_vault, host.name)
     standing.require_in_service(host.vault, host.name)
-    return _select_expected_keys(job, job.placement.expected)
-
-
-def _select_expected_keys(job: Archiving, on_host: Mapping[str, str] | None) -> lost_keys.ExpectedKeys:
-    """Match the job's items with the keys that the vault expects on the host, which are read if ``on_host`` is None."""
-    locations = [item["key"] for item in job.items]
-    return lost_keys.find_expected_keys(
-        job.host.vault, job.host.name, locations, on_host, job.placement.other_locations
-    )
+    return lost_keys.find_expected_keys(host, [item["key"] for item in job.items], job.placement)
 
 
 def _ask_host(job: Archiving, expected: lost_keys.ExpectedKeys) -> Reply:
@@ -124,7 +116,7 @@ def _ask_host(job: Archiving, expected: lost_keys.ExpectedKeys) -> Reply:
     host = job.host
     locations = [*(item["key"] for item in job.items), *job.placement.reserved_locations]
     kept = [location for location in locations if location not in job.new_keys]
-    reserved = lost_keys.find_reserved(host.vault, host.name, kept, expected.on_host)
+    reserved = lost_keys.find_reserved(host, kept, job.placement)
     request = protocol.FactsRequest(belongs=sorted(expected.in_task), reserved=reserved)
     if job.other_files:
         request["other_files"] = list(job.other_files)

@@ -57,14 +57,12 @@ class DiskEnrolment:
 
     Attributes:
         settings: How their keys are archived. A refusal is always a failure.
-        expected: See ``Placement``.
         read_credential: Evaluates the passphrase or key file of a device in the play's ``keyops_disks``.
     """
 
     host: ManagedHost
     items: Sequence[protocol.DiskItem] = field(repr=False)
     settings: ArchiveSettings = field(repr=False)
-    expected: Mapping[str, str] | None = field(repr=False)
     read_credential: Callable[[str], Mapping[str, object]] = field(repr=False)
 
 
@@ -209,7 +207,7 @@ def _archive(job: DiskEnrolment, rows: Sequence[FactsRow], sealer: Sealer, on_re
     owners = None
     if on_refusal == "skip":  # with owners, archiving leaves it to its caller to report refusals
         owners = {str(row["key_id"]): settings["key_owner"] for row in rows}
-    keys = archiving.Archiving(job.host, items, settings, Placement(job.expected), sealer, owners)
+    keys = archiving.Archiving(job.host, items, settings, Placement(), sealer, owners)
     outcome = archiving.archive(keys, disk_archives.build_report(rows))
     if outcome.failure:
         raise HostFailed(replace(outcome, rows=()).build_result())

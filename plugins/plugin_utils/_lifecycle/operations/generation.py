@@ -199,8 +199,7 @@ def _read_known_keys(job: Generation) -> KnownKeys:
     host = job.host
     locations = [item["key"] for item in job.items]
     others = job.placement.other_locations
-    on_host = {} if host.vault is None else job.placement.expected
-    archived = lost_keys.find_expected_keys(host.vault, host.name, locations, on_host, others)
+    archived = lost_keys.find_expected_keys(host, locations, job.placement)
     on_tokens = unarchived_keys.find_former(host.vault, host.name, job.items, others)
     ca_files = unarchived_keys.find_former_ca_files(host.vault, host.name, job.items)
     if_missing = _find_conflicts(job, dict.fromkeys(locations))

@@ -24,7 +24,7 @@ from ..._ansible import late_warnings
 from ..._ansible.host_reply import explain_malformed_reply
 from ..._ansible.managed_host import ManagedHost
 from ..._custody.archive import lost_keys
-from ..._state.ledger import key_managers, undeclared_keys
+from ..._state.ledger import key_managers, location_notes, undeclared_keys
 from ..._state.ledger.key_managers import Manager
 from ..._state.ledger.undeclared_keys import Coverage, UndeclaredKey
 from ..._state.vault.open import EmptyVault
@@ -38,18 +38,17 @@ def report(
     declared: Collection[Coverage],
     found_ids: Collection[str | None],
     recovery_groups: Sequence[Mapping[str, Any]],
-    expected: Mapping[str, str] | None,
 ) -> None:
     """Report each undeclared key that has a problem.
 
     Args:
         declared: The locations of the task's items, including the absent ones.
         found_ids: The IDs of the keys at those locations. Such a key has moved, and is not lost.
-        expected: The archived keys that the vault expects on the host, if the caller has read them.
     """
     if host.vault is None or isinstance(host.vault, EmptyVault) or host.explain_unreadable_lists():
         return
     try:
+        expected = location_notes.find_expected(host.vault, host.name)
         keys = undeclared_keys.read(host.vault, host.name, declared, expected)
         keys = [key for key in keys if not any(key_id in found_ids for key_id in key.archived_ids)]
         if keys:

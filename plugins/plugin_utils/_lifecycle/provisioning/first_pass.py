@@ -81,7 +81,7 @@ def provision(job: Provisioning) -> Provisioned:
         return provisioned
 
     locations = [item["key"] for item in items["private_key"]]
-    expected = lost_keys.find_expected_keys(host.vault, host.name, locations, job.settings.placement.expected)
+    expected = lost_keys.find_expected_keys(host, locations)
     candidates = first_certificates.list_candidates(items, expected.in_task)
     issuer_errors = first_certificates.find_issuer_errors(
         candidates, host.policy, host.playbook_dir, decrypt=False, ca_obstacles=job.settings.ca_obstacles

@@ -147,9 +147,9 @@ class ProvisioningPass:
     def _build_facts_request(self) -> key_archive.FactsRequest:
         host = self._host
         keys = [item["key"] for item in self._items["key_archive"]]
-        belonging = lost_keys.find_expected_keys(host.vault, host.name, keys, self._placement.expected)
+        belonging = lost_keys.find_expected_keys(host, keys, self._placement)
         declared = [*keys, *self._placement.reserved_locations]
-        reserved = lost_keys.find_reserved(host.vault, host.name, declared, belonging.on_host)
+        reserved = lost_keys.find_reserved(host, declared, self._placement)
         return key_archive.FactsRequest(belongs=sorted(belonging.in_task), reserved=reserved)
 
     def _attach_inspections(self) -> PassInspections:
@@ -162,7 +162,7 @@ class ProvisioningPass:
         outcome.generated = outcome.accept(generated)
         if outcome.fatal:
             return
-        self._update_expected(outcome.generated)
+        self._expect_lost_keys(outcome.generated)
         self._reserve_locations()
         # Archiving still reports a missing key, and logs that.
         missing = {row["key"] for row in outcome.generated.rows if row["action"] == "lost"}
@@ -176,7 +176,7 @@ class ProvisioningPass:
         outcome.archived = outcome.accept(archived)
         if outcome.fatal:
             return
-        self._update_expected(outcome.archived)
+        self._expect_lost_keys(outcome.archived)
         self.exclude_keys(archived.errors)
 
         if not self._certify_drafts():  # 3, 4
@@ -494,19 +494,10 @@ class ProvisioningPass:
         reserved = [*self._placement.reserved_locations, *lost_keys.list_reserved(key_ids)]
         self._placement = replace(self._placement, reserved_locations=reserved)
 
-    def _update_expected(self, outcome: Outcome[Any]) -> None:
-        """Update the keys that are expected on the host, after an operation has changed some or found them lost."""
-        host = self._host
-        if host.vault is None:
-            return
-        expected = self._placement.expected
-        if outcome.changed and not host.check_mode:
-            expected = None  # read it from the vault again
-        if outcome.lost_keys:
-            from_receipts = {location_notes.normalize(key): key_id for key, key_id in outcome.lost_keys.items()}
-            from_vault = lost_keys.find_expected_keys(host.vault, host.name, [], expected).on_host
-            expected = {**from_receipts, **from_vault}
-        self._placement = replace(self._placement, expected=expected)
+    def _expect_lost_keys(self, outcome: Outcome[Any]) -> None:
+        """Have the later operations expect the keys that one has found lost, even if only a receipt names them."""
+        lost = {location_notes.normalize(key): key_id for key, key_id in outcome.lost_keys.items()}
+        self._placement = replace(self._placement, corrections={**self._placement.corrections, **lost})
 
 
 def list_new_keys(generated: Outcome[private_key.Row]) -> set[str]:

@@ -214,8 +214,7 @@ def _correct_locations(state: RotationState, planned: Collection[PlannedKey]) ->
     if state.host.vault is None:
         return
     successors = [key.row["next"] for key in planned]
-    expected = lost_keys.find_expected_keys(state.host.vault, state.host.name, successors, state.expected)
-    state.expected = expected.on_host
+    expected = lost_keys.find_expected_keys(state.host, successors)
     moved = {}
     for key in planned:
         locations = {old["key_id"]: old["key"] for old in key.row["old"]}
@@ -225,10 +224,9 @@ def _correct_locations(state: RotationState, planned: Collection[PlannedKey]) ->
         if expected_id in locations:
             moved[locations[expected_id]] = expected_id
     if moved and state.host.check_mode:
-        state.expected = {path: key_id for path, key_id in expected.on_host.items() if key_id not in moved.values()}
+        state.vacated += [location for location, key_id in expected.on_host.items() if key_id in moved.values()]
     elif moved:
         lost_keys.record_locations(state.host.vault, state.host.name, moved, expected)
-        state.expected = None
 
 
 def _find_abandoned_successors(state: RotationState, planned: Collection[PlannedKey]) -> set[str]:
@@ -240,7 +238,7 @@ def _find_abandoned_successors(state: RotationState, planned: Collection[Planned
     if vault is None:
         return set()
     vacant = [key.row["next"] for key in planned if key.row["next_key_id"] is None]
-    expected = lost_keys.find_expected_keys(vault, state.host.name, vacant, state.expected).in_task
+    expected = lost_keys.find_expected_keys(state.host, vacant, state.build_placement()).in_task
     frozen = freeze_standing.find_frozen(vault, expected.values())
     return {location for location, key_id in expected.items() if key_id in frozen}
 

@@ -54,7 +54,8 @@ class RotationState:
         uninspected: The keys whose inspection has failed.
         unobserved: The keys that this task must not record, because it has no current description of them.
         awaiting_ca: The keys whose issuer is a CA in the controller's files that the run has yet to create.
-        expected: The archived keys that the vault expects on the host; None if they must be read again.
+        initial_key_ids: The IDs of the archived keys that the vault expected on the host before this task.
+        vacated: In check mode, the locations at which a real run would have noted that no key is expected.
         key_inspection, archive_facts: The inspections that are attached for the current step, if any.
         planned: By key reference, the plan from the latest inspection.
         advice: By key reference, the renewal information of its ACME server.
@@ -70,7 +71,7 @@ class RotationState:
 
     params: Options = field(repr=False)
     host: ManagedHost
-    expected: Mapping[str, str] | None
+    initial_key_ids: frozenset[str]
     criteria: Criteria
     items: RotationItems
     progress: Progress
@@ -97,6 +98,7 @@ class RotationState:
     partners: dict[str, list[str]] = field(default_factory=dict)
     new_passphrases: Sequence[str] = ()
     recipients: dict[str, list[str]] = field(default_factory=dict)
+    vacated: list[str] = field(default_factory=list)
     changed: bool = False
     diff: list[Diff] = field(default_factory=list)
 
@@ -117,7 +119,7 @@ class RotationState:
 
     def build_placement(self) -> Placement:
         """Return what the next operation must know about the locations of the host's keys."""
-        return Placement(self.expected, reserved_locations=self.list_reserved())
+        return Placement(reserved_locations=self.list_reserved(), corrections=dict.fromkeys(self.vacated, ""))
 
     def take_key_inspection(self) -> InspectionReport | None:
         """End the inspection of the step's keys, and return its reply if that is current."""
@@ -229,7 +231,7 @@ class RotationState:
             ca_lineage=ca_lineage,
             ca_subject=ca_subject or self.issuers.subjects.get(key),
             leaves_old_key=key in self.progress.shared and progress.key_id is not None,
-            was_banned=self.is_upkeep_due and vanished_keys.was_banned(self.host, item, row, self.expected),
+            was_banned=self.is_upkeep_due and vanished_keys.was_banned(self.host, item, row),
             request_difference=self.items.compare_request(key, row) if self._names_differences else "",
             has_outdated_services=bool(services and (services["changed"] or services["pending"])),
             scope=self.scope if self.is_upkeep_due else actions.ROTATE,
@@ -287,7 +289,6 @@ class RotationState:
         self.diff += outcome.diff
         if outcome.changed:
             self.changed = True
-            self.expected = None
 
     def fail_all(self, errors: Mapping[str, ErrorRow], owners: Mapping[str, str]) -> None:
         """Stop the keys to which these errors belong; ``owners`` is as in ``run_isolated``."""

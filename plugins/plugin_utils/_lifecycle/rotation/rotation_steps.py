@@ -158,7 +158,7 @@ def _run_rotation(
 
     def work(items: Sequence[key_rotation.KeyItem]) -> Outcome[key_rotation.Row]:
         inspection = state.inspections.build_reply(keys) if len(items) == len(keys) else None
-        job = switching.Switching(state.host, items, state.expected, state.partners, state.criteria.compromised)
+        job = switching.Switching(state.host, items, state.partners, state.criteria.compromised)
         return operation(job, inspection)
 
     state.begin_step(keys)
@@ -295,7 +295,7 @@ def build_lists(state: RotationState, key: PlannedKey) -> ModuleLists:
 def attach_archive_facts(state: RotationState, items: Sequence[Any], is_stable: bool) -> None:
     """Have the next calls return what ``archive`` needs to know about these items."""
     if items:
-        reserved = lost_keys.find_reserved(state.host.vault, state.host.name, state.list_reserved(), state.expected)
+        reserved = lost_keys.find_reserved(state.host, state.list_reserved(), state.build_placement())
         request = key_archive.FactsRequest(belongs=[], reserved=reserved)
         state.take_archive_facts()
         state.archive_facts = state.connection.attach(key_archive.FACTS, request, items, is_stable=is_stable)

@@ -56,12 +56,10 @@ class Switching(KeyJob[protocol.KeyItem]):
     """The keys whose successors are to be activated, or whose rotations are to be finished.
 
     Attributes:
-        expected: See ``Placement``.
         partners: By key reference, the other hosts that take part in the switch of a shared key.
         stolen: The IDs of the keys that this run bans, which check mode does not note in the vault.
     """
 
-    expected: Mapping[str, str] | None = field(repr=False)
     partners: Mapping[str, Collection[str]] = field(default_factory=dict)
     stolen: Collection[str] = ()
 
@@ -478,7 +476,7 @@ def _record_locations(job: Switching, rows: Sequence[protocol.Row]) -> None:
     ``rows`` has the host's result for each rotation, which names the new and the old key.
     """
     host = job.host
-    known = lost_keys.find_expected_keys(host.vault, host.name, [], job.expected)
+    known = lost_keys.find_expected_keys(host, [])
 
     locations = _locate_keys(job)
     key_ids_by_location = {}

@@ -11,6 +11,7 @@ from collections.abc import Collection
 from ....module_utils._base import messages
 from ....module_utils._base.locations import spellings
 from ....module_utils._base.locations.location import KeyLocation
+from ..._ansible.managed_host import Placement
 from ..._custody.archive import displaced_keys, lost_keys
 from ..._state.ledger import holdings
 from ..operations import former_names, hsm_sharers
@@ -62,7 +63,7 @@ def _read_recorded(state: RotationState, locations: Collection[str]) -> dict[str
     """Return, by location, the ID of the archived key that is expected there, or else of the last one on a token."""
     host = state.host
     declared = state.items.locations
-    archived = lost_keys.find_expected_keys(host.vault, host.name, locations, state.expected, declared).in_task
+    archived = lost_keys.find_expected_keys(host, locations, Placement(other_locations=declared)).in_task
     recorded = {}
     if any(KeyLocation.parse(location).may_have_other_users and location not in archived for location in locations):
         journal = holdings.find_token_keys(host.required_vault, host.name).current

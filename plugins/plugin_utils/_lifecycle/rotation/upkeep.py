@@ -29,6 +29,7 @@ from ..._ansible.failures import Failure
 from ..._ansible.managed_host import Placement
 from ..._ansible.outcomes import ErrorClasses, Outcome
 from ..._certificates import ca_lineages, new_ca_keys
+from ..._custody.archive import lost_keys
 from ..._custody.archive.archive_results import Archived
 from ..._custody.archive.sealer import Sealer
 from ..._custody.owners import former_owners
@@ -121,7 +122,7 @@ def foresee(state: RotationState) -> None:
     if not (are_present_files and all_lists["private_key"]):
         return
     lists = {module: [item for item in items if item["key"] in keys] for module, items in all_lists.items()}
-    pass_settings = PassSettings(settings, Placement(state.expected), adopts_keys=True)
+    pass_settings = PassSettings(settings, Placement(), adopts_keys=True)
     try:
         first_pass.foresee(Provisioning(state.host, state.connection, lists, pass_settings))
     except (OptionError, PolicyRefused):  # likewise
@@ -284,7 +285,7 @@ def _build_job(state: RotationState, context: Context, lists: ModuleLists) -> Pr
     renewed = {key for key, planned in state.planned.items() if UpkeepStep.REQUEST not in planned.plan.actions}
     settings = PassSettings(
         state.items.archive_settings,
-        Placement(state.expected, reserved_locations=[key for key in state.list_reserved() if key not in keys]),
+        Placement(reserved_locations=[key for key in state.list_reserved() if key not in keys]),
         new_cas.obstacles,
         MISTAKES,
         None if context.cas is None else context.cas.may_declare_key,
@@ -312,7 +313,8 @@ def _list_refusals(state: RotationState, context: Context, keys: Collection[str]
 
     items = [item for item in state.items.declared if item.key in keys and item.is_present and _may_be_new(state, item)]
     archived = [item for item in items if item.is_archived and not item.options.get("shared_hsm")]
-    refusals.update(replaced_hosts.find_refusals(state.host, archived, state.params["key_owner"], state.expected or {}))
+    expected = lost_keys.find_expected_keys(state.host, []).on_host
+    refusals.update(replaced_hosts.find_refusals(state.host, archived, state.params["key_owner"], expected))
     refusals.update(split_addresses.find_refusals(context.addresses, items))
     return refusals
 

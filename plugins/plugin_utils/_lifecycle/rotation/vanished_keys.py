@@ -6,8 +6,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-
 from ....module_utils._base.locations import spellings
 from ....module_utils._protocol.key_rotation import KeyItem
 from ..._ansible.managed_host import ManagedHost
@@ -17,13 +15,13 @@ from ..._state.ledger.key_evidence import KeyEvidence
 from .rotation_rows import CheckedRow
 
 
-def was_banned(host: ManagedHost, item: KeyItem, row: CheckedRow, expected: Mapping[str, str] | None) -> bool:
+def was_banned(host: ManagedHost, item: KeyItem, row: CheckedRow) -> bool:
     """Return whether a key has vanished, and the last one that the vault knew there is banned, so must not return."""
     has_vanished = row["key_id"] is None and bool(row["has_public_files"] or row["next_key_id"])
     if host.vault is None or not has_vanished:
         return False
     key = item["key"]
-    key_id = lost_keys.find_expected_keys(host.vault, host.name, [key], expected).in_task.get(key)
+    key_id = lost_keys.find_expected_keys(host, [key]).in_task.get(key)
     if key_id is None:
         certified = KeyEvidence(host.vault, ()).read_observed([host.name])[host.name]
         key_id = certified.get(spellings.choose(key, certified) or key)

@@ -12,18 +12,19 @@ A key that is missing from its location is lost. Code that is about to generate 
   notes count: a reader that finds no valid summary reads them all.
 - Like records, notes are claims: a false note can report a key as lost, or hide its loss. It gives access to no key.
 - A vault from a release that wrote no notes gets them once, from its records. Where that is not possible (in check
-  mode, or with a credential that may not write them), the records are read each time.
+  mode, or with a credential that may not write them), every task reads the records.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
-from functools import partial
+from functools import lru_cache, partial
 from typing import Any
+from weakref import WeakKeyDictionary
 
 from ....module_utils._base import receipt_files
-from ....module_utils._base.errors import FormatError, VaultForbidden
+from ....module_utils._base.errors import FormatError, VaultForbidden, VaultReadOnly
 from ....module_utils._base.formats import canonical, paths, times
 from ....module_utils._base.formats.canonical import check_digest
 from ....module_utils._base.formats.record import Record
@@ -58,6 +59,9 @@ KeyIdsByLocation = dict[str, str]
 
 
 normalize = receipt_files.normalize_location
+
+#: For each read-only vault without notes, what its records have shown.
+_derived: WeakKeyDictionary[Vault, dict[str, KeyIdsByLocation]] = WeakKeyDictionary()
 
 
 @dataclass(frozen=True)
@@ -94,7 +98,8 @@ class _KeyIdsWithOrigin(dict[str, str]):
 def find_expected(vault: Vault, host: str) -> KeyIdsByLocation:
     """Return, by path or PKCS#11 URI, the IDs of the archived keys that are expected on a host.
 
-    If the vault has no index of key locations yet, it is created from the archive records.
+    Ask again instead of keeping the result: it includes the task's own changes, and with a read cache it costs at most
+    one request. If the vault has no index of key locations yet, it is created from the archive records.
     """
     locations = _read_locations(vault, [host])[host]
     if locations.last_note or has_notes(vault):
@@ -148,7 +153,7 @@ def find_ever_expected(vault: Vault, host: str) -> set[tuple[str, str]]:
     """Return the location and ID of each key that a host's notes have ever expected. Reads all its notes."""
     entries: set[tuple[str, str]] = set()
     for _path, content in numbered.walk(vault, partial(paths.key_locations, _hash_host_name(host))):
-        entries.update((normalize(location), key_id) for location, key_id in _parse_note(content) if key_id)
+        entries.update((location, key_id) for location, key_id in _parse_note(content) if key_id)
     return entries
 
 
@@ -162,8 +167,7 @@ def read_histories(vault: Vault, hosts: Iterable[str]) -> dict[str, list[tuple[s
     hosts_by_name = {_hash_host_name(host): host for host in hosts}
     histories = {}
     for name, notes in numbered.read(vault, paths.key_locations, hosts_by_name).items():
-        entries = [entry for content in notes for entry in _parse_note(content)]
-        histories[hosts_by_name[name]] = [(normalize(location), key_id) for location, key_id in entries]
+        histories[hosts_by_name[name]] = [entry for content in notes for entry in _parse_note(content)]
     return histories
 
 
@@ -285,6 +289,8 @@ def _create_notes_from_records(vault: Vault) -> dict[str, KeyIdsByLocation]:
 
     Return the expected key IDs by host and location, even if the index may not be written.
     """
+    if vault in _derived:
+        return _derived[vault]
     expected_by_host = derive_from_records(vault)
     objects = {}
     for host, keys in [*expected_by_host.items(), (_NO_HOST, {})]:
@@ -297,7 +303,9 @@ def _create_notes_from_records(vault: Vault) -> dict[str, KeyIdsByLocation]:
         # The numbers are fixed, so a concurrent conversion or a newer note that was stored first is kept.
         vault.create(objects)
         vault.create({marker_path: marker})
-    except VaultForbidden:  # in check mode, and for the restorer
+    except VaultReadOnly:  # in check mode
+        _derived[vault] = expected_by_host
+    except VaultForbidden:  # for the restorer
         pass  # the next task that may write does the conversion, and the result is the same
     return expected_by_host
 
@@ -317,7 +325,7 @@ def _read_summarized(vault: Vault, names: Iterable[str]) -> dict[str, _Locations
     """Return the result of the location notes of those hosts that have a valid summary, by digest of the host name."""
     summaries = {}
     for name, content in numbered.read_last(vault, paths.location_summary, names).items():
-        summary = _load(content, _SUMMARY_FORMAT, _SUMMARY_FIELDS)
+        summary = _load_summary(content)
         if summary and summary["last_note"] > 0:
             summaries[name] = summary
 
@@ -345,23 +353,28 @@ def _merge_notes(initial: KeyIdsByLocation, notes: Iterable[bytes]) -> KeyIdsByL
             if key_id and expected.get(previous_location) == key_id:
                 del expected[previous_location]
 
-            normalized = normalize(location)
-            expected[normalized] = key_id
-            locations_by_key_id[key_id] = normalized
+            expected[location] = key_id
+            locations_by_key_id[key_id] = location
 
     return {location: key_id for location, key_id in expected.items() if key_id}
 
 
-def _parse_note(content: bytes) -> Iterator[tuple[str, str]]:
-    """Yield the pairs of path or URI and key ID in one stored list of a host's key locations.
+@lru_cache(maxsize=256)  # each operation of a task asks for the same host's notes
+def _parse_note(content: bytes) -> tuple[tuple[str, str], ...]:
+    """Return the normalized location and the key ID of each entry in a note.
 
-    An invalid list yields nothing and raises no error, so it cannot hide the host's other lists.
+    An invalid note has no entries and raises no error, so it cannot hide the host's other notes.
     """
     note = _load(content, _FORMAT, _FIELDS)
     if note is None:
-        return
-    for entry in note["keys"]:
-        yield entry["place"], entry["key_id"]
+        return ()
+    return tuple((normalize(entry["place"]), entry["key_id"]) for entry in note["keys"])
+
+
+@lru_cache(maxsize=1)
+def _load_summary(content: bytes) -> Mapping[str, Any] | None:
+    """Return a summary, which all callers share, or None if it is invalid."""
+    return _load(content, _SUMMARY_FORMAT, _SUMMARY_FIELDS)
 
 
 def _load(content: bytes, version: str, fields: Mapping[str, type]) -> dict[str, Any] | None:

@@ -27,7 +27,7 @@ from ..._lifecycle.declaration import declared_keys, module_items
 from ..._lifecycle.provisioning import first_pass
 from ..._lifecycle.provisioning.pass_results import PassOutcome
 from ..._lifecycle.provisioning.provisioning_pass import PassSettings
-from ..._state.ledger import certificates_in_use, delivered_certificates, holders, location_notes
+from ..._state.ledger import certificates_in_use, delivered_certificates, holders
 from ..._state.ledger.entries import owner_notes
 from ..._state.ledger.held_request import HeldRequest
 from ..._state.ledger.key_evidence import KeyEvidence
@@ -98,8 +98,7 @@ def provision(
 
     connection = run.connect()
     host = replace(run.host, connection=connection)
-    placement = Placement(location_notes.find_expected(host.required_vault, host.name))
-    settings = PassSettings(run.settings.archiving, placement)
+    settings = PassSettings(run.settings.archiving, Placement())
     outcome = first_pass.provision(first_pass.Provisioning(host, connection, lists, settings)).outcome
     for operation in outcome.list_all():
         run.changed |= operation.changed

@@ -227,11 +227,10 @@ def test_lost_agents_are_recorded_although_no_key_can_be_archived_without_them(s
     assert read_absences(vault, read_agents(scene)) == {"agent-1": "lost", "agent-2": "lost"}
 
 
-@pytest.mark.parametrize(("expected", "fetches"), [(None, 1), ({}, 0)])
-def test_the_hosts_notes_are_fetched_together_unless_the_caller_has_them(archive, host, key_id, expected, fetches):
+def test_the_hosts_notes_are_fetched_together(archive, host, key_id):
     with mock.patch.object(archive_reading, "prefetching", wraps=archive_reading.prefetching) as prefetching:
-        archive(host, job={"placement": Placement(expected)}, check_mode=True)
-    assert prefetching.fetch_host.call_count == fetches
+        archive(host, check_mode=True)
+    assert prefetching.fetch_host.call_count == 1
 
 
 # --- the host's report ---

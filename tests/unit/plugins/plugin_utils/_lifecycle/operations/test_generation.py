@@ -241,7 +241,7 @@ IN_EVERY_REQUEST = {
 
 def test_without_a_vault_a_plain_task_sends_no_relay(site):
     site.vault = None
-    site.run([build_item()], build_reply(build_row()), placement=Placement({FILE: OTHER_ID}))
+    site.run([build_item()], build_reply(build_row()), placement=Placement(corrections={FILE: OTHER_ID}))
 
     assert site.requests == [None]
 
@@ -271,8 +271,8 @@ def test_lost_replace_gives_up_an_overwritten_key(site, lost, overwritten):
     assert [key.former_id for key in found] == overwritten
 
 
-def test_keys_that_the_caller_has_read_are_expected(site):
-    site.run([build_item()], build_reply(build_row()), placement=Placement({FILE: KEY_ID}))
+def test_keys_that_the_caller_has_found_lost_are_expected(site):
+    site.run([build_item()], build_reply(build_row()), placement=Placement(corrections={FILE: KEY_ID}))
 
     assert site.requests == [{"belongs": [FILE], "locate": True}]
 
