@@ -262,7 +262,8 @@ options:
       lost:
         description:
           - What to do if the key is missing but O(vault) has an archived key for this location, or knows that a
-            token had a key with O(keys[].usage=certificate_signing) there.
+            token had a key there whose item has O(keys[].usage=certificate_signing) or no O(keys[].certificate).
+          - The roles also report a missing key as lost if its certificate, CSR or successor remains.
           - V(fail) does not generate a replacement. The task processes the other keys, then fails with the error class
             C(KeyLost) and shows the command that requests recovery.
           - V(replace) generates a new key and logs an event, as does O(keys[].regenerate=always). Data encrypted to the

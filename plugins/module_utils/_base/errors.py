@@ -167,7 +167,7 @@ class KeyNotFound(HostError):
 
 
 class KeyLost(KeyNotFound):
-    """There is no key at this reference, but it had an archived key, or a CA's key on a token."""
+    """There is no key at this reference, but the vault or the files on the host show that there was one."""
 
 
 class ImportIncomplete(HostError):

@@ -42,6 +42,7 @@ class KeyOptions:
         is_unarchivable: Whether a successor would need an archive, and there is no recovery group.
         is_archived: Whether the key is to be archived, and there is a recovery group.
         replaces_lost: Whether the item has ``lost: replace``.
+        is_always_regenerated: Whether the item has ``regenerate: always``.
     """
 
     key: str
@@ -60,6 +61,7 @@ class KeyOptions:
     is_unarchivable: bool = False
     is_archived: bool = False
     replaces_lost: bool = False
+    is_always_regenerated: bool = False
 
 
 @dataclass(frozen=True)

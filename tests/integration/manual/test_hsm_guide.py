@@ -236,7 +236,9 @@ def _replace_hsm(reader: Reader) -> None:
     before = reader.read_keys()
     reader.remove_token()
 
+    reader.host.items["www"]["lost"] = "replace"
     outcome = reader.play(_parse_command(reader.read_blocks(section, "console")[0]))
+    del reader.host.items["www"]["lost"]
     assert not outcome.succeeded
     assert "Error class: KeyLost" in outcome.screen
     assert "so a new key is generated" in outcome.screen

@@ -81,13 +81,18 @@ class Table:
             world.prove_once()
         shutil.copytree(world.directory, backup, symlinks=True)
 
-    def check(self, steps: list[Step], error: str | None) -> None:
-        """Take the steps on the prepared fleet, run the playbook, and compare its end with the row's."""
+    @contextlib.contextmanager
+    def restore(self) -> Iterator[Fleet]:
+        """Provide the fleet as it was prepared."""
         shutil.rmtree(self._world.directory)
         shutil.copytree(self._backup, self._world.directory, symlinks=True)
         clock = copy.deepcopy(self._world.clock)
         with _simulate(clock), mock.patch.dict(os.environ, self._world.build_environment()):
-            fleet = Fleet(self._world, clock)
+            yield Fleet(self._world, clock)
+
+    def check(self, steps: list[Step], error: str | None) -> None:
+        """Take the steps on the prepared fleet, run the playbook, and compare its end with the row's."""
+        with self.restore() as fleet:
             for step in steps:
                 step(fleet)
             outcome = fleet.play(self._playbook)

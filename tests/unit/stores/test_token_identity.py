@@ -220,7 +220,7 @@ def test_a_missing_ca_key_is_lost(host):
 @pytest.mark.system
 @pytest.mark.full(except_first=1)
 @pytest.mark.parametrize("has_journal", [True, False])
-def test_a_new_token_gets_no_ca_key_unasked(host, has_journal):
+def test_a_new_token_gets_no_key_unasked(host, has_journal):
     ca = host.declare("ca", "certificate_signing")
     www = host.declare("www", "signature")
     ca_id, www_id = host.generate(ca, www)
@@ -231,9 +231,10 @@ def test_a_new_token_gets_no_ca_key_unasked(host, has_journal):
 
     result = host.provision(ca, www)
     assert result["error_class"] == "KeyLost" and f"(key {ca_id[:16]}...)" in result["msg"]
-    assert len(host.store.list_all()) == 1
-    if has_journal:
-        (warning,) = result["warnings"]
+    assert len(host.store.list_all()) == (0 if has_journal else 1)
+    if has_journal:  # nothing else knows a key that has no certificate
+        assert result["lost_keys"] == {ca["key"]: ca_id, www["key"]: www_id}
+        (warning,) = host.provision({**www, "lost": "replace"})["warnings"]
         assert www["key"] in warning and www_id[:16] in warning
     assert host.provision(host.respell(ca))["error_class"] == "KeyLost"
 

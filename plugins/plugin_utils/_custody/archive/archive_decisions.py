@@ -277,7 +277,7 @@ def _decide_for_imported_key(
         message = (
             "the key was sealed when it was generated, for another key_owner or other recovery_groups, and its token "
             "does not release it. Restore those settings for one run. Or, if no data is encrypted to it yet, remove it "
-            "with state: absent and destroy_unarchived: true, and then generate a new key"
+            "with state: absent and destroy_unarchived: true, and then generate a new key with lost: replace"
         )
         return ArchiveDecision(desired.index, row, "refused", errors.NotWrappable(message).build_row())
     return None

@@ -50,7 +50,7 @@ def explain(
     if not revisions and not difference.is_noted:
         provision = offer(f"Restore the key, or have {PROVISION.name} generate a new one", "run", playbook="provision")
         advice = "If someone else may have the key, report it as stolen. " + provision
-        advice += " (for a CA or a shared HSM, only with lost: replace)"
+        advice += ", with lost: replace in its item for that run"
         detail = f"{key} was in service and is now missing from the host"
         return Explanation(detail, advice, format_key_run(inventory, "provision"))
 

@@ -246,21 +246,21 @@ def fail_if_any(
     action: str,
     lost: Mapping[str, str],
     outcome: OutcomeT,
-    ca_errors: Mapping[str, KeyLost] | None = None,
+    unarchived_errors: Mapping[str, KeyLost] | None = None,
 ) -> OutcomeT:
     """Return the outcome for the other keys, with the failure ``KeyLost`` if any key is missing from the host.
 
     Args:
         action: That of the event which records the failure.
         lost: The IDs of the lost keys, by path or PKCS#11 URI.
-        ca_errors: By location, the errors for those keys that are lost without being archived.
+        unarchived_errors: By location, the errors for those keys that are lost without being archived.
     """
     if not lost:
         return outcome
 
-    ca_errors = ca_errors or {}
-    errors = list(ca_errors.values())
-    archived = {key: key_id for key, key_id in lost.items() if key not in ca_errors}
+    unarchived_errors = unarchived_errors or {}
+    errors = list(unarchived_errors.values())
+    archived = {key: key_id for key, key_id in lost.items() if key not in unarchived_errors}
     if archived:  # last, since it ends in a command
         errors.append(explain_loss(host.vault, host.name, host.inventory, archived))
     error = prepend_advice(advise_merge(host.vault), join_errors(errors))
@@ -311,6 +311,16 @@ def explain_lost_ca_key(key: str, key_id: str) -> KeyLost:
         f"A CA's key is lost, and no replacement was generated in its place: {key} (key {key_id[:16]}...). The other "
         "keys were processed. A signing key is never archived",
         bring_back + f". If that {holder} is gone for good, " + start_anew + ", which needs a new CA certificate.",
+    )
+
+
+def explain_lost_token_key(key: str, key_id: str) -> KeyLost:
+    """Return the error for another key that is missing from its token, and is not archived."""
+    bring_back = offer("Attach the token that has it, and run this again", "correct")
+    return KeyLost(
+        f"A key is lost, and no replacement was generated in its place: {key} (key {key_id[:16]}...). The other keys "
+        "were processed. It is not archived",
+        bring_back + ". If it is gone for good, " + offer_replacement(key, key_id) + ".",
     )
 
 

@@ -6,7 +6,7 @@
 
 1. Refuse a vault that is not writable, before the host generates a key. Send the host the locations at which archived
    keys are expected: a key that is missing there is lost, and no other key is generated for it (lost_keys.py).
-   The same applies to a CA's key (unarchived_keys.py), and to a key that other hosts share (hsm_sharers.py).
+   The same applies to some keys without an archive (unarchived_keys.py), and to shared keys (hsm_sharers.py).
    A key is also lost if a former key is back in its place (displaced_keys.py), and a root if its item has moved
    without it (undeclared_roots.py).
 2. Refuse what the policy forbids, before anything changes. The host then does its work in one pass.
@@ -174,8 +174,8 @@ def _generate(job: Generation) -> Outcome[protocol.Row]:
     if findings.conflicts:  # 7
         return _fail_for_conflicts(host, findings, outcome)
     lost = expected.find_lost(reply.results)
-    ca_errors = generation_plans.explain_lost_ca_keys(job.items, lost, known.ca_keys, moved_roots)
-    outcome = lost_keys.fail_if_any(host, "provision", lost, outcome, ca_errors)
+    errors = generation_plans.explain_unarchived_losses(job.items, lost, known.unarchived, moved_roots)
+    outcome = lost_keys.fail_if_any(host, "provision", lost, outcome, errors)
     return _fail_for_displaced(host, findings.refused, outcome)
 
 

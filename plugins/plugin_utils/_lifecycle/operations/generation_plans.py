@@ -34,14 +34,14 @@ class KnownKeys:
         expected: The keys that are lost if they are missing: archived keys, CAs' keys, and keys that other hosts share.
         former: The keys that the host last had on tokens, and that are not archived.
         recorded: The former keys and the archived keys.
-        ca_keys: The keys of CAs.
+        unarchived: The expected keys that no agent can recover: those of CAs, and others that unarchived_keys.py names.
         if_missing: The conflict with a sharer that arises if a key is missing that is not archived.
     """
 
     expected: ExpectedKeys
     former: Mapping[str, str]
     recorded: Mapping[str, str]
-    ca_keys: Mapping[str, str]
+    unarchived: Mapping[str, str]
     if_missing: Mapping[str, Conflict]
 
 
@@ -91,14 +91,14 @@ def combine_known_keys(
         if_missing: The conflict with a sharer that arises if the host finds no key.
     """
     former = {location: key_id for location, key_id in on_tokens.items() if location not in archived.in_task}
-    ca_keys = {**unarchived_keys.select_ca_keys(items, former), **ca_files}
+    unarchived = {**unarchived_keys.select_expected(items, former), **ca_files}
     conflicts = {location: conflict for location, conflict in if_missing.items() if location not in archived.in_task}
     sharers_keys = {location: conflict.key_id for location, conflict in conflicts.items()}
     return KnownKeys(
-        expected=replace(archived, in_task={**archived.in_task, **ca_keys, **sharers_keys}),
+        expected=replace(archived, in_task={**archived.in_task, **unarchived, **sharers_keys}),
         former=former,
         recorded={**former, **archived.in_task},
-        ca_keys=ca_keys,
+        unarchived=unarchived,
         if_missing=conflicts,
     )
 
@@ -165,18 +165,21 @@ def _select_successors(keys: Iterable[str], locations: Iterable[str]) -> list[st
     ]
 
 
-def explain_lost_ca_keys(
-    items: Iterable[protocol.KeyItem],
+def explain_unarchived_losses(
+    items: Sequence[protocol.KeyItem],
     lost: Mapping[str, str],
-    ca_keys: Collection[str],
+    unarchived: Collection[str],
     moved_roots: Mapping[str, KnownRoot],
 ) -> dict[str, KeyLost]:
-    """Return the error for each lost key that is a CA's, and so cannot be recovered."""
-    ca_locations = {*ca_keys, *(item["key"] for item in items if item["certificate_authority"])}
+    """Return the error for each lost key that is not archived, and so cannot be recovered."""
+    ca_locations = {item["key"] for item in items if item["certificate_authority"]}
+    ca_locations.update(item["key"] for item in items if item["key"] in unarchived and unarchived_keys.is_ca(item))
     errors = {}
     for location, key_id in lost.items():
         if location in moved_roots:
             errors[location] = undeclared_roots.explain(location, moved_roots[location])
         elif location in ca_locations:
             errors[location] = lost_keys.explain_lost_ca_key(location, key_id)
+        elif location in unarchived:
+            errors[location] = lost_keys.explain_lost_token_key(location, key_id)
     return errors

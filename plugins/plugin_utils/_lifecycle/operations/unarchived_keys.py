@@ -6,7 +6,9 @@
 
 - A CA's key is lost. Nothing can recover it, but its token may return, and a new key would start another CA.
 - So is a key file with the option ``certificate_authority``.
-- Any other key is generated again, with a warning.
+- So is a key whose item has no ``certificate``: only the vault shows that it has existed.
+- Any other key is lost if its certificate or CSR remains (rotation/key_plans.py). If those are gone too, the host was
+  reinstalled, and the key is generated again, with a warning.
 """
 
 from __future__ import annotations
@@ -51,10 +53,18 @@ def find_former_ca_files(vault: Vault | None, host: str, items: Sequence[KeyItem
     return holdings.find_last_ca_files(vault, host, paths)
 
 
-def select_ca_keys(items: Iterable[KeyItem], former: Mapping[str, str]) -> dict[str, str]:
+def select_expected(items: Iterable[KeyItem], former: Mapping[str, str]) -> dict[str, str]:
     """Return those of the former keys that are lost if they are missing."""
-    locations = [item["key"] for item in items if item["usage"] == _CA_USAGE]
-    return {location: former[location] for location in locations if location in former}
+    return {item["key"]: former[item["key"]] for item in items if item["key"] in former and _is_expected(item)}
+
+
+def _is_expected(item: KeyItem) -> bool:
+    return is_ca(item) or not (item["certificate"] or KeyLocation.parse(item["key"]).is_successor)
+
+
+def is_ca(item: KeyItem) -> bool:
+    """Return whether an item declares a CA's key by its usage."""
+    return item["usage"] == _CA_USAGE
 
 
 def report_new_keys(rows: Iterable[Row], former: Mapping[str, str]) -> None:

@@ -167,7 +167,7 @@ def _select_failures(outcomes: Iterable[Outcome[Any]]) -> list[Failure]:
     for outcome in outcomes:
         if outcome.failure is None:
             continue
-        if outcome.failure.error_class == KeyLost.__name__:
+        if outcome.failure.error_class == KeyLost.__name__ and outcome.lost_keys:
             losses.setdefault(frozenset(outcome.lost_keys.items()), outcome.failure)
         else:
             failures.append(outcome.failure)

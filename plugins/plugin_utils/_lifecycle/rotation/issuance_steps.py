@@ -28,8 +28,7 @@ from ....module_utils._base import remedies
 from ....module_utils._base.algorithms import SIGNING
 from ....module_utils._base.errors import (
     CertificateRefused,
-    KeyExists,
-    KeyNotFound,
+    KeyLost,
     KeyopsError,
     OptionError,
     RotationRefused,
@@ -263,12 +262,12 @@ def _plan_missing_key(options: KeyOptions, host: HostFacts) -> KeyPlan:
         if options.is_ca:
             remedy += f". {absent_cas.OPTION_HINT}"
         cause = f"{options.key} is missing, but its certificate or CSR exists"
-        return KeyPlan("missing", problem=KeyNotFound(cause, remedy))
+        return KeyPlan("missing", problem=KeyLost(cause, remedy))
     if host.successor is None:
         return KeyPlan("missing")
     restore = offer(f"restore {options.key}", "restore_file", path=options.key)
     generate = _offer_generation(options.key, "generate one")
-    problem = KeyExists(
+    problem = KeyLost(
         f"{options.key}: a successor exists, but there is no key to replace", restore + ", or " + generate
     )
     return KeyPlan(_get_successor_state(host.successor), problem=problem)

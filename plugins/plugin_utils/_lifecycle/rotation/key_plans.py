@@ -12,6 +12,7 @@ is due, and lead to one next step (issuance_steps.py). Those of the *upkeep*, be
 | is new                                        | GENERATE, ARCHIVE, REQUEST |                               |
 | has vanished                                  | REPORT_LOSS                |                               |
 | has vanished, was banned or has lost: replace | GENERATE, ARCHIVE, REQUEST |                               |
+| the same, but a successor remains             | GENERATE, ARCHIVE          | those of the successor        |
 | was delivered to its owner, and removed       |                            |                               |
 | has state: absent                             | REMOVE                     |                               |
 | is not due, or has no certificate yet         | PROTECT, ARCHIVE, REQUEST  |                               |
@@ -49,7 +50,7 @@ def plan_key(
     if host.is_delivered:
         return plan
     if host.key_id is None:
-        return _plan_missing_key(plan, options, host, vault) if scope.keeps_up else plan
+        return _plan_missing_key(plan, options, host, vault, scope) if scope.keeps_up else plan
 
     if not scope.renews:
         plan = replace(plan, step=NextStep.NONE, problem=None, messages=(), withheld=None)
@@ -77,16 +78,21 @@ def plan_unexamined_item(is_absent: bool, is_pattern: bool, scope: Scope) -> tup
     return tuple(filter(scope.allows, steps))
 
 
-def _plan_missing_key(plan: KeyPlan, options: KeyOptions, host: HostFacts, vault: VaultFacts) -> KeyPlan:
+def _plan_missing_key(plan: KeyPlan, options: KeyOptions, host: HostFacts, vault: VaultFacts, scope: Scope) -> KeyPlan:
     """Plan a location without a key. Only the generation knows whether the vault expects an archived key there."""
+    is_requested = options.replaces_lost or (options.is_always_regenerated and scope.allows(UpkeepStep.REGENERATE))
     # The CSR of a staged key is that of the new key, and no trace of a former one.
-    may_generate = plan.problem is None or options.replaces_lost or vault.was_banned or host.is_staged
+    may_generate = plan.problem is None or is_requested or vault.was_banned or host.is_staged
     if may_generate:
         plan = replace(plan, problem=None)
         first = Upkeep(UpkeepStep.GENERATE, "it does not exist")
     else:
         first = Upkeep(UpkeepStep.REPORT_LOSS)
-    return replace(plan, upkeep=(first, *map(Upkeep, _AFTER_GENERATION)), is_first=True)
+    further: Iterable[UpkeepStep] = _AFTER_GENERATION
+    if may_generate and host.successor and scope.renews:
+        # A switch needs a key to replace. The run then goes on with the successor, so only that needs a certificate.
+        further = [UpkeepStep.ARCHIVE]
+    return replace(plan, upkeep=(first, *map(Upkeep, further)), is_first=True)
 
 
 def _lacks_only_certificate(plan: KeyPlan) -> bool:

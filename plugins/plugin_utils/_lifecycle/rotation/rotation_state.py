@@ -214,6 +214,7 @@ class RotationState:
             is_unarchivable=self.items.is_unarchivable(key),
             is_archived=self.items.is_archived(key),
             replaces_lost=self.items.get_declaration(key).options.get("lost") == "replace",
+            is_always_regenerated=self.items.get_declaration(key).written.get("regenerate") == "always",
         )
         if key in self.awaiting_ca:
             options = replace(options, issuer_id=_NEW_CA)

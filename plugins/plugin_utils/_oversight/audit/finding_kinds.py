@@ -569,7 +569,7 @@ KEY_MISSING = Kind(
     slug="key-missing",
     severity="high",
     title="Declared key that was in service and is gone",
-    remedy="Restore the key, or run the playbook provision, which generates a new one or prints how to recover it.",
+    remedy="Restore the key, or run the playbook provision, which prints how to recover or replace it.",
 )
 KEY_OF_REPLACED_HOST = Kind(
     id="KL056",

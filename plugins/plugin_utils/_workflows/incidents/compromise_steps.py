@@ -202,7 +202,7 @@ def _explain_unreadable_key(host: str, key: UnreadableKey | NotSearched) -> Reme
     restore = offer("restore the file", "restore_file", host=host, path=key.path)
     move = offer("Otherwise move it to another directory", "move_file", host=host, path=key.path)
     generate = offer("generate a new key with the playbook provision", "run", playbook="provision")
-    replace_key = move + " and " + generate + "; an archived key needs 'lost: replace' in its item for that"
+    replace_key = move + " and " + generate + ", with 'lost: replace' in its item for that run"
     return correct + ", or " + restore + ". " + replace_key
 
 

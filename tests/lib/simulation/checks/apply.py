@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from cryptography import x509
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 
-from simulation import known_faults, locations, pki
+from simulation import locations, pki
 from simulation.checks.transition import Transition, require
 from simulation.hosts import Host, is_self_signed
 from simulation.ledger import State
@@ -34,8 +34,8 @@ def check_host_matches_its_items(step: Transition) -> Iterator[str]:
 
 
 def check_vanished_keys_are_not_replaced(step: Transition) -> Iterator[str]:
-    """Require that no run, even a failed one, puts a new key beside the certificate of a missing one unasked."""
-    if step.run.playbook != "apply" or step.is_mistyped:
+    """Require that neither apply nor provision, even if it fails, replaces a key unasked whose certificate remains."""
+    if not step.run.includes("provision") or step.is_mistyped:
         return
     for host, item in _list_items(step):
         certificate = _read_leaf(step.before, item.get("certificate"))
@@ -44,12 +44,12 @@ def check_vanished_keys_are_not_replaced(step: Transition) -> Iterator[str]:
         key = step.after.find_key(item["key"])
         is_new = key is not None and all(copy.key is not key for copy in step.before.copies)
         if is_new and step.run.variables.get("keyops_apply_recover") and step.before.vault.is_archived(key.key_id):
-            yield "apply: a vanished key is recovered"
+            yield "a vanished key is recovered"
             continue
         is_banned = step.before.vault.has(f"freezes/ban/{pki.compute_key_id(certificate.public_key())}")
         is_requested = item.get("lost") == "replace" or is_banned
         require(is_requested or not is_new, "1: lost key replaced", f"{item['key']} on {host.name}")
-        yield f"apply: a vanished key is {'replaced on request' if is_new else 'not replaced'}"
+        yield f"a vanished key is {'replaced on request' if is_new else 'not replaced'}"
 
 
 def check_certificates_are_ordered_once(step: Transition) -> Iterator[str]:
@@ -57,10 +57,7 @@ def check_certificates_are_ordered_once(step: Transition) -> Iterator[str]:
     if step.run.playbook != "apply" or step.is_mistyped or (step.fault and step.fault.kind == "second_run"):
         return
     items = [item for _host, item in _list_items(step) if "certificate" in item]
-    needless = known_faults.find_needless_orders(step.before, items, step.orders)
-    if needless:
-        yield "known fault: apply certifies both a lost key's replacement and its successor"
-    orders = [order for order in step.orders if order not in needless]
+    orders = step.orders
 
     require(len(orders) <= len(items), "apply: ordered twice", f"{len(orders)} for {len(items)} items")
     declared = Counter(item.get("request", {}).get("subject") for item in items)

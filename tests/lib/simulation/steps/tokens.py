@@ -13,7 +13,7 @@ from dataclasses import replace
 from simulation import faults, token_reader, tokens
 from simulation.choices import Choices, NotApplicable
 from simulation.faults import Fault
-from simulation.hosts import SERVED_TOKEN_KEYS, TOKEN_CA_KEY, TOKEN_KEYS, Host
+from simulation.hosts import SERVED_TOKEN_KEYS, TOKEN_CA_KEY, TOKEN_KEYS, TOKEN_TLS_KEY, Host
 from simulation.ledger import Key
 from simulation.player.runs import Run
 from simulation.runner import Manner, Simulation
@@ -130,7 +130,18 @@ def lose_token(simulation: Simulation, choices: Choices) -> None:
     else:
         host.token.replace()
     simulation.run(Run("provision", limit=host.name))
+    _replace_tls_key(simulation, host)
     _recover(simulation, host, recovery)
+
+
+def _replace_tls_key(simulation: Simulation, host: Host) -> None:
+    """Provision once with ``lost: replace`` for a TLS key that only this host had on its token."""
+    item = host.list_present_items().get(TOKEN_TLS_KEY)
+    if item is None or "lost" in item or host.token.is_shared or host.has_key(item["key"]):
+        return
+    item["lost"] = "replace"
+    simulation.run(Run("provision", limit=host.name))
+    del item["lost"]
 
 
 @step("tokens", weight=2)
@@ -158,6 +169,7 @@ def replace_token(simulation: Simulation, choices: Choices) -> None:
         simulation.run(run)
     if not token_reader.has_user_pin(host.token.store):  # the run has not got that far
         host.token.replace()
+    _replace_tls_key(simulation, host)
     _recover(simulation, host, recovery)
 
 

@@ -81,6 +81,7 @@ def block_ca_file(fleet):
     fleet.get_item("host1", "api")["ca_file"] = str(path)
 
 
+VANISHED = delete_file("host1", "api.key")
 NEEDS_CERTIFICATE = delete_file("host1", "api.pem")
 IN_BATCHES = set_variables(keyops_serial=1)
 STRICT_MISTAKE = [misspell_variable, set_variables(keyops_strict=True)]
@@ -96,6 +97,9 @@ ROWS = {
     "an invalid item": ([change_item("host1", "api", algorithm="rot13")], "rot13"),
     "a key that the policy wants archived": ([require_archives_without_agents], "policy requires archiving"),
     "a lost key": ([delete_file("host1", "backup.key")], "lost"),
+    "a vanished key": ([VANISHED], "'lost: replace'"),
+    "nothing, with lost: replace": ([VANISHED, change_item("host1", "api", lost="replace")], PASSES),
+    "nothing, with regenerate: always": ([VANISHED, change_item("host1", "api", regenerate="always")], PASSES),
     "an unreadable key": ([damage_file("host1", "api.key")], "api.key"),
     "a key beside a changed one": ([NEEDS_CERTIFICATE, damage_file("host1", "backup.key")], "backup.key"),
     "a token that is not created": ([declare_missing_token], "missing.so"),

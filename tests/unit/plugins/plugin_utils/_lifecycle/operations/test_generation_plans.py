@@ -27,7 +27,7 @@ ROOT = KnownRoot("root", frozenset(), (Place("ca1", "/old.key"),))
 
 def build_item(**options):
     defaults = {"key": KEY, "state": "present", "usage": "authentication", "lost": "fail"}
-    return {**defaults, "shared_hsm": None, "certificate_authority": False, **options}
+    return {**defaults, "shared_hsm": None, "certificate": "/www.pem", "certificate_authority": False, **options}
 
 
 def build_displacement(location=KEY, is_refused=False):
@@ -75,9 +75,18 @@ def test_archived_keys_ca_keys_and_shared_keys_are_expected(
         [build_item(usage=usage)], archived, select("token"), select("file"), if_missing
     )
 
-    mappings = (known.expected.in_task, known.former, known.recorded, known.ca_keys, known.if_missing)
+    mappings = (known.expected.in_task, known.former, known.recorded, known.unarchived, known.if_missing)
     assert [mapping.get(KEY) for mapping in mappings] == [expected, former, recorded, ca_key, conflict]
     assert known.expected.on_host == archived.on_host
+
+
+@pytest.mark.parametrize(("key", "is_expected"), [(KEY, True), (SUCCESSOR, False)])
+def test_a_token_key_without_a_certificate_is_expected_unless_it_is_a_successor(key, is_expected):
+    items = [build_item(key=key, certificate=None)]
+
+    known = generation_plans.combine_known_keys(items, lost_keys.ExpectedKeys({}, {}), {key: "token"}, {}, {})
+
+    assert (key in known.expected.in_task) == is_expected
 
 
 def test_a_moved_root_is_expected_with_the_other_keys():
@@ -141,18 +150,19 @@ def test_a_host_that_gives_up_a_shared_key_gives_up_its_successor(shared_hsm, he
 
 
 @pytest.mark.parametrize(
-    ("is_ca_item", "ca_keys", "moved_roots", "error"),
+    ("options", "unarchived", "moved_roots", "error"),
     [
-        (False, [], {}, None),
-        (True, [], {}, lost_keys.explain_lost_ca_key(KEY, "lost")),
-        (False, [KEY], {}, lost_keys.explain_lost_ca_key(KEY, "lost")),
-        (True, [KEY], {KEY: ROOT}, undeclared_roots.explain(KEY, ROOT)),
+        ({}, [], {}, None),
+        ({"certificate_authority": True}, [], {}, lost_keys.explain_lost_ca_key(KEY, "lost")),
+        ({"usage": "certificate_signing"}, [KEY], {}, lost_keys.explain_lost_ca_key(KEY, "lost")),
+        ({}, [KEY], {}, lost_keys.explain_lost_token_key(KEY, "lost")),
+        ({"certificate_authority": True}, [KEY], {KEY: ROOT}, undeclared_roots.explain(KEY, ROOT)),
     ],
-    ids=["no CA", "declared CA", "recorded CA", "moved root"],
+    ids=["archived", "declared CA", "recorded CA", "other key on a token", "moved root"],
 )
-def test_a_lost_ca_key_has_its_own_message(is_ca_item, ca_keys, moved_roots, error):
-    items = [build_item(certificate_authority=is_ca_item)]
+def test_a_lost_key_without_an_archive_has_its_own_message(options, unarchived, moved_roots, error):
+    items = [build_item(**options)]
 
-    errors = generation_plans.explain_lost_ca_keys(items, {KEY: "lost"}, ca_keys, moved_roots)
+    errors = generation_plans.explain_unarchived_losses(items, {KEY: "lost"}, unarchived, moved_roots)
 
     assert repr(errors.get(KEY)) == repr(error)

@@ -11,7 +11,7 @@ from dataclasses import replace
 
 import pytest
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._base import playbook_names
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import KeyLost
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key_facts import (
     Criteria,
     HostFacts,
@@ -192,10 +192,9 @@ def test_a_missing_key_is_never_generated():
 
 
 @pytest.mark.parametrize("host", [HostFacts(None, has_public_files=True), HostFacts(None, successor=Successor("new"))])
-def test_the_remedy_for_a_vanished_key_depends_on_the_caller(host):
-    assert "one with the playbook provision" in str(plan(host, 1).problem)
-    with playbook_names.use(True):
-        assert "one with 'lost: replace' in the item of /k/www.key" in str(plan(host, 1).problem)
+def test_a_vanished_key_is_lost_until_its_item_allows_another(host):
+    problem = plan(host, 1).problem
+    assert isinstance(problem, KeyLost) and "one with 'lost: replace' in the item of /k/www.key" in str(problem)
 
 
 def test_key_with_a_fixed_name_is_renewed_with_a_warning_if_only_its_certificate_is_due():

@@ -283,7 +283,7 @@ def test_a_deleted_key_fails_the_run_and_one_that_never_existed_warns(site):
     assert list_outcomes(result) == {"deleted": "failed"} and "the playbook provision" in result["msg"]
     assert [new["key"] in warning for warning in site.roles.warnings] == [True]
 
-    site.provision(deleted, new)
+    site.provision({**deleted, "lost": "replace"}, new)
     assert site.rotate(deleted, new)["outcomes"] == {} and site.roles.warnings == []
 
 
