@@ -133,7 +133,7 @@ def test_the_same_playbooks_on_each_kind_of_token(kind: Callable, tmp_path: Path
         assert ("not archived" in receipt.read_text()) == (not life.gives_out)
 
         life.recover()
-        life.play(life.second, "keyops.lifecycle.issue_cards")
+        life.play(life.second, "keyops.lifecycle.issue_cards", if_lost="replace")
         recovered = list_keys(life.second)
         assert set(recovered) == set(before)
         kept = [label for label in before if recovered[label] == before[label]]

@@ -76,8 +76,7 @@ def test_a_damaged_file_is_left_to_do_until_it_is_replaced(simulation, name):
     assert read_key_id(items["other"]) != other_id
 
     damaged.rename(world.desk / damaged.name)
-    if name == "old-files":
-        items[name]["lost"] = "replace"
+    items[name]["lost"] = "replace"
     assert play(world, "provision").succeeded
     assert report_theft(world, stolen_id).succeeded
 

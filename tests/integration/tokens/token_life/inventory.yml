@@ -30,12 +30,14 @@ all:
         - key: "{{ token }};object=sign{{ from }}"
           pin: "{{ pin }}"
           usage: signature
+          lost: "{{ if_lost | default('fail') }}"
           request: {path: "{{ folder }}/station/sign.csr", subject: CN=Dora}
         - key: "{{ token }};object=agree{{ from }}"
           pin: "{{ pin }}"
           usage: key_agreement
           algorithm: ec-p256
           archive: "{{ gives_out }}"
+          lost: "{{ if_lost | default('fail') }}"
           extractable: true  # when it is recovered, or it could not be rotated
           request: {path: "{{ folder }}/station/agree.csr", subject: CN=Dora}
       keyops_exports:
