@@ -129,6 +129,9 @@ class ActionModule(LifecycleAction):
         """Validate the options except the lists of items, which the modules that use them validate."""
         options = self._user_options
         declared = declared_keys.read(options.get("keys", []))
+        for name in ("certify", "archive"):
+            if not isinstance(options.get(name, []), list):
+                raise OptionError(f"{name}: a list of keys was expected")
         self.accepts_missing_vault = not options.get("certify")
         self._names = self._find_names(declared)
         self._declared = fact_names.fill(declared, self._names)

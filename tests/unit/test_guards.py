@@ -5,7 +5,8 @@
 """Every action declares its guards (guards.py), and every declared guard stops its action.
 
 Each row of tests/lib/guarded/ prepares a task. That task must do nothing while the guard applies, and must then
-succeed without the obstacle, which shows that the row reaches the guard.
+succeed without the obstacle, which shows that the row reaches the guard. A row may name a scope of applied_keys in place
+of an action.
 """
 
 from __future__ import annotations
@@ -22,6 +23,7 @@ from plays.story import Scene
 from simulation.player.modules import load_action
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards, run_problems
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.rotation.actions import SCOPES
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._roles.routines.step_action import CallingAction
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -47,6 +49,10 @@ def _list_declared(kind: type) -> set[tuple[str, object]]:
     return declared
 
 
+def _name_action(name: str) -> str:
+    return "applied_keys" if name in SCOPES else name
+
+
 def _parametrize(rows: dict):
     names = {guard: name for name, guard in vars(guards).items() if name.isupper()}
     ids = [f"{action}-{names[guard]}" for action, guard in rows]
@@ -64,9 +70,11 @@ def test_the_action_itself_declares_its_guards(action):
 
 
 def test_the_rows_are_the_declared_guards():
-    assert _list_declared(guards.GuardedLoss) == losses.ROWS.keys()
-    assert _list_declared(guards.PolicyCheck) == rules.ROWS.keys()
-    assert {action for action in ACTIONS if load_action(action).vault_guard} == wrong_vaults.ROWS.keys()
+    assert _list_declared(guards.GuardedLoss) == {(_name_action(name), guard) for name, guard in losses.ROWS}
+    assert _list_declared(guards.PolicyCheck) == {(_name_action(name), guard) for name, guard in rules.ROWS}
+    assert {action for action in ACTIONS if load_action(action).vault_guard} == set(
+        map(_name_action, wrong_vaults.ROWS)
+    )
 
 
 def test_only_an_action_that_changes_no_key_takes_a_policy_without_a_check():

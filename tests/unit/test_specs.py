@@ -71,13 +71,15 @@ def test_action_groups_hold_exactly_the_modules() -> None:
 def test_secrets_are_marked(name: str) -> None:
     """Options that may hold a passphrase or a vault's credential are no_log, and nothing else is."""
     credentials = {"token", "role_id", "secret_id", "jwt", "password", "eab_hmac_key", "challenge_password"}
+    # The specs do not describe the items of these lists, which may have passphrases.
+    item_lists = {"applied_keys.keys", "applied_keys.certify", "applied_keys.archive", "_people_keys.keys"}
 
     def walk(spec: dict, where: str) -> None:
         for option, entry in spec.items():
             secret = entry["type"] == "str" and (
                 "passphrase" in option or option in credentials or option.split("_")[-1] == "pin"
             )
-            is_declared = option == "keys" and where in ("applied_keys", "_people_keys")
+            is_declared = f"{where}.{option}" in item_lists
             is_opaque = is_declared or (option in ("issuer", "inputs") and entry["type"] == "dict")
             assert bool(entry.get("no_log")) == (secret or is_opaque), f"{where}.{option}"
             walk(entry.get("options", {}), f"{where}.{option}")

@@ -17,7 +17,6 @@ from faults.outside import inspect_vault, key_id
 from issuers.authorities import authority, verify_with_openssl
 from plays import story
 
-from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.fs.draft_files import Draft
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.sqlite import SqliteVault
@@ -26,7 +25,6 @@ pytestmark = pytest.mark.full
 
 
 EFFECTS = ((SqliteVault, "_create"), (Draft, "link"), (Draft, "rename"), (safe_files, "remove"))
-OPTIONS = {"generate": "private_key", "archive": "key_archive", "request": "csr", "certify": "key_certificate"}
 
 
 def provision(scene, host, ca):
@@ -40,8 +38,7 @@ def provision(scene, host, ca):
         for name, usage in (("mail", "key_agreement"), ("login", "authentication"))
     ]
     issuer = {"authority": {"key": str(ca.key), "certificate": str(ca.certificate), "days": 20}}
-    options = {option: key_options(keys, module, issuer) for option, module in OPTIONS.items()}
-    return host.run("provision", **options, key_owner=host.name, recovery_groups=scene.groups())
+    return host.run("provision", keys=keys, issuer=issuer, key_owner=host.name, recovery_groups=scene.groups())
 
 
 def read_records(host, name):

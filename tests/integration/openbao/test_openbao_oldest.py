@@ -83,9 +83,9 @@ def test_the_auditor_sees_the_certificates_that_the_archiver_records(
     request = {"path": f"{host.folder}/www.csr", "subject": "CN=www.example.com", "extended_key_usage": ["serverAuth"]}
     item = {"key": f"{host.folder}/www.key", "usage": "authentication", "algorithm": "ec-p256", "request": request}
     options = {"keys": [item], "issuer": issuer, "key_owner": "web1", "vault": vaults["archiver"]}
-    host.run("provisioned_keys", **options)
+    host.run("provision", **options)
     old_id = key_id(host.folder / "www.key")
-    host.run("rotated_keys", key_ids=[old_id[:8]], **options)
+    host.run("rotate", key_ids=[old_id[:8]], **options)
 
     summary = host.run("archive_status", vault=vaults["auditor"], recovery_groups=scene.groups())["status"][
         "certificates"
@@ -105,7 +105,7 @@ def test_the_archiver_compares_and_shares_mail_keys(scene: story.Scene, vaults: 
         host.hosts = names
         request = {"path": f"{host.folder}/mx.csr", "subject": "CN=mx", "subject_alt_name": ["email:post@example.com"]}
         item = {"key": f"{host.folder}/mx.key", "usage": "key_agreement", "algorithm": "ec-p256", "request": request}
-        return str(host.run("provisioned_keys", keys=[{**item, **further}], **options).get("warnings"))
+        return str(host.run("provision", keys=[{**item, **further}], **options).get("warnings"))
 
     provision(first)
     shutil.copy(first.folder / "mx.key", sharer.folder)
@@ -153,14 +153,14 @@ def test_a_recovered_key_is_present_until_a_run_misses_it(scene: story.Scene, va
     item = {"key": str(key), "usage": "key_agreement", "algorithm": "ec-p256", "request": request}
     groups = {"recovery_groups": scene.groups()}
     options = {"keys": [item], "issuer": issuer, "vault": vaults["archiver"], "key_owner": "post1", **groups}
-    host.run("provisioned_keys", **options)
+    host.run("provision", **options)
     lost_id = key_id(key)
 
     def show_status() -> str:
         lines = host.run("archive_status", vault=vaults["auditor"], **groups)["lines"]
         return " ".join(" ".join(lines).split())
 
-    for module in ("provisioned_keys", "rotated_keys"):
+    for module in ("provision", "rotate"):
         key.unlink()
         with pytest.raises(KeyopsError, match="lost"):
             host.run(module, **options)
@@ -178,5 +178,5 @@ def test_a_recovered_key_is_present_until_a_run_misses_it(scene: story.Scene, va
     audit = host.run("fleet_audit", vault=vaults["auditor"], **audit_options)["audit"]
     assert audit["status"]["certificates"]["counts"]["recovered"] == 1
 
-    host.run("provisioned_keys", **options)
+    host.run("provision", **options)
     assert "1 valid" in show_status()

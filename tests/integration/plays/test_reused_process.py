@@ -56,7 +56,7 @@ class Site:
     def provision(self, code=0, hosts=("host1",), **variables):
         path = f"{self.directory}/{{{{ inventory_hostname }}}}"
         keys = [{"key": f"{path}.key", "purpose": "tls_server", "names": ["www.example.com"]}]
-        step = task("provisioned_keys", keys=keys, issuer="self_signed", key_owner="ops", state_dir=path)
+        step = task("applied_keys", scope="provision", keys=keys, issuer="self_signed", key_owner="ops", state_dir=path)
         playbook = self.controller.folder / "play.json"
         playbook.write_text(json.dumps([{"hosts": list(hosts), "gather_facts": False, "tasks": [step]}]))
         connection = {

@@ -181,6 +181,10 @@ def _watch(bench: Bench, name: str):
     return lambda: not read() <= before
 
 
+def _provision_without_archive(bench: Bench) -> Attempt:
+    return Attempt({"keys": [bench.declare(archive=False)], **bench.archiving}, bench.key.exists)
+
+
 def _rotate_without_archive(bench: Bench) -> Attempt:
     key_id = bench.firm.archive("mail1")
     options = {"keys": [bench.declare(archive=False)], "key_ids": [key_id], **bench.archiving}
@@ -251,23 +255,24 @@ ROWS = {
     ("key_rotation", guards.CERTIFICATE): _switch,
     ("signed_certificates", guards.CA_KEY): _sign_first,
     ("key_certificate", guards.CA_KEY): _order_first,
-    ("provisioned_keys", guards.CA_KEY): _provision_first,
-    ("rotated_keys", guards.CA_KEY): _rotate_uncertified,
+    ("provision", guards.CA_KEY): _provision_first,
+    ("rotate", guards.CA_KEY): _rotate_uncertified,
     ("recovery_request", guards.REQUEST): _request,
     ("key_recovery", guards.RECOVERY): _recover,
     ("key_export", guards.EXPORT): _export,
     ("recovery_agents", guards.GROUP_CHANGE): _start_resharing,
-    ("provisioned_keys", guards.KEY): _provision("protection", "mail.key"),
-    ("provisioned_keys", guards.WAIVER): _waive_declared_archive,
-    ("provisioned_keys", guards.ARCHIVING): _provision("minimum_threshold", "records/"),
-    ("provisioned_keys", guards.CSR): _provision("certificate_forbidden_extended_key_usage", "mail.csr"),
-    ("provisioned_keys", guards.CERTIFICATE): _provision("certificate_max_validity", "mail.pem"),
-    ("rotated_keys", guards.KEY): _rotate("protection", "mail.key"),
-    ("rotated_keys", guards.WAIVER): _expend_old_key,
-    ("rotated_keys", guards.NO_ARCHIVE): _rotate_without_archive,
-    ("rotated_keys", guards.ARCHIVING): _rotate("minimum_threshold", "records/"),
-    ("rotated_keys", guards.CSR): _rotate("certificate_forbidden_extended_key_usage", "mail.csr"),
-    ("rotated_keys", guards.CERTIFICATE): _rotate("certificate_max_validity", "mail.pem"),
+    ("provision", guards.KEY): _provision("protection", "mail.key"),
+    ("provision", guards.WAIVER): _waive_declared_archive,
+    ("provision", guards.NO_ARCHIVE): _provision_without_archive,
+    ("provision", guards.ARCHIVING): _provision("minimum_threshold", "records/"),
+    ("provision", guards.CSR): _provision("certificate_forbidden_extended_key_usage", "mail.csr"),
+    ("provision", guards.CERTIFICATE): _provision("certificate_max_validity", "mail.pem"),
+    ("rotate", guards.KEY): _rotate("protection", "mail.key"),
+    ("rotate", guards.WAIVER): _expend_old_key,
+    ("rotate", guards.NO_ARCHIVE): _rotate_without_archive,
+    ("rotate", guards.ARCHIVING): _rotate("minimum_threshold", "records/"),
+    ("rotate", guards.CSR): _rotate("certificate_forbidden_extended_key_usage", "mail.csr"),
+    ("rotate", guards.CERTIFICATE): _rotate("certificate_max_validity", "mail.pem"),
     ("_people_keys", guards.KEY): _deliver("protection"),
     ("_people_keys", guards.ARCHIVING): _deliver("minimum_threshold"),
     ("_people_keys", guards.CSR): _deliver("certificate_forbidden_extended_key_usage"),

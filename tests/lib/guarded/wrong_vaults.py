@@ -44,6 +44,7 @@ def _erase_token(bench: Bench) -> dict:
 
 ROWS = {
     "_people_keys": Bench.declare_people,
+    "apply": _declare_key,
     "csr": _create_csr,
     "disk_keys": lambda bench: bench.protect_volume()[0],
     "host_retirement": _retire_host,
@@ -55,8 +56,8 @@ ROWS = {
     "key_rotation": _name_key,
     "key_rotation_info": _name_key,
     "private_key": lambda bench: {"keys": [bench.declare()]},
-    "provisioned_keys": _declare_key,
-    "rotated_keys": _declare_key,
+    "provision": _declare_key,
+    "rotate": _declare_key,
 }
 #: These tasks name none of the host's archived keys, so they do their work, and report a problem.
 ONLY_REPORT = ("hsm_token", "key_import")

@@ -169,8 +169,7 @@ class Site:
 
     def provision(self, **options: object) -> dict:
         """Generate and archive the inventory's keys as the role provision does, and return the module's result."""
-        lists = {"generate": key_options(self.keys, "private_key"), "archive": key_options(self.keys, "key_archive")}
-        result = self.host.run("provision", predecessors=True, **lists, **self._archiving(), **options)
+        result = self.host.run("provision", keys=self.keys, **self._archiving(), **options)
         self.prove_once()
         return result
 

@@ -80,7 +80,7 @@ def test_a_first_run_is_predicted_and_then_creates_a_chain_of_cas(tmp_path):
     assert not site.succeed().changed
 
 
-def test_an_idle_host_is_called_twice(site, monkeypatch):
+def test_an_idle_host_is_called_once(site, monkeypatch):
     calls = Counter()
     send = LifecycleAction._send_arguments
 
@@ -91,7 +91,7 @@ def test_an_idle_host_is_called_twice(site, monkeypatch):
 
     monkeypatch.setattr(LifecycleAction, "_send_arguments", count)
     site.succeed()
-    assert calls == {"rotated_keys": 1, "provisioned_keys": 1}
+    assert calls == {"applied_keys": 1}
 
 
 def test_the_result_covers_new_corrected_and_replaced_keys(site, results):

@@ -10,7 +10,7 @@ from plays.counted_fleet import CountedFleet
 from simulation.player.runs import Run
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._roles.errands.errand import Answer, CaErrand
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._roles.routines.provision import Provision
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._roles.routines.apply import Provision
 
 
 @dataclass(frozen=True, kw_only=True)

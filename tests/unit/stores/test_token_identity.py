@@ -51,7 +51,7 @@ class Host:
         return {**item, "key": f"{path}?module-path={link}"}
 
     def provision(self, *items: dict) -> dict:
-        return self.run("provision", keys=list(items), predecessors=True, **self.bench.archiving)
+        return self.run("provision", keys=list(items), **self.bench.archiving)
 
     def generate(self, *items: dict) -> list[str]:
         result = self.provision(*items)

@@ -51,7 +51,7 @@ def validated(module: str, options: dict) -> dict:
 def test_a_value_of_another_type_is_an_error_that_names_the_option(module: str) -> None:
     spec = importlib.import_module(PACKAGE + module).ActionModule.argument_spec
     for place, value in wrong(spec):
-        is_declared = module in ("applied_keys") and list(place) == ["keys"]
+        is_declared = module == "applied_keys" and list(place) == ["keys"]
         name = "keyops_keys" if is_declared else ".".join(place)
         with pytest.raises(OptionError, match=f"^{name}: "):
             validated(module, give(spec, place, value))

@@ -431,7 +431,7 @@ def test_another_database_may_hide_a_certificate(workshop, host: Host) -> None:
 
 @pytest.mark.parametrize(("application_id", "is_damaged"), [(0x6B6F7631, False), (1, True)])
 def test_only_the_write_ahead_log_of_a_vault_may_have_cut_certificates(workshop, host, application_id, is_damaged):
-    """The vault is open while provisioned_keys looks for evidence."""
+    """The vault is open while applied_keys looks for evidence."""
     host.certificate()
     path = workshop.folder / f"open-{application_id}"
     with closing(sqlite3.connect(path, isolation_level=None)) as connection:

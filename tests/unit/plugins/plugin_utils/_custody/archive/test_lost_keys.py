@@ -158,9 +158,7 @@ def test_a_copy_does_not_hide_the_loss_of_a_declared_key(scene: story.Scene, hos
 
 
 def provision(scene: story.Scene, host: story.Machine, items: list[dict], check_mode: bool = False) -> dict:
-    archive = [{"key": entry["key"], "usage": entry["usage"]} for entry in items]
-    options = {"generate": items, "archive": archive, "key_owner": "mail1", "recovery_groups": scene.groups()}
-    return host.run("provision", check_mode, **options)
+    return host.run("provision", check_mode, keys=items, key_owner="mail1", recovery_groups=scene.groups())
 
 
 @pytest.mark.parametrize("names", [("mail.key", "copy.key"), ("copy.key", "mail.key")])

@@ -61,9 +61,8 @@ def archive(firm, **options):
 
 def provision(firm, **options):
     host = firm.scene.machine("mail1")
-    key = {"key": str(host.folder / "mail.key"), "usage": "key_agreement"}
-    lists = {"generate": [{**key, "algorithm": "ec-p256"}], "archive": [key], "request": []}
-    return host.run("provision", key_owner="owner", recovery_groups=firm.groups(), **lists, **options)
+    key = {"key": str(host.folder / "mail.key"), "usage": "key_agreement", "algorithm": "ec-p256"}
+    return host.run("provision", keys=[key], key_owner="owner", recovery_groups=firm.groups(), **options)
 
 
 def list_agents(firm, host="mail1"):

@@ -2,36 +2,33 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The option keys of provisioned_keys. What each module gets of an item is tested with the filter key_options."""
+"""The option keys of applied_keys. What each module gets of an item is tested with the filter key_options."""
 
 from __future__ import annotations
 
 import pytest
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations, refused_items
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.declaration import declared_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import refused_items
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.declaration import declared_keys, module_items
 
 KEYS = [
     {"key": "/mail.key", "usage": "key_transport", "request": {"path": "/mail.csr", "subject": "CN=mail"}},
     {"key": "/web.key", "usage": "authentication", "reload": ["nginx"]},
 ]
-GROUPS = [{"name": "admins"}]
 
 
-def expand(options):
-    return declared_keys.expand(options, declarations.read_leniently(options.get("keys")))
+def build_lists(keys, issuer=None, has_groups=False, notifies=False):
+    return module_items.build_pass_lists(declared_keys.read(keys), issuer, has_groups, notifies)
 
 
-def list_paths(**options):
-    expanded = expand(options)
-    assert not {"keys", "issuer"} & set(expanded)
-    names = ("generate", "archive", "request", "certify", "serve")
-    return [[item["key"] for item in expanded.get(name, [])] for name in names]
+def list_paths(keys, **options):
+    lists = build_lists(keys, **options)
+    return [[item["key"] for item in lists[module]] for module in module_items.PASS_MODULES]
 
 
 def test_each_module_gets_its_keys():
-    found = list_paths(keys=KEYS, issuer={"pki": {"role": "mail"}}, recovery_groups=GROUPS)
+    found = list_paths(keys=KEYS, issuer={"pki": {"role": "mail"}}, has_groups=True)
     assert found == [["/mail.key", "/web.key"], ["/mail.key"], ["/mail.key"], ["/mail.key"], ["/web.key"]]
 
 
@@ -39,27 +36,21 @@ def test_nothing_is_archived_without_groups_or_certified_without_an_issuer():
     assert list_paths(keys=KEYS, issuer={}) == [["/mail.key", "/web.key"], [], ["/mail.key"], [], ["/web.key"]]
 
 
-@pytest.mark.parametrize(("notifies", "count"), [(True, 2), ("True", 2), ("False", 1), (None, 1)])
+@pytest.mark.parametrize(("notifies", "count"), [(True, 2), (False, 1)])
 def test_a_notification_concerns_all_keys(notifies, count):
     assert len(list_paths(keys=KEYS, notifies=notifies)[-1]) == count
 
 
-def test_the_single_lists_stay_as_they_are():
-    assert expand({"generate": KEYS}) == {"generate": KEYS}
-
-
 @pytest.mark.parametrize(
-    ("options", "message"),
+    ("keys", "message"),
     [
-        ({"keys": KEYS, "archive": []}, "keys: it replaces archive"),
-        ({"generate": KEYS, "issuer": {"pki": {"role": "mail"}}}, "issuer: it applies only to keys"),
-        ({"keys": None}, "a list of keys was expected"),
-        ({"keys": [{"key": "/a", "pasphrase": "secret"}]}, r"/a: unsupported option pasphrase \(did you mean pass"),
+        (None, "a list of keys was expected"),
+        ([{"key": "/a", "pasphrase": "secret"}], r"/a: unsupported option pasphrase \(did you mean pass"),
     ],
 )
-def test_mistakes(options, message):
+def test_mistakes(keys, message):
     with pytest.raises(OptionError, match=message):
-        expand(options)
+        build_lists(keys)
 
 
 REQUEST = {"path": "/a.csr", "subject": "CN=a"}
@@ -78,27 +69,25 @@ REQUEST = {"path": "/a.csr", "subject": "CN=a"}
         ({"key_owner": 83}, "key_owner: it has no quotes"),
     ],
 )
-def test_a_refused_item_is_left_out_only_for_a_caller_that_reports_it(options, message):
+def test_a_refused_item_is_an_error_unless_the_caller_leaves_it_out(options, message):
     keys = [{"key": "/a.key", "usage": "signature", **options}, {"key": "/b.key", "usage": "signature"}]
     declared = declared_keys.read(keys)
 
     with pytest.raises(OptionError, match=r"^keyops_keys: /a\.key: ") as raised:
-        declared_keys.expand({"keys": keys}, declared)
-    expanded = declared_keys.expand({"keys": keys}, declared, skips_refused=True)
+        build_lists(keys)
 
     assert message in str(raised.value)
     assert "secret" not in str(raised.value)
-    assert [item["key"] for item in expanded["generate"]] == ["/b.key"]
     assert list(refused_items.find(declared)) == ["/a.key"]
 
 
 def test_the_short_form_and_an_absent_item_may_have_options_of_the_csr_at_their_top_level():
     short = {"key": "/ca.key", "purpose": "ca", "names": ["CA"], "path_length": 0}
     absent = {"key": "/old.key", "state": "absent", "subject": "CN=old"}
-    assert expand({"keys": [short, absent]})["request"][0]["path_length"] == 0
+    assert build_lists([short, absent])["csr"][0]["path_length"] == 0
 
 
 def test_an_option_of_the_key_in_request_is_refused_with_a_remedy():
     keys = [{"key": "/a.key", "request": {"path": "/a.csr", "certificate": "/a.pem"}}]
     with pytest.raises(OptionError, match="unsupported option certificate; certificate is an option of the key itself"):
-        expand({"keys": keys})
+        build_lists(keys)

@@ -110,7 +110,7 @@ def test_each_key_of_a_rotation_has_its_own_cause() -> None:
         ("provision", {"keyops_provisioned": {"services": {"errors": {"/a": {"class": "E", "message": "why"}}}}}),
         ("provision", {"keyops_provisioned": {"uncertified": {"/a": "why"}}}),
         ("provision", {"keyops_provisioned": {"failures": [{"error_class": "E", "msg": "why"}]}}),
-        ("provision", {"keyops_provisioned": {"lost": [{"error_class": "KeyLost", "msg": "why"}]}}),
+        ("provision", {"keyops_provisioned": {"_losses": [{"error_class": "KeyLost", "msg": "why"}]}}),
         (
             "rotate",
             {"keyops_rotation": {"removed": [], "results": [], "outcomes": {}, "error_class": "E", "msg": "why"}},

@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 from plays import story
 
+from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
     KeyLost,
     KeyUnreadable,
@@ -33,17 +34,15 @@ def _host(scene, request):
     return scene.machine(request.node.name.replace("[", "-").strip("]"))
 
 
-def options(scene, host, names=tuple(KEYS), archived=("mail",), **changed):
-    keys = {name: str(host.folder / f"{name}.key") for name in names}
-    wanted = {
-        "generate": [{"key": keys[name], "usage": KEYS[name], "algorithm": "ec-p256"} for name in names],
-        "archive": [{"key": keys[name], "usage": KEYS[name]} for name in names if name in archived],
-        "request": [
-            {"key": keys[name], "usage": KEYS[name], "path": keys[name][:-3] + "csr", "subject": f"CN={name}"}
-            for name in names
-        ],
-    }
-    return {**wanted, "key_owner": host.name, "recovery_groups": scene.groups(), **changed}
+def declare(host, name, **changed):
+    request = {"path": f"{host.folder}/{name}.csr", "subject": f"CN={name}"}
+    item = {"key": f"{host.folder}/{name}.key", "usage": KEYS[name], "algorithm": "ec-p256", "request": request}
+    return {**item, **changed}
+
+
+def options(scene, host, names=tuple(KEYS), **changed):
+    keys = [declare(host, name) for name in names]
+    return {"keys": keys, "key_owner": host.name, "recovery_groups": scene.groups(), **changed}
 
 
 def provision(scene, host, check_mode=False, **changed):
@@ -51,13 +50,12 @@ def provision(scene, host, check_mode=False, **changed):
     return host.run("provision", check_mode, **options(scene, host, **changed))
 
 
-def by_hand(host, check_mode=False, **wanted):
+def by_hand(host, keys, **archiving):
     """The same by the three modules."""
-    groups = {name: wanted[name] for name in ("key_owner", "recovery_groups")}
     return {
-        "generated": host.run("private_key", check_mode, keys=wanted["generate"]),
-        "archived": host.run("key_archive", check_mode, keys=wanted["archive"], **groups),
-        "requested": host.run("csr", check_mode, keys=wanted["request"]),
+        "generated": host.run("private_key", keys=key_options(keys, "private_key")),
+        "archived": host.run("key_archive", keys=key_options(keys, "key_archive"), **archiving),
+        "requested": host.run("csr", keys=key_options(keys, "csr")),
     }
 
 
@@ -69,7 +67,7 @@ def states(result):
 
 def test_a_host_that_has_everything_is_called_once(scene, host):
     first = provision(scene, host)
-    assert first["changed"] and 0 < len(host.calls) <= 3
+    assert first["changed"] and 0 < len(host.calls) <= 4  # observe, generate, seal, CSR
     again = provision(scene, host)
     assert not again["changed"] and len(host.calls) == 1
     separately = by_hand(host, **options(scene, host))
@@ -93,11 +91,12 @@ def test_check_mode_predicts_what_is_done(scene, host):
 
 def test_a_changed_wish_is_carried_out(scene, host):
     provision(scene, host)
-    changed = options(scene, host)["request"]
-    changed[1]["subject"] = "CN=another"
-    result = provision(scene, host, request=changed)
+    keys = options(scene, host)["keys"]
+    changed = keys[1]["request"]
+    changed["subject"] = "CN=another"
+    result = provision(scene, host, keys=keys)
     assert [row["changed"] for row in result["requested"]["results"]] == [False, True]
-    assert "another" in story.openssl("req", "-in", changed[1]["path"], "-noout", "-subject").decode()
+    assert "another" in story.openssl("req", "-in", changed["path"], "-noout", "-subject").decode()
 
 
 def test_a_lost_key_leaves_the_others_done(scene, host):
@@ -113,8 +112,9 @@ def test_a_lost_key_leaves_the_others_done(scene, host):
 
 
 def test_a_signing_key_has_no_way_into_the_vault(scene, host):
+    scene.generate(host, "sign.key", "signature")
     with pytest.raises(SigningUsageRefused) as raised:
-        provision(scene, host, archived=("mail", "sign"))
+        provision(scene, host, keys=[declare(host, "mail"), declare(host, "sign", usage="key_agreement")])
     result = raised.value.result
     states = {Path(row["key"]).stem: row["state"] for row in result["archived"]["results"]}
     assert states == {"mail": "archived", "sign": "refused"}
@@ -150,22 +150,20 @@ def test_without_keys_to_archive_it_needs_no_vault(scene, host):
 
 
 @pytest.mark.parametrize("check_mode", [False, True])
-@pytest.mark.parametrize("has_groups", [False, True])
-def test_a_decryption_key_that_is_not_listed_for_archiving_is_not_generated(scene, host, check_mode, has_groups):
-    groups = scene.groups() if has_groups else None
-    with pytest.raises(NotArchivedRefused, match=r"mail\.key was not generated.*Add it to archive"):
-        provision(scene, host, check_mode, archived=(), recovery_groups=groups)
+def test_a_decryption_key_without_a_recovery_group_is_not_generated(scene, host, check_mode):
+    with pytest.raises(NotArchivedRefused, match=r"mail\.key was not generated.*keyops_recovery_groups"):
+        provision(scene, host, check_mode, recovery_groups=[])
     assert not (host.folder / "mail.key").exists()
     assert (host.folder / "sign.key").exists() is not check_mode
 
     assert provision(scene, host)["archived"]["changed"]
 
 
-def test_an_existing_decryption_key_that_is_not_listed_for_archiving_is_a_problem(scene, host, reported):
+def test_an_existing_decryption_key_without_a_recovery_group_is_a_problem(scene, host, reported):
     provision(scene, host)
     assert "unarchivable-key" not in [message.id for message in reported]
 
-    provision(scene, host, archived=())
+    provision(scene, host, recovery_groups=[])
     assert [message.place for message in reported if message.id == "unarchivable-key"] == [f"{host.folder}/mail.key"]
 
     reported.clear()
