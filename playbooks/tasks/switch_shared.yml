@@ -13,28 +13,13 @@
 - name: Switch, and defer a failure
   when: not (__keyops_were_stopped | bool)
   block:
-    - name: Continue from the result of apply
-      ansible.builtin.set_fact:
-        keyops_rotation: "{{ keyops_provisioned }}"
-      when: __keyops_role == 'apply'
-
     - name: Run the remaining passes of the role
       ansible.builtin.include_role:
-        name: keyops.lifecycle.rotate
+        name: keyops.lifecycle.{{ __keyops_role }}
         tasks_from: shared.yml
-        rolespec_validate: false
       vars:
         __keyops_in_batches: true
-
-    - name: Fail for the keys that have a problem
-      keyops.lifecycle._fail:
-        failures: "{{ [keyops_rotation] }}"
-      when: keyops_rotation.error_class is defined
+        __keyops_switches_shared_keys: true
   rescue:
     - name: Record the failure
       ansible.builtin.import_tasks: record_failure.yml
-  always:
-    - name: Add the switch to the result of apply
-      ansible.builtin.set_fact:
-        keyops_provisioned: "{{ keyops_provisioned | combine(keyops_rotation) }}"
-      when: __keyops_role == 'apply'

@@ -7,18 +7,14 @@
 from __future__ import annotations
 
 from ..modules._apply import ARGUMENT_SPEC
-from ..plugin_utils._ansible import guards, late_warnings
+from ..plugin_utils._ansible import guards
 from ..plugin_utils._roles.routines.apply import Apply
-from ..plugin_utils._roles.routines.step_action import StepAction
-
-# Ansible's main process loads an action before it forks the task's workers, which run no exit handler.
-late_warnings.display_at_exit()
+from ..plugin_utils._roles.routines.apply_action import ApplyAction
 
 
-class ActionModule(StepAction):
+class ActionModule(ApplyAction):
     """Take one step of the role apply."""
 
     argument_spec = ARGUMENT_SPEC
     declared_guards = guards.Guards(destroys=(), policy=())  # the modules that it runs have their own
     routine_class = Apply
-    usual_modules = ("applied_keys",)

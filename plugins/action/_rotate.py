@@ -9,13 +9,12 @@ from __future__ import annotations
 from ..modules._rotate import ARGUMENT_SPEC
 from ..plugin_utils._ansible import guards
 from ..plugin_utils._roles.routines.apply import Rotate
-from ..plugin_utils._roles.routines.step_action import StepAction
+from ..plugin_utils._roles.routines.apply_action import ApplyAction
 
 
-class ActionModule(StepAction):
+class ActionModule(ApplyAction):
     """Take one step of the role rotate."""
 
     argument_spec = ARGUMENT_SPEC
     declared_guards = guards.Guards(destroys=(), policy=())  # the modules that it runs have their own
     routine_class = Rotate
-    usual_modules = ("applied_keys",)

@@ -6,14 +6,12 @@
 
 from __future__ import annotations
 
-from ..module_utils._base import messages
 from ..module_utils._protocol.common import TaskResult
 from ..module_utils._protocol.inventory_check import Options
 from ..modules.inventory_check import ARGUMENT_SPEC
 from ..plugin_utils._ansible import guards
 from ..plugin_utils._ansible.audit_variables import AuditVariables
 from ..plugin_utils._ansible.controller_task import ControllerTask
-from ..plugin_utils._workflows.validation import hidden_lists, inventory_mistakes
 from ..plugin_utils._workflows.validation.inventory_action import InventoryAction
 
 
@@ -24,12 +22,6 @@ class ActionModule(InventoryAction):
     declared_guards = guards.Guards(destroys=(), policy=())
 
     def _run_entry_file(self, task: ControllerTask[Options]) -> TaskResult:
-        """Check the inventory, unless a role of this collection has included this one and does it itself."""
         if task.params["_for_audit"]:
             AuditVariables(self._templar, self._variables).validate_fleet_settings()
-        if any(name.startswith("keyops.lifecycle.") for name in self._variables.get("ansible_parent_role_names", ())):
-            return {"changed": False, "results": []}
-        hosts = self._read_play_hosts()
-        messages.report(*hidden_lists.describe_hiding_role(self._variables, [host.name for host in hosts]))
-        messages.report(*hidden_lists.describe_unpassed_list(self._variables))
-        return inventory_mistakes.check(hosts, task.params["strict"], task.params["only_if_strict"])
+        return self._check_inventory(task.params["strict"], task.params["only_if_strict"])

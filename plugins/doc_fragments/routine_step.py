@@ -17,12 +17,16 @@ attributes:
       - keyops.lifecycle.all
       - keyops.lifecycle.policy
 options:
-  inputs:
-    description: The role's variables. The modules that the routine runs validate them.
-    type: dict
-    required: true
   resumes:
     description: Whether the loop of errands calls it to continue the routine, instead of starting it.
     type: bool
     default: false
+"""
+
+    INPUTS = r"""
+options:
+  inputs:
+    description: The role's variables. The modules that the routine runs validate them.
+    type: dict
+    required: true
 """

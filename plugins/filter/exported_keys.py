@@ -34,17 +34,9 @@ _value:
   elements: dict
 """
 
-from collections.abc import Callable, Mapping, Sequence
-from typing import Any
+from collections.abc import Callable
 
-
-def exported_keys(exports: Sequence[Mapping[str, Any]]) -> list[dict[str, Any]]:
-    """Return each distinct key in ``exports`` with all its export destinations, for the module key_export_info."""
-    destinations: dict[str, list[str]] = {}
-    for export in exports:
-        for item in export["keys"]:
-            destinations.setdefault(item["key"], []).append(export["dest"])
-    return [{"key": key, "exported_to": targets} for key, targets in destinations.items()]
+from ..plugin_utils._items.exports import exported_keys
 
 
 class FilterModule:

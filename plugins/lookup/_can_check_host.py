@@ -17,6 +17,12 @@ description:
   - Before any task starts, Ansible loads the host's connection plugin and evaluates its passwords. If that fails, the
     host fails, and the task cannot prevent it. A task that only warns therefore has this lookup in its condition.
   - If the result is false, it warns that the keys outside C(keyops_keys) were not checked. It contacts no host.
+options:
+  warns:
+    description: Whether to give that warning.
+    type: bool
+    default: true
+    version_added: 2.0.0
 """
 
 EXAMPLES = r"""
@@ -60,6 +66,8 @@ class LookupModule(LookupBase):
         try:
             _require_plugins(self._evaluate_settings(variables))
         except OptionError as error:
+            if not kwargs.get("warns", True):
+                return [False]
             cause = f"the keys that are not in keyops_keys were not checked: {error.cause}"
             message = Message("unusable-connection-settings", cause, error.remedy)
             task_messages.display([message], variables["inventory_hostname"])

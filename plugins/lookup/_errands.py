@@ -48,9 +48,7 @@ class LookupModule(LookupBase):
 
     def run(self, terms: list[str], variables: dict[str, Any] | None = None, **kwargs: Any) -> list[running.Work]:
         """Return a list with the current host's work for the routine in ``terms``."""
-        variables = variables or {}
-        host = str(variables["inventory_hostname"])
         try:
-            return [running.describe_work(str(terms[0]), host, variables["ansible_play_batch"])]
+            return [running.describe_work(str(terms[0]), variables or {})]
         except StateError as error:
             raise LookupFailed(str(error)) from None

@@ -26,7 +26,7 @@ author:
 EXAMPLES = r"""
 - name: Start the routine
   keyops.lifecycle._provision:
-    inputs: "{{ inputs }}"
+    resumes: false
 """
 
 RETURN = r"""

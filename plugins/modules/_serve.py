@@ -16,6 +16,7 @@ description:
   - C(plugins/plugin_utils/_roles/routines/serve.py) has its steps and inputs.
 extends_documentation_fragment:
   - keyops.lifecycle.routine_step
+  - keyops.lifecycle.routine_step.inputs
   - keyops.lifecycle.options.policy
   - keyops.lifecycle.options.state
   - keyops.lifecycle.attributes
@@ -39,7 +40,7 @@ error_class:
 from ..module_utils._base import option_specs
 from ..module_utils._module import fail_as_controller_only
 
-ARGUMENT_SPEC = {**option_specs.ROUTINE_STEP}
+ARGUMENT_SPEC = {**option_specs.ROUTINE_STEP, **option_specs.ROUTINE_INPUTS}
 
 
 def main() -> None:

@@ -5,6 +5,7 @@
 - name: Read the errand
   ansible.builtin.set_fact:  # a fact, so that it stays the same within a role that the user's tasks include
     __keyops_notification: "{{ lookup('keyops.lifecycle._errands', __keyops_routine).own[__keyops_errand.index] }}"
+    keyops_rotation: "{{ keyops_provisioned if __keyops_routine == 'apply' and keyops_provisioned.outcomes is defined else omit }}"
 
 - name: Notify through your own tasks and handlers
   block:

@@ -71,9 +71,9 @@ STATE_DIR = {"state_dir": {"type": "path"}}
 ROUTINE_STEP: ArgumentSpec = {
     **POLICY,
     **STATE_DIR,
-    "inputs": {"type": "dict", "required": True, "no_log": True},
     "resumes": {"type": "bool", "default": False},
 }
+ROUTINE_INPUTS: ArgumentSpec = {"inputs": {"type": "dict", "required": True, "no_log": True}}
 
 #: Names one of a host's errands on the board.
 ASSIGNMENT: ArgumentSpec = {"routine": {"type": "str", "required": True}, "number": {"type": "int", "required": True}}

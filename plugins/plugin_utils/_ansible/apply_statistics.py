@@ -20,12 +20,8 @@ from .job_statistics import APPLY
 
 #: Ansible puts the role's name before the name of each of its tasks.
 _TASK_PREFIX = "keyops.lifecycle.apply : "
-#: The role's other actions whose failure ends a call. It rescues those of its errands, and reports them with ``_fail``.
-_FAILING_ACTIONS = (
-    "ansible.builtin.validate_argument_spec",
-    "keyops.lifecycle.inventory_check",
-    "keyops.lifecycle._fail",
-)
+#: The role's other action whose failure ends a call. It also reports the rescued failures of errands.
+_FAIL = "keyops.lifecycle._fail"
 #: The role's own condition, which skips a host without keys, names this variable. A user's condition does not.
 _KEYS_VARIABLE = "__keyops_keys"
 
@@ -54,7 +50,7 @@ class ApplyStatistics:
             self.is_called = True
             if not result.get("unreachable"):
                 self.reached.add(host)
-        is_of_role = action == APPLY or (action in _FAILING_ACTIONS and task_name.startswith(_TASK_PREFIX))
+        is_of_role = action == APPLY or (action == _FAIL and task_name.startswith(_TASK_PREFIX))
         if is_of_role and result.get("failed") and not result.get("unreachable"):
             self.is_called = True
             self.failed.add(host)

@@ -12,19 +12,16 @@ from __future__ import annotations
 
 import functools
 from collections.abc import Callable, Iterable, Mapping
-from pathlib import Path
 from typing import Any
 
-from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
-from ansible.module_utils.common.yaml import yaml_load
 from ansible.module_utils.parsing.convert_bool import boolean
 
 from ...module_utils._base.errors import OptionError
 from ...module_utils._base.formats import periods
 from .._items import typed_times
+from . import role_variables
 from .ansible_internals import evaluate
 
-_SPEC_FILE = Path(__file__).parents[3] / "roles/audit/meta/argument_specs.yml"
 #: The argument spec lists ``keyops_keys`` and ``keyops_vault`` under these names.
 _KEYS = "__keyops_keys"
 _VAULT = "__keyops_vault"
@@ -42,7 +39,7 @@ _HOST_VARIABLES = frozenset(
         "keyops_audit_verdict",
     }
 )
-_TYPE_NAMES = {"bool": "true or false", "dict": "a dictionary", "list": "a list", "str": "a string"}
+_CHECKED_TYPES = ("bool", "dict", "list", "str")
 
 
 class AuditVariables:
@@ -85,7 +82,8 @@ class AuditVariables:
         return value is None or boolean(value, strict=False)
 
     def _validate(self, names: Iterable[str]) -> None:
-        problems = [_describe_requirement(name) for name in names if not self._is_valid(name)]
+        wrong = [name for name in names if not self._is_valid(name)]
+        problems = [role_variables.describe_requirement(name, _read_options()[name]) for name in wrong]
         if problems:
             raise OptionError("; ".join(problems))
 
@@ -98,22 +96,11 @@ class AuditVariables:
             return isinstance(value, Mapping)
         if value is None and self._variables[name] is not None:  # the task that uses it reports a failed template
             return True
-        return not ArgumentSpecValidator({name: option}).validate({name: value}).error_messages
+        return role_variables.is_valid(name, option, value)
 
 
 @functools.cache
 def _read_options() -> dict[str, dict[str, Any]]:
     """Return the role's options that can have a wrong type. The vault is left to the tasks that open it."""
-    options = yaml_load(_SPEC_FILE.read_text(encoding="utf-8"))["argument_specs"]["main"]["options"]
-    return {name: spec for name, spec in options.items() if spec["type"] in _TYPE_NAMES and name != _VAULT}
-
-
-def _describe_requirement(name: str) -> str:
-    """Return a sentence that names a variable as users know it, and the values that it accepts."""
-    option = _read_options()[name]
-    accepted = _TYPE_NAMES[option["type"]]
-    if "choices" in option:
-        accepted = f"one of {', '.join(option['choices'])}"
-    elif option.get("elements") == "dict":
-        accepted = "a list of dictionaries"
-    return f"{name.removeprefix('__')} must be {accepted}"
+    options = role_variables.read_options("audit")
+    return {name: spec for name, spec in options.items() if spec["type"] in _CHECKED_TYPES and name != _VAULT}

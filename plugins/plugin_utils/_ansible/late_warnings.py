@@ -24,6 +24,7 @@ from . import run_logins, run_notes, run_problems, task_messages
 
 _HOSTS = "hosts with late warnings"
 _UNLESS_NOTED = "late warnings of names"
+_NEVER_NOTED = "no task adds a note under this topic"
 _SUMMARY = "advice for the summary"
 _LOST_NOTES = Message(
     "run-notes-lost",
@@ -47,6 +48,11 @@ def report_unless_noted(topic: str, message: Message) -> None:
     """Report a message when the run ends, unless any task has added a note under this topic (run_notes.py)."""
     if not messages.is_accepted(message):
         run_notes.add(_UNLESS_NOTED, json.dumps([topic, message.dump()]))
+
+
+def report_at_end(message: Message) -> None:
+    """Report a message when the run ends."""
+    report_unless_noted(_NEVER_NOTED, message)
 
 
 def report_in_summary(host: str, message: Message) -> None:

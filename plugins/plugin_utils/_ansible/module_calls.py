@@ -26,6 +26,7 @@ IS_COMPLETE = "_is_complete"
 _OF_TASK = (
     "is_resumed",
     "fails_later",
+    "_has_closing_tasks",
     "changed",
     "diff",
     "warnings",

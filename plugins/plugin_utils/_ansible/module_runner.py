@@ -54,7 +54,7 @@ from .ansible_internals import evaluate
 from .variable_names import REUSE_PROCESS, STEP_TIMEOUT
 from .vault_waits import TaskOrigin
 
-_OWN_PLUGIN_FAILED = re.compile(r"The (?:filter|lookup) plugin 'keyops\.lifecycle\.\w+' failed: (.+)", re.DOTALL)
+OWN_PLUGIN_FAILED = re.compile(r"The (?:filter|lookup) plugin 'keyops\.lifecycle\.\w+' failed: (.+)", re.DOTALL)
 #: The only member of an option that could not be evaluated.
 _UNEVALUATED = "__keyops_unevaluated"
 #: Where Ansible's script for a host ends its definitions, and starts to unpack and run the module.
@@ -78,10 +78,9 @@ _SSH_FAILED = 255
 _LOOKUPS = (
     "ansible.builtin.varnames",
     "ansible.builtin.vars",
-    "keyops.lifecycle._asks_for_all",
     "keyops.lifecycle._can_check_host",
+    "keyops.lifecycle._can_run_once",
     "keyops.lifecycle._errands",
-    "keyops.lifecycle._has_posted",
     "keyops.lifecycle._unreadable_lists",
     "keyops.lifecycle.declared_keys",
     "keyops.lifecycle.vault",
@@ -148,7 +147,7 @@ class ModuleRunner(ActionBase):
         try:
             return super().finalize_task_arg(*args, **kwargs)
         except AnsibleError as error:
-            failure = _OWN_PLUGIN_FAILED.search(str(error))
+            failure = OWN_PLUGIN_FAILED.search(str(error))
             if failure:
                 return {_UNEVALUATED: failure[1]}
             raise

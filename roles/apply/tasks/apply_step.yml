@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-- name: Take the next step
-  ansible.builtin.import_tasks: step.yml
-
-- name: Show the rotation to your own tasks and handlers
-  ansible.builtin.set_fact:
-    keyops_rotation: "{{ keyops_provisioned }}"
-  when: keyops_provisioned.outcomes is defined
+# The action reads the role's other variables itself (plugins/plugin_utils/_roles/routines/apply_inputs.py).
+- name: Make the host match its keys
+  keyops.lifecycle._apply:
+    resumes: "{{ __keyops_routine | default('') == 'apply' }}"
+    policy: "{{ keyops_policy | default(omit) }}"
+    state_dir: "{{ keyops_state_dir | default(omit) }}"
+  register: keyops_provisioned

@@ -5,12 +5,9 @@
 # After the batches of keyops_serial: switch the keys on shared HSMs, for which all their hosts are needed at once.
 - name: Take the first step
   ansible.builtin.import_tasks: rotate_step.yml
-  vars:
-    __keyops_batch_result: "{{ keyops_rotation }}"
 
 - name: Run the errands until the host is finished
   ansible.builtin.import_tasks: ../../../playbooks/tasks/errands/errand_loop.yml
   vars:
     __keyops_routine: rotate
     __keyops_items: "{{ __keyops_keys }}"
-    __keyops_batch_result: "{{ keyops_rotation }}"

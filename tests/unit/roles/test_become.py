@@ -61,11 +61,15 @@ def locate_included(options: Any, directory: Path) -> list[Path]:
             return [directory / options.replace(choice[0], name) for name in choice.groups()]
         if options.startswith("{{ role_path }}"):
             return sorted(CHECKOUT.glob("roles/*/tasks/*_step.yml"))
-        if "controller_path" in options or options == "errand_loop.yml":  # the user's tasks, or the next round
-            return []
+        if "controller_path" in options or options in ("errand_loop.yml", "next_step.yml"):
+            return []  # the user's tasks, or the next round
+        if options.endswith(".next_file }}"):
+            return [directory / "run_errands.yml", directory / "next_step.yml"]
+        if options.endswith("/errand_loop.yml"):  # the loop ends with the role's closing tasks
+            return [directory / options, *directory.glob("apply_end.yml"), *directory.glob("finish.yml")]
         files = sorted(directory.glob(re.sub("{{.*}}", "*", options)))
         if options == "{{ __keyops_errand.file }}":
-            files.remove(directory / "errand_loop.yml")
+            files = [file for file in files if file.stem not in ("errand_loop", "next_step", "run_errands")]
         assert files, options
         return files
     return [CHECKOUT / "roles" / options["name"].split(".")[-1] / "tasks" / options.get("tasks_from", "main.yml")]

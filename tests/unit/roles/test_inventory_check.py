@@ -18,7 +18,9 @@ import yaml
 CHECKOUT = Path(__file__).resolve().parents[3]
 CHECK = "keyops.lifecycle.inventory_check"
 #: The role testing makes the vault that the inventory of a test does not have yet.
-ROLES = sorted({*(CHECKOUT / "roles").glob("*/tasks/main.yml")} - {CHECKOUT / "roles/testing/tasks/main.yml"})
+#: The first step of apply, provision and rotate checks it (tests/unit/simulation/test_role_calls.py).
+EXEMPT = ("testing", "apply", "provision", "rotate")
+ROLES = sorted(path for path in CHECKOUT.glob("roles/*/tasks/main.yml") if path.parts[-3] not in EXEMPT)
 PLAYBOOKS = sorted((CHECKOUT / "playbooks").glob("*.yml"))
 
 

@@ -31,25 +31,25 @@ def fleet(tmp_path: Path) -> CountedFleet:
 
 def count_tasks(fleet: CountedFleet, run: Run, host: str = "host1") -> int:
     """Run a playbook, and return the number of workers that Ansible would fork for a host that is not the first."""
+    started: list[str] = []
+    list_runners = _Player._list_runners
+
+    def note_runners(*arguments: object) -> list[str]:
+        runners = list_runners(*arguments)
+        started.extend(runners)
+        return runners
+
     with (
-        mock.patch.object(_Player, "_run_loop", autospec=True, side_effect=_Player._run_loop) as tasks,
+        mock.patch.object(_Player, "_list_runners", note_runners),
         mock.patch.object(_Player, "_include", autospec=True, side_effect=_Player._include) as includes,
     ):
         outcome = fleet.measure(run).outcome
     assert outcome.succeeded, outcome.message
 
-    count = 0
-    for call in tasks.call_args_list:
-        _player, _task, _action, running_host, _scope = call.args
-        if running_host == host:
-            count += 1
+    count = started.count(host)
     for call in includes.call_args_list:
-        player, task, action, hosts, scope = call.args
-        if host not in hosts:
-            continue
-        if ".import_" not in action and not player._runs_once(hosts, scope):
-            count += 1
-        if action.endswith("_role") and validates_arguments(task[action]):
+        _player, task, action, hosts, _scope = call.args
+        if host in hosts and action.endswith("_role") and validates_arguments(task[action]):
             count += 1
     return count
 
@@ -59,29 +59,28 @@ def validates_arguments(role: dict) -> bool:
     return role.get("rolespec_validate", True) and "tasks_from" not in role
 
 
-def test_the_tasks_of_one_more_host_are_limited(fleet: CountedFleet) -> None:
-    assert 0 < count_tasks(fleet, Run("provision")) <= 6
-    assert 0 < count_tasks(fleet, Run("provision")) <= 2
+@pytest.mark.parametrize(("first", "later"), [("provision", "rotate"), ("apply", "apply")])
+def test_the_tasks_of_one_more_host_are_limited(fleet: CountedFleet, first: str, later: str) -> None:
+    assert 0 < count_tasks(fleet, Run(first)) <= 3
+    assert count_tasks(fleet, Run(first)) == 1
     assert 0 < count_tasks(fleet, Run("archive")) <= 2
-    assert 0 < count_tasks(fleet, Run("rotate", limit="host0,host1")) <= 2
-    assert 0 < count_tasks(fleet, Run("rotate")) <= 3  # the first host, ca, asks for no CRL
-    assert 0 < count_tasks(fleet, Run("apply", limit="host0,host1")) <= 2
+    assert count_tasks(fleet, Run(later)) == 1
     key_ids = [key_id(fleet.directory / host / "mail.key") for host in fleet.names]
-    assert 0 < count_tasks(fleet, Run("rotate", {"keyops_rotate_key_ids": key_ids})) <= 7
+    assert 0 < count_tasks(fleet, Run(later, {"keyops_rotate_key_ids": key_ids})) <= 3
 
 
 def test_one_more_host_costs_the_audit_only_its_scan(fleet: CountedFleet) -> None:
     assert count_tasks(fleet, Run("audit", {"keyops_audit_fail_at": "never"})) == 1
 
 
-def test_an_idle_host_in_a_later_batch_of_a_job_takes_two_tasks(tmp_path: Path) -> None:
+def test_an_idle_host_in_a_later_batch_of_a_job_takes_one_task(tmp_path: Path) -> None:
     fleet = CountedFleet(tmp_path / "fleet", 8)
     for host in fleet.names:
         fleet.add_key(host, "web", "signature", ca_host="ca")
     assert fleet.measure(Run("provision")).outcome.succeeded
 
     night = Run("rotate", describe_scheduled_run(tmp_path / "history.json"))
-    assert 0 < count_tasks(fleet, night, "host7") <= 2
+    assert count_tasks(fleet, night, "host7") == 1
 
 
 def test_a_host_fails_for_the_crl_that_another_could_not_renew(fleet: CountedFleet) -> None:

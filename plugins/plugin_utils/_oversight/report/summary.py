@@ -12,6 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
+from typing import TYPE_CHECKING
 
 from ....module_utils._base.errors import KeyLost, QuorumNotReached
 from ....module_utils._base.formats.names import escape_controls, join_first
@@ -20,6 +21,9 @@ from ..._ansible.failures import Failure
 from . import archive_totals, causes, failure_lines, unreachable_hosts, verdict
 from .key_outcomes import KeyOutcome, Subject, read_outcomes
 from .play_hosts import Host
+
+if TYPE_CHECKING:
+    from .registered import Variables
 
 _SHOWN = 10
 _MAX_NAMED_ALIKE = 5
@@ -101,6 +105,15 @@ def format_keys(keys: Keys, check_mode: bool) -> list[str]:
         lines.append(f"and {sum(map(len, groups[_SHOWN:]))} more")
     lines += _format_services({name: outcomes for name, outcomes in keys.items() if name not in shown})
     return lines
+
+
+def format_call(host: str, variables: Variables, step: str, check_mode: bool) -> list[str]:
+    """Return a line for each key that one call of a role has changed, or that needs attention."""
+    keys: dict[str, list[KeyOutcome]] = {}
+    for outcome in read_outcomes(variables, [step], None):
+        if outcome.subject.name:  # the task that fails the host shows any other failure
+            keys.setdefault(outcome.subject.name, []).append(outcome)
+    return [_format_key_line(host, outcomes, check_mode) for outcomes in keys.values()]
 
 
 def _separate_unreachable(keys: Keys) -> tuple[Keys, dict[str, Failure]]:

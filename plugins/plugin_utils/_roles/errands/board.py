@@ -11,6 +11,7 @@
 4. A released host collects its answers. Any other host posts again.
 
 - A posting is planned only once, so a host that has left the loop, as after a failure, keeps no other waiting.
+- In lockstep, each host that posts is a *candidate* for the loop's tasks, until it is found to have no work in them.
 - Without lockstep, a round has only the asking host, which waits for no other.
 - The board is in files on the controller (_ansible/run_files.py). It contains no secret, and no host can change it.
 """
@@ -18,13 +19,16 @@
 from __future__ import annotations
 
 import secrets
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
-from typing import Any, TypedDict
+from typing import Any, Literal, TypedDict, get_args
 
 from ..._ansible import run_files, run_notes
 from . import errand, kinds, order
-from .errand import Answer, DumpedErrand, Errand, HostErrand
+from .errand import Answer, CaErrand, DumpedErrand, Errand, HostErrand
+
+#: The two tasks of errand_loop.yml, and the step that may follow them.
+LoopTask = Literal["ask", "continue", "step"]
 
 
 @dataclass(frozen=True)
@@ -34,12 +38,14 @@ class Pause:
     Attributes:
         is_final: The host has nothing else to do, and continues only if an answer is news to it.
         owes_notification: The host has changed a key, and the user's notify tasks or handlers have yet to run.
+        has_closing_tasks: The role has tasks for the host that follow its routine, such as one that fails it.
     """
 
     errands: Sequence[Errand[Any]]
     stage: int
     is_final: bool = False
     owes_notification: bool = False
+    has_closing_tasks: bool = False
 
 
 class _Posting(TypedDict):
@@ -48,6 +54,7 @@ class _Posting(TypedDict):
     stage: int
     is_final: bool
     owes_notification: bool
+    has_closing_tasks: bool
     lockstep: bool
 
 
@@ -66,6 +73,8 @@ class _Plan(TypedDict):
     #: For each errand of the posting, the host that runs it.
     runners: list[str]
     assignments: list[_Assignment]
+    #: Whether any host of the round has an errand that is not for a CA on a host.
+    has_includes: bool
 
 
 class Board:
@@ -83,11 +92,12 @@ class Board:
             stage=pause.stage,
             is_final=pause.is_final,
             owes_notification=pause.owes_notification,
+            has_closing_tasks=pause.has_closing_tasks,
             lockstep=lockstep,
         )
         run_files.write(self._name("posting"), posting)
-        if pause.is_final:
-            self._note_final_errands(pause)
+        if lockstep:
+            self._become_candidate()
 
     def withdraw(self) -> None:
         """Remove the host's posting, if it has one."""
@@ -100,7 +110,9 @@ class Board:
         if posting is None:
             return None
         errands = [errand.load(dumped) for dumped in posting["errands"]]
-        return Pause(errands, posting["stage"], posting["is_final"], posting["owes_notification"])
+        return Pause(
+            errands, posting["stage"], posting["is_final"], posting["owes_notification"], posting["has_closing_tasks"]
+        )
 
     def plan(self, batch: Iterable[str]) -> None:
         """Plan the round, unless another host has done so. All hosts of the batch must have finished posting."""
@@ -112,15 +124,36 @@ class Board:
             if not self._read_plan():
                 _plan_round([Board(self._routine, host) for host in hosts])
 
-    def has_new_posting(self) -> bool:
-        """Return whether the host has posted since the last round was planned."""
-        return self._read_new_posting() is not None
+    def has_other_host(self, loop_task: LoopTask, has_work: Callable[[Board], bool]) -> bool:
+        """Return whether another host has work in a task. On average, this reads one host's files."""
+        name = self._name_candidates(loop_task)
+        candidates: list[str] = run_files.read(name) or []
+        idle = set()
+        is_found = False
+        for host in candidates:
+            if host == self._host:
+                continue
+            is_found = has_work(Board(self._routine, host))
+            if is_found:
+                break
+            idle.add(host)
+        if idle:  # this needs no lock, because no host posts during the loop's tasks
+            run_files.write(name, [host for host in candidates if host not in idle])
+        return is_found
 
-    def has_all_final_errands(self) -> bool:
-        """Return whether the host has posted each errand that any host has sent as its last."""
-        pause = self.read_pause()
-        own = {sent.batch for sent in pause.errands} if pause else set()
-        return own >= self._read_final_errands()
+    def has_includes_in_round(self) -> bool:
+        """Return whether any host of the present round has an errand that is not for a CA on a host."""
+        plan = self._read_plan()
+        return plan is not None and plan["has_includes"]
+
+    def list_open_visits(self) -> dict[int, CaErrand[Any]]:
+        """Return, by number, the host's assignments at CAs that have no answer yet."""
+        assignments = enumerate(self.list_assignments())
+        return {
+            number: first
+            for number, first in assignments
+            if isinstance(first, CaErrand) and not self.is_answered(number)
+        }
 
     def list_assignments(self) -> list[Errand[Any]]:
         """Return the first errand of each assignment that this host runs. Its index is the assignment's number."""
@@ -163,6 +196,11 @@ class Board:
         return answers
 
     def must_continue(self) -> bool:
+        """Return whether the host needs another step, or its role's closing tasks."""
+        posting = self._read_posting()
+        return posting is not None and (posting["has_closing_tasks"] or self.needs_step())
+
+    def needs_step(self) -> bool:
         """Return whether the host's routine needs another step."""
         pause = self.read_pause()
         if pause is None:
@@ -175,15 +213,15 @@ class Board:
     def _name(self, part: str) -> str:
         return f"{part} {self._routine} {self._host}"
 
-    def _note_final_errands(self, pause: Pause) -> None:
-        batches = {sent.batch for sent in pause.errands}
-        if batches <= self._read_final_errands():
-            return
-        with run_notes.lock(f"final errands of {self._routine}"):
-            run_files.write(f"final errands {self._routine}", sorted(batches | self._read_final_errands()))
+    def _name_candidates(self, loop_task: LoopTask) -> str:
+        return f"candidates {self._routine} {loop_task}"
 
-    def _read_final_errands(self) -> set[str]:
-        return set(run_files.read(f"final errands {self._routine}") or ())
+    def _become_candidate(self) -> None:
+        with run_notes.lock(f"candidates of {self._routine}"):
+            for name in map(self._name_candidates, get_args(LoopTask)):
+                candidates = run_files.read(name) or []
+                if self._host not in candidates:
+                    run_files.write(name, [*candidates, self._host])
 
     def _read_posting(self) -> _Posting | None:
         posting: _Posting | None = run_files.read(self._name("posting"))
@@ -221,10 +259,15 @@ def _plan_round(boards: Sequence[Board]) -> None:
     batches: dict[str, tuple[str, _Assignment]] = {}
     for board, posting in postings.items():
         is_released = posting["stage"] == lowest_stage
-        plans[board] = _Plan(posting_id=posting["id"], is_released=is_released, runners=[], assignments=[])
+        plans[board] = _Plan(
+            posting_id=posting["id"], is_released=is_released, runners=[], assignments=[], has_includes=False
+        )
         if is_released:
             _assign(board._host, posting, plans[board], batches)
+    first_errands = (errand.load(assignment["errands"][0]) for _runner, assignment in batches.values())
+    has_includes = not all(isinstance(first, CaErrand) and first.host for first in first_errands)
     for board, plan in plans.items():
+        plan["has_includes"] = has_includes
         run_files.write(board._name("plan"), plan)
 
 

@@ -7,18 +7,32 @@
 from __future__ import annotations
 
 import dataclasses
-from collections.abc import Iterable, Mapping
-from typing import Any, TypedDict
+from collections.abc import Mapping
+from typing import Any, Final, TypedDict
 
 from ....module_utils._base import messages
 from ....module_utils._base.errors import HostError, KeyopsError
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.messages import Message
+from ..._ansible import run_files
 from ..._ansible.ansible_internals import is_marked_no_log
 from ..._ansible.failures import Failure
 from ..._ansible.lifecycle_action import HostUnreachable
-from .board import Board
+from . import order
+from .board import Board, LoopTask
 from .errand import Answer, CaErrand, HostErrand, Supplies
+
+#: By routine, the variable in which its steps are registered.
+RESULTS: Final = {
+    "apply": "keyops_provisioned",
+    "provision": "keyops_provisioned",
+    "rotate": "keyops_rotation",
+    "certify": "__keyops_certified",
+    "people": "__keyops_people",
+    "revoke": "__keyops_revocation",
+    "serve": "__keyops_served",
+}
+_LOCKSTEP = "the last step was in lockstep"
 
 
 class CaVisit(TypedDict):
@@ -43,20 +57,23 @@ class Inclusion(TypedDict, total=False):
 class Work(TypedDict):
     """What one host must do in the present round."""
 
-    includes: list[Inclusion]
     at_hosts: list[CaVisit]
     at_controller: list[CaVisit]
+    includes: list[Inclusion]
     #: The fields of each errand that runs on the host itself, the ``number`` of its assignment, and its ``reply``.
     own: list[dict[str, Any]]
-    #: Whether the routine needs another step afterwards.
+    #: Whether the host has more to do once the CAs on hosts have been asked.
     continues: bool
+    #: The task file with which it continues. It is the same for all hosts, which would otherwise leave the lockstep.
+    next_file: str
 
 
-def describe_work(routine: str, host: str, batch: Iterable[str]) -> Work:
-    """Plan the round if that is still to do, and return a host's part in it."""
+def describe_work(routine: str, variables: Mapping[str, Any]) -> Work:
+    """Plan the round if that is still to do, and return the part of the host that has these variables."""
+    host = str(variables["inventory_hostname"])
     board = Board(routine, host)
-    board.plan(batch)
-    work = Work(includes=[], at_hosts=[], at_controller=[], own=[], continues=board.must_continue())
+    board.plan(variables["ansible_play_batch"])
+    work = Work(at_hosts=[], at_controller=[], includes=[], own=[], continues=False, next_file="next_step.yml")
     for number, errand in enumerate(board.list_assignments()):
         if isinstance(errand, HostErrand):
             inclusion = Inclusion(file=errand.task_file, index=len(work["own"]))
@@ -64,16 +81,56 @@ def describe_work(routine: str, host: str, batch: Iterable[str]) -> Work:
                 inclusion["host"] = host
             work["includes"].append(inclusion)
             work["own"].append({**dataclasses.asdict(errand), "number": number, "reply": board.read_reply(number)})
-        elif isinstance(errand, CaErrand) and not board.is_answered(number):
-            visit = CaVisit(
-                number=number, host=errand.host or "localhost", label=errand.label, position=errand.position
-            )
-            (work["at_hosts"] if errand.host else work["at_controller"]).append(visit)
+
+    # After a step that was skipped, or has failed in a play that ignores errors, the posting is outdated.
+    step = variables.get(RESULTS[routine], {})
+    if not (step.get("waits") or step.get("_has_closing_tasks")):
+        return work
+    for number, ca in board.list_open_visits().items():
+        visit = CaVisit(number=number, host=ca.host or "localhost", label=ca.label, position=ca.position)
+        (work["at_hosts"] if ca.host else work["at_controller"]).append(visit)
     if work["at_controller"]:
         work["includes"].insert(0, Inclusion(file="ask_cas_on_controller.yml"))
-    if work["at_hosts"]:
-        work["includes"].insert(0, Inclusion(file="ask_cas.yml"))
+    work["continues"] = board.must_continue()
+    if not work["continues"]:
+        return work
+    # Closing tasks may end the play, so their host takes further steps for as long as any other does.
+    if not _needs_round(board):
+        work["next_file"] = f"{variables['role_path']}/tasks/{routine}_end.yml"
+    elif board.has_includes_in_round():
+        work["next_file"] = "run_errands.yml"
     return work
+
+
+def _needs_round(board: Board) -> bool:
+    """Return whether any host needs a step. The last stage is served only when none does, whatever old postings say."""
+    pause = board.read_pause()
+    if board.needs_step():
+        return True
+    return pause is not None and pause.stage != order.END and board.has_other_host("step", Board.needs_step)
+
+
+def note_strategy(lockstep: bool) -> None:
+    """Record whether the play of the present step has lockstep, which a lookup cannot see."""
+    if run_files.read(_LOCKSTEP) != lockstep:
+        run_files.write(_LOCKSTEP, lockstep)
+
+
+def can_run_once(routine: str, loop_task: LoopTask, variables: Mapping[str, Any]) -> bool:
+    """Return whether no other host has work in a task of the loop, so that Ansible need not start it for them."""
+    if not run_files.read(_LOCKSTEP):  # other strategies warn of run_once
+        return False
+
+    def has_work(board: Board) -> bool:
+        board.plan(variables["ansible_play_batch"])
+        if loop_task == "continue":
+            return board.must_continue()
+        return any(ca.host for ca in board.list_open_visits().values())
+
+    own = Board(routine, str(variables["inventory_hostname"]))
+    if loop_task == "continue" and has_work(own):  # a failure of this include must not fail the other hosts
+        return False
+    return not own.has_other_host(loop_task, has_work)
 
 
 def perform(board: Board, number: int, supplies: Supplies) -> None:

@@ -17,7 +17,7 @@ A key's problem stops none of these steps for the other keys.
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Any, TypedDict
+from typing import TYPE_CHECKING, Any, cast
 
 from ....module_utils._base.errors import OptionError
 from ....module_utils._base.messages import Message
@@ -29,6 +29,7 @@ from ..._lifecycle.declaration import declared_keys
 from ..._lifecycle.rotation import key_results, rotation_results
 from ..errands import calls, order
 from . import role_calls, services
+from .apply_inputs import Inputs
 from .first_orders import FirstOrders
 from .host_work import HostWork
 from .renewals import Renewals
@@ -40,18 +41,8 @@ if TYPE_CHECKING:
 
 #: The name under which the routine reads and writes ``ca_file`` and ``crl_file``.
 _TRUST_CALLER = "provision"
-
-
-class Inputs(TypedDict, total=False):
-    """The role's variables, before the modules validate them."""
-
-    options: calls.ApplyOptions
-    tokens: list[Any]
-    recovers: bool
-    #: The play has batches, so the keys on shared HSMs are switched in a later play with all hosts.
-    defers_shared_keys: bool
-    #: In that later play, the host's result of its batch.
-    earlier_result: ApplyResult
+#: The members of a batch's result that the switch of shared keys leaves as they are.
+_UPKEEP_MEMBERS = ("tokens", "uncertified", "failures", "_losses")
 
 
 class Apply(Routine[Inputs]):
@@ -75,6 +66,8 @@ class Apply(Routine[Inputs]):
         self._withheld: list[str] = []
         self._has_served = False
         self._service_failures: list[Failure] = []
+        #: After the batches, the host's result of its batch.
+        self._earlier: Mapping[str, Any] = {}
 
     def proceed(self) -> None:
         work = self._work
@@ -87,7 +80,9 @@ class Apply(Routine[Inputs]):
         self._create_tokens()
         if self.inputs.get("recovers"):
             self._recover()
-        if not work.scope.renews and work.options["keys"] == [] and work.options["disks"] == []:
+        # The vault may know keys that the inventory lacks.
+        checks_vault = work.scope.renews and "keyops_vault" in self.run.play.variables
+        if work.options["keys"] == [] and work.options["disks"] == [] and not checks_vault:
             return
 
         try:
@@ -119,7 +114,13 @@ class Apply(Routine[Inputs]):
             result["_recovered"] = self._restored
         if self._unreadable:
             result["_unreadable_lists"] = self._unreadable.dump()
-        return result
+        of_batch = {name: self._earlier[name] for name in _UPKEEP_MEMBERS if name in self._earlier}
+        return cast("ApplyResult", {**result, **of_batch})
+
+    def has_closing_tasks(self, result: Mapping[str, object]) -> bool:
+        """Return whether the host must fail, or may have cards to update."""
+        has_cards = bool(self._work.options.get("exports") and result.get("switched"))
+        return has_cards or "fails_later" in result
 
     def _list_expiry_times(self) -> dict[str, str | None]:
         """Return the observed expiry times, and those of the upkeep's orders unless a renewal has followed them."""
@@ -178,6 +179,8 @@ class Apply(Routine[Inputs]):
     def _continue_after_batches(self) -> None:
         work = self._work
         earlier = self.run.remember(lambda: self.inputs["earlier_result"])
+        self._earlier = earlier
+        self._restored = earlier.get("_recovered", {})
         work.accept(calls.APPLY.read(earlier).values)
         work.failure = Failure.read(earlier) if earlier.get("error_class") else None
         self.run.has_changed = earlier["changed"]
@@ -254,6 +257,10 @@ class Rotate(_SeparateRole):
     """Replace the keys and certificates of a host that are due, and do no upkeep."""
 
     name = "rotate"
+
+    def has_closing_tasks(self, result: Mapping[str, object]) -> bool:
+        """Return True also if the role has to write ``ca_file`` and ``crl_file``."""
+        return ("has_trust_files" in result and not self._earlier) or super().has_closing_tasks(result)
 
 
 def _may_erase(token: object) -> bool:

@@ -13,17 +13,13 @@ from ..._ansible.failures import Failure
 from ..._oversight.report.verdict import Progress
 from ..errands.board import Board
 from ..errands.errand import HostErrand
+from ..errands.running import RESULTS
 from . import routine
 
-#: By playbook, the variable in which it registers the steps of the routine with the same name.
-_RESULTS: Final = {
-    "apply": "keyops_provisioned",
-    "provision": "keyops_provisioned",
-    "rotate": "keyops_rotation",
-    "people": "__keyops_people",
-}
+#: The playbooks that have a routine with the same name.
+_PLAYBOOKS: Final = ("apply", "provision", "rotate", "people")
 #: The routines through which the collection's playbooks run the user's tasks.
-_ROUTINES: Final = (*_RESULTS, "serve", "revoke")
+_ROUTINES: Final = (*_PLAYBOOKS, "serve", "revoke")
 
 
 def is_in_own_tasks(host: str, since: float) -> bool:
@@ -41,17 +37,17 @@ def read(playbook: str | None, host: str, variables: Mapping[str, Any], since: f
     """Return a host's progress in the playbook that has started at ``since``."""
     if is_in_own_tasks(host, since):
         return Progress.IN_OWN_TASKS
-    if playbook not in _RESULTS:  # it has no batches, and all its hosts go through the user's tasks together
-        return Progress.IN_OWN_TASKS
+    if playbook is None or playbook not in _PLAYBOOKS:
+        return Progress.IN_OWN_TASKS  # it has no batches, and all its hosts go through the user's tasks together
 
-    result = variables.get(_RESULTS[playbook], {})
+    result = variables.get(RESULTS[playbook], {})
     if not routine.has_started(playbook, host, since):
         first_task = variables.get("__keyops_people_role", {}) if playbook == "people" else result
         return Progress.NO_WORK_LEFT if first_task.get("skipped") else Progress.NOT_VISITED
 
     routines = [playbook, "serve"] if result.get("has_trust_files") and playbook != "apply" else [playbook]
     for name in routines:
-        if not routine.has_started(name, host, since) or Board(name, host).must_continue():
+        if not routine.has_started(name, host, since) or Board(name, host).needs_step():
             return Progress.INTERRUPTED
     return Progress.NO_WORK_LEFT
 
@@ -60,11 +56,10 @@ def find_deferred_failure(
     playbook: str | None, host: str, variables: Mapping[str, Any], since: float
 ) -> Failure | None:
     """Return the problem for which the role would have failed the host at its end."""
-    results = {**_RESULTS, "serve": "__keyops_served"}
     for name in (playbook, "serve"):
-        if name not in results or not routine.has_started(name, host, since):
+        if name is None or name not in (*_PLAYBOOKS, "serve") or not routine.has_started(name, host, since):
             continue
-        result = variables.get(results[name], {})
+        result = variables.get(RESULTS[name], {})
         if result.get("fails_later"):
             return Failure.read(result)
         if result.get("problem"):  # that of a station

@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 import abc
+import dataclasses
 import time
 from collections.abc import Mapping
 from typing import Any, ClassVar, Generic, TypedDict, TypeVar
@@ -17,7 +18,7 @@ from ..._ansible import run_files
 from ..._ansible.failures import Failure
 from ..._ansible.lifecycle_action import HostUnreachable
 from ..._ansible.play_access import PlayAccess
-from ..errands import order
+from ..errands import order, running
 from ..errands.board import Board, Pause
 from .run import WAIT, Journal, Paused, Run, Stopped
 
@@ -25,7 +26,7 @@ InputsT = TypeVar("InputsT")
 
 
 class Routine(abc.ABC, Generic[InputsT]):
-    """The work of one role on one host, with the option ``inputs`` of its task."""
+    """The work of one role on one host, with the role's variables as its inputs."""
 
     #: The value of ``__keyops_routine``.
     name: ClassVar[str]
@@ -43,6 +44,10 @@ class Routine(abc.ABC, Generic[InputsT]):
     @abc.abstractmethod
     def build_result(self) -> Mapping[str, object]:
         """Return the result of all steps so far, which the role registers (_oversight/report/registered.py)."""
+
+    def has_closing_tasks(self, result: Mapping[str, object]) -> bool:
+        """Return whether the role's file ``NAME_end.yml`` must follow this result, once all hosts are finished."""
+        return False
 
 
 class _State(TypedDict):
@@ -72,6 +77,7 @@ def advance(routine_class: type[Routine[Any]], play: PlayAccess, options: Mappin
         state["journal"].append((WAIT, [answer.dump() for answer in answers]))
     else:
         state = _start(routine_class.name, play, state)
+        running.note_strategy(play.lockstep)
 
     board.withdraw()
     if state["failure"]:
@@ -116,7 +122,8 @@ def _proceed(routine: Routine[Any], board: Board, state: _State) -> TaskResult |
         routine.proceed()
     except Paused as interruption:
         state["result"] = {**routine.build_result(), "waits": True}
-        board.post(interruption.pause, routine.run.play.lockstep)
+        pause = dataclasses.replace(interruption.pause, has_closing_tasks=routine.has_closing_tasks(state["result"]))
+        board.post(pause, routine.run.play.lockstep)
     except Stopped as interruption:
         return interruption.result
     except KeyopsError as error:
@@ -126,6 +133,9 @@ def _proceed(routine: Routine[Any], board: Board, state: _State) -> TaskResult |
     else:
         state["result"] = dict(routine.build_result())
         state["journal"] = []
+        if routine.has_closing_tasks(state["result"]):
+            state["result"]["_has_closing_tasks"] = True
+            board.post(Pause([], order.END, is_final=True, has_closing_tasks=True), routine.run.play.lockstep)
     return None
 
 

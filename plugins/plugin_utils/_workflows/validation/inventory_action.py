@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import cache
 from typing import Any
 
+from ....module_utils._base import messages
 from ....module_utils._protocol.common import TaskResult
 from ..._ansible import batch_sizes, required_hosts, unreadable_lists, variable_names, wrapper_variables
 from ..._ansible.ansible_internals import (
@@ -21,7 +22,7 @@ from ..._ansible.ansible_internals import (
 from ..._ansible.lifecycle_action import LifecycleAction
 from ..._ansible.module_runner import load_template_plugins
 from ..._ansible.variable_names import KEYS
-from . import inventory_mistakes, station_lists
+from . import hidden_lists, inventory_mistakes, station_lists
 from .inventory_mistakes import Host
 
 
@@ -89,6 +90,15 @@ class InventoryAction(LifecycleAction):
             return self._read_host(name, {**read_host_variables(name, self._variables), **of_play}, set())
 
         inventory_mistakes.check_wrapper_variables(files, read_host, needs_policy)
+
+    def _check_inventory(self, strict: bool, only_if_strict: bool = False) -> TaskResult:
+        """Check the play's hosts, unless a role of this collection has included this one and does it itself."""
+        if any(name.startswith("keyops.lifecycle.") for name in self._variables.get("ansible_parent_role_names", ())):
+            return {"changed": False, "results": []}
+        hosts = self._read_play_hosts()
+        messages.report(*hidden_lists.describe_hiding_role(self._variables, [host.name for host in hosts]))
+        messages.report(*hidden_lists.describe_unpassed_list(self._variables))
+        return inventory_mistakes.check(hosts, strict, only_if_strict)
 
     def _read_play_hosts(self) -> list[Host]:
         """Return all hosts of the play, of all its batches."""

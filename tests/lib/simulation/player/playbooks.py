@@ -308,7 +308,7 @@ class _Player:
         """Run a task file or role. The hosts that include the same file for the same item run it together."""
         is_dynamic = "include" in action
         inclusions: dict[str, tuple[object, dict, list[str]]] = {}
-        for host in hosts[:1] if is_dynamic and self._runs_once(hosts, scope) else hosts:
+        for host in self._list_runners(hosts, scope) if is_dynamic else hosts:
             items = self._list_items(task, host, scope)
             if "register" in task:
                 self.facts[host][task["register"]] = {"results": items}
@@ -336,8 +336,12 @@ class _Player:
             failed.update(host for host in including if host not in succeeded)
         return [host for host in hosts if host not in failed]
 
-    def _runs_once(self, hosts: list[str], scope: _Scope) -> bool:
-        return bool(scope.run_once and self._read_variables(hosts[0], scope).evaluate(scope.run_once))
+    def _list_runners(self, hosts: list[str], scope: _Scope) -> list[str]:
+        """Return the hosts for which a task starts: all up to the first for which ``run_once`` is true."""
+        for position, host in enumerate(hosts if scope.run_once else ()):
+            if self._read_variables(host, scope).evaluate(scope.run_once):
+                return hosts[: position + 1]
+        return hosts
 
     def _list_items(self, task: dict, host: str, scope: _Scope) -> list[dict]:
         """Return the loop variable of each iteration; one empty dictionary for a task without a loop."""
@@ -354,10 +358,9 @@ class _Player:
 
     def _run_task(self, task: dict, action: str, hosts: list[str], scope: _Scope) -> list[str]:
         """Run a module on each host. As with enough forks, no host sees another's result of the same task."""
-        if self._runs_once(hosts, scope):
-            results = dict.fromkeys(hosts, self._run_loop(task, action, hosts[0], scope))
-        else:
-            results = {host: self._run_loop(task, action, host, scope) for host in hosts}
+        runners = self._list_runners(hosts, scope)
+        results = {host: self._run_loop(task, action, host, scope) for host in runners}
+        results.update(dict.fromkeys(hosts[len(runners) :], results[runners[-1]]))
 
         succeeded = []
         for host, result in results.items():

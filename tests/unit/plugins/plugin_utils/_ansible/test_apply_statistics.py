@@ -83,7 +83,6 @@ def test_an_unreachable_host_is_neither_reached_nor_failed() -> None:
     [
         (APPLY, TASK, True),
         (FAIL, TASK, True),
-        ("ansible.builtin.validate_argument_spec", TASK, True),
         (FAIL, "keyops.lifecycle.rotate : Any task", False),
         ("ansible.builtin.command", TASK, False),
     ],

@@ -38,15 +38,31 @@ def post(host, *errands, stage=order.FIRST, lockstep=True, is_final=False):
     return board
 
 
+def post_end(host, *errands, stage=order.END):
+    board = Board("provision", host)
+    board.post(Pause(errands, stage, is_final=True, has_closing_tasks=True), True)
+    return board
+
+
 def describe_work(host):
-    return running.describe_work("provision", host, HOSTS)
+    return running.describe_work("provision", list_variables(host))
+
+
+def list_variables(host):
+    registered = {"keyops_provisioned": {"waits": True}}
+    return {"inventory_hostname": host, "ansible_play_batch": HOSTS, "role_path": "/role", **registered}
+
+
+def list_enough(task):
+    """Return the hosts at which Ansible would stop starting a task of the loop."""
+    return [host for host in HOSTS if running.can_run_once("provision", task, list_variables(host))]
 
 
 def test_the_first_host_with_a_csr_submits_those_of_all_hosts():
     second = post("web2", sign("b"), sign("c", ca="ca2"))
     third = post("web3", sign("d"))
 
-    assert describe_work("web3")["includes"] == []
+    assert describe_work("web3")["at_hosts"] == []
     assert [visit["host"] for visit in describe_work("web2")["at_hosts"]] == ["ca1", "ca2"]
     assert [errand.csr for errand in second.read_assignment(0)] == ["b", "d"]
     second.record_answers(0, [Answer({"issued": "B"}), Answer({"issued": "D"})])
@@ -58,12 +74,12 @@ def test_a_later_stage_waits_until_no_host_posts_an_earlier_one():
     leaf = post("web1", sign("leaf"), stage=order.below_cas(1))
     post("web2", sign("intermediate"))
 
-    assert describe_work("web1")["includes"] == []
+    assert describe_work("web1")["at_hosts"] == []
     assert leaf.collect_answers() is None
 
     # web2 has failed since, and has left its posting on the board.
     post("web1", sign("leaf"), stage=order.below_cas(1))
-    assert describe_work("web1")["includes"] == [{"file": "ask_cas.yml"}]
+    assert [visit["host"] for visit in describe_work("web1")["at_hosts"]] == ["ca1"]
 
 
 @pytest.mark.parametrize("owes_notification", [False, True])
@@ -71,7 +87,7 @@ def test_a_failure_precedes_all_work_except_an_owed_notification(owes_notificati
     failing = post("web1", stage=order.FAILURE)
     Board("provision", "web2").post(Pause([sign("a")], order.FIRST, owes_notification=owes_notification), True)
 
-    assert bool(describe_work("web2")["includes"]) is owes_notification
+    assert bool(describe_work("web2")["at_hosts"]) is owes_notification
     assert (failing.collect_answers() is None) is owes_notification
 
 
@@ -91,7 +107,7 @@ def test_a_common_answer_also_serves_a_later_batch():
 
     second = post("web2", renew_crl())
 
-    assert describe_work("web2")["includes"] == []
+    assert describe_work("web2")["at_hosts"] == []
     assert second.collect_answers() == [Answer()]
 
 
@@ -117,13 +133,41 @@ def test_a_missing_answer_names_the_host_that_was_to_ask():
     assert answer.failure.message.startswith("web1 was to submit")
 
 
-def test_the_loop_ends_unless_the_step_has_posted_again():
-    board = post("web1", sign("a"))
-    assert board.has_new_posting()
+@pytest.mark.parametrize("step", [{"skipped": True}, {"failed": True}])
+def test_the_loop_ends_unless_the_step_has_posted_again(step):
+    post("web1", sign("a"))
+    assert describe_work("web1")["continues"]
 
+    work = running.describe_work("provision", {**list_variables("web1"), "keyops_provisioned": step})
+
+    assert not work["continues"]
+    assert work["at_hosts"] == []
+
+
+def test_all_hosts_of_a_round_continue_with_the_same_file():
+    post("web1", sign("a"))
+    post("web2", kinds.Notify(switched=[], runs_handlers=True))
+    post_end("web3")
+    assert {describe_work(host)["next_file"] for host in HOSTS} == {"run_errands.yml"}
+
+    post("web1", sign("a"))
+    post_end("web3")
+    assert {describe_work(host)["next_file"] for host in ("web1", "web3")} == {"next_step.yml"}
+
+    post_end("web3")
+    assert describe_work("web3")["next_file"] == "/role/tasks/provision_end.yml"
+
+
+@pytest.mark.parametrize(("is_alone", "next_file"), [(True, "/role/tasks/provision_end.yml"), (False, "next_step.yml")])
+def test_closing_tasks_follow_a_last_errand_at_once_unless_another_host_needs_a_step(is_alone, next_file):
+    board = post_end("web1", renew_crl(), stage=order.FIRST)
+    if not is_alone:
+        post("web2", sign("a"))
     describe_work("web1")
+    board.record_answers(0, [Answer({})])
 
-    assert not board.has_new_posting()
+    assert describe_work("web1")["continues"]
+    assert describe_work("web1")["next_file"] == next_file
 
 
 def test_hosts_run_issuer_tasks_one_by_one_and_notify_together():
@@ -164,16 +208,28 @@ def test_an_unwritable_directory_is_named(tmp_path):
         run_files.write("posting", {})
 
 
-def test_one_host_is_enough_only_if_it_has_posted_all_final_errands():
-    first = Board("provision", "web1")
-    post("web2", sign("b"))
-    assert first.has_all_final_errands()
+def test_a_task_runs_once_only_if_no_other_host_has_work_in_it():
+    running.note_strategy(lockstep=True)
+    assert list_enough("ask") == list_enough("continue") == HOSTS
 
-    post("web3", renew_crl(), is_final=True)
-    assert not first.has_all_final_errands()
+    post("web2", sign("a"))
+    post("web3", sign("b"))
+    assert list_enough("ask") == ["web2"]
+    assert list_enough("continue") == []
 
-    post("web1", sign("a"), renew_crl())
-    assert first.has_all_final_errands()
+    post("web2", sign("a"))
+    post("web3", sign("b", ca="ca2"))
+    assert list_enough("ask") == []
 
-    post("web2", kinds.RenewCrl(host="ca2", label="CRL", batch="another CRL", days=90, dependants={}), is_final=True)
-    assert not first.has_all_final_errands()
+
+def test_a_host_that_has_left_the_batch_is_not_passed_over():
+    running.note_strategy(lockstep=True)
+    post("in_always_section", sign("a"))
+
+    assert list_enough("ask") == list_enough("continue") == []
+
+
+def test_no_task_runs_once_without_lockstep():
+    running.note_strategy(lockstep=False)
+
+    assert list_enough("ask") == list_enough("continue") == []

@@ -10,7 +10,7 @@ from ansible import constants
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.messages import Message
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.module_calls import Call
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.play_access import PlayAccess
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._roles.errands import kinds, order, running
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._roles.errands import kinds, order
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._roles.errands.board import Board, Pause
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._roles.errands.errand import Answer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._roles.routines.routine import Routine, advance
@@ -40,7 +40,7 @@ class Host:
     def step(self, resumes, first="private_key", call_site="site.yml:1"):
         play = PlayAccess("web1", False, True, None, {}, self._run_action, None, print, call_site)
         result = advance(Example, play, {"resumes": resumes, "inputs": {"first": first}})
-        running.describe_work("example", "web1", ["web1", "ca1"])
+        Board("example", "web1").plan(["web1", "ca1"])
         return result
 
     def _run_action(self, name, _options, _entry, _fails_if_unreachable):
