@@ -11,7 +11,6 @@ from functools import partial
 from types import MappingProxyType
 from typing import Any
 
-from ..module_utils._base import playbook_names
 from ..module_utils._base.errors import OptionError
 from ..module_utils._protocol.common import ErrorRow, TaskResult
 from ..modules.applied_keys import ARGUMENT_SPEC
@@ -21,6 +20,7 @@ from ..plugin_utils._ansible import (
     guards,
     item_origins,
     key_lists,
+    late_warnings,
     run_files,
     run_notes,
     unreadable_lists,
@@ -153,7 +153,8 @@ class ActionModule(LifecycleAction):
 
     def _run_entry_file(self, task: ControllerTask[Any, Vault | None]) -> TaskResult:
         try:
-            return applied_keys.run(task, self._describe_play(task))
+            with late_warnings.assume_partial_list(self._scope.has_partial_lists):
+                return applied_keys.run(task, self._describe_play(task))
         except HostUnreachable as error:
             if task.params["previous"] or task.params["certify"] or self._host_changes or not self._scope.renews:
                 raise
@@ -197,7 +198,7 @@ class ActionModule(LifecycleAction):
             read_result=self._read_result,
             scope=self._name_scope(),
             play=run_notes.name_play(self._variables),
-            may_call_again=playbook_names.is_apply() and "__keyops_role" not in self._variables,
+            may_call_again=self._scope.has_partial_lists and "__keyops_role" not in self._variables,
         )
         read_origin = partial(item_origins.read, self._templar, self._variables)
         cas = DeclaredCas(self._templar, self._variables, task.transport == "local", task.lockstep)

@@ -13,10 +13,12 @@ The closing summary repeats some advice, which the workers note here too.
 
 from __future__ import annotations
 
+import contextlib
 import json
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
+from contextvars import ContextVar
 
-from ...module_utils._base import messages, playbook_names
+from ...module_utils._base import messages
 from ...module_utils._base.messages import Message
 from .._items.declarations import Declaration
 from .._state.ledger import undeclared_keys
@@ -30,14 +32,30 @@ _LOST_NOTES = Message(
     "run-notes-lost",
     "the run could not keep its notes on the controller, so warnings of undeclared keys may be missing",
 )
+_has_partial_list = ContextVar("has_partial_list", default=False)
+
+
+@contextlib.contextmanager
+def assume_partial_list(is_partial: bool) -> Iterator[None]:
+    """State for a block whether other calls may declare further keys of the host."""
+    token = _has_partial_list.set(is_partial)
+    try:
+        yield
+    finally:
+        _has_partial_list.reset(token)
+
+
+def has_partial_list() -> bool:
+    """Return whether that is so."""
+    return _has_partial_list.get()
 
 
 def report_undeclared(host: str, location: str, subject: str, message: Message) -> None:
-    """Report a message about a key or disk that the task does not declare. Under apply, hold it back instead.
+    """Report a message about a key or disk that the task does not declare. Hold it back if another call may.
 
     Of the messages for one location and ``subject``, only one is displayed.
     """
-    if not playbook_names.is_apply():
+    if not has_partial_list():
         messages.report(message)
     elif not messages.is_accepted(message):
         run_notes.add(_name_warnings(host), json.dumps([location, subject, message.dump()]))

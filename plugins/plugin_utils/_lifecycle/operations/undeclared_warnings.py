@@ -129,7 +129,7 @@ def _report_unchecked(host: str, files: Sequence[str], obstacle: str, remedy: Re
         cause = escape_controls(f"a key that is not in keyops_keys was not checked ({names}): {obstacle}")
         return Message("undeclared-keys-not-checked", cause, remedy, place)
 
-    if is_apply():
+    if late_warnings.has_partial_list():
         for file in files:  # another call may declare only some of them
             late_warnings.report_undeclared(host, file, "unchecked", explain(file, file))
     elif files:

@@ -47,9 +47,14 @@ Action = UpkeepStep | NextStep
 
 @dataclass(frozen=True)
 class Scope:
-    """The actions that a run allows. What it leaves out becomes its advice."""
+    """The actions that a run allows. What it leaves out becomes its advice.
+
+    Attributes:
+        has_partial_lists: Several roles may each pass their own items, so a key without one may be another call's.
+    """
 
     allowed: frozenset[Action]
+    has_partial_lists: bool = False
 
     def allows(self, action: Action) -> bool:
         """Return whether the run may take this action."""
@@ -70,7 +75,7 @@ class Scope:
 ROTATE = Scope(frozenset([*BUSY_STEPS, UpkeepStep.SERVE]))
 PROVISION = Scope(frozenset(UpkeepStep))
 #: No operator needs to watch: a key is replaced only by a rotation.
-APPLY = Scope((ROTATE.allowed | PROVISION.allowed) - {UpkeepStep.REGENERATE})
+APPLY = Scope((ROTATE.allowed | PROVISION.allowed) - {UpkeepStep.REGENERATE}, has_partial_lists=True)
 SCOPES = {"apply": APPLY, "provision": PROVISION, "rotate": ROTATE}
 
 

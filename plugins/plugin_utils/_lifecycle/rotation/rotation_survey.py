@@ -14,7 +14,6 @@ from ....module_utils._base.errors import OwnerRefused, RotationRefused
 from ....module_utils._base.formats import times
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.messages import Message
-from ....module_utils._base.playbook_names import is_apply
 from ....module_utils._base.remedies import Remedy
 from ....module_utils._protocol import key_export_info, key_services
 from ....module_utils._protocol.applied_keys import CERTIFICATES
@@ -262,8 +261,8 @@ def _warn_of_undeclared(
     for key, path in sorted(certificate_paths.items()):
         # After an item's key has moved, as when a typing error is corrected, the certificate is the new key's.
         text = None if path in declared_paths else certificates.get(key)
-        # Another call of apply may declare a key that is gone. It needs the record to report the loss.
-        if text is not None or path in declared_paths or not is_apply():
+        # Another call may declare a key that is gone. It needs the record to report the loss.
+        if text is not None or path in declared_paths or not state.scope.has_partial_lists:
             state.undeclared[key] = text
         if text is None:
             continue

@@ -8,7 +8,7 @@ from dataclasses import replace
 
 import pytest
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._base import messages, playbook_names
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import messages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.messages import Message
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.remedies import Remedy
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import late_warnings, run_logins, run_problems
@@ -20,7 +20,7 @@ DUE = Message("undeclared-key-not-renewed", "it is due", Remedy("declare it"))
 
 
 def report(location, warning="it is due", subject="due"):
-    with playbook_names.use(True):
+    with late_warnings.assume_partial_list(True):
         late_warnings.report_undeclared("web1", location, subject, replace(DUE, cause=warning))
 
 
@@ -99,7 +99,7 @@ def test_a_named_key_id_may_belong_to_a_later_call():
 
 def test_a_remaining_problem_fails_the_run_unless_it_is_accepted():
     problem = Message("sudo-logs-secrets", "a cause")
-    with playbook_names.use(True):
+    with late_warnings.assume_partial_list(True):
         late_warnings.report_undeclared("web1", "/keys/a.key", "due", problem)
         with messages.collect([{"id": problem.id, "place": "", "key_id": ""}]):
             late_warnings.report_undeclared("web2", "/keys/a.key", "due", problem)
