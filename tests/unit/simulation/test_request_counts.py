@@ -71,13 +71,13 @@ def count_rotation(fleet):
 @pytest.mark.parametrize("rotations", [1, pytest.param(5, marks=pytest.mark.full)])
 def test_the_requests_for_one_host_are_limited(fleet, rotations):
     assert count(fleet, "provision") <= 107
-    assert count(fleet, "provision") <= 42
-    assert count(fleet, "archive") <= 22
-    assert count_rotation(fleet) <= 229
+    assert count(fleet, "provision") <= 41
+    assert count(fleet, "archive") <= 21
+    assert count_rotation(fleet) <= 220
 
     # Up to seven location notes follow a summary, and the end of a journal takes a binary search.
     # Every 32 events, one worker also verifies the heads that the controller is about to forget.
     for _rotation in range(1, rotations):
-        assert count_rotation(fleet) <= 282
+        assert count_rotation(fleet) <= 263
     assert count(fleet, "rotate") <= 40
     assert count(fleet, "provision") <= 50 + PER_PREDECESSOR * rotations

@@ -9,6 +9,7 @@ from __future__ import annotations
 import shlex
 import shutil
 from dataclasses import replace
+from unittest import mock
 
 import pytest
 from plays import story
@@ -197,6 +198,17 @@ def test_a_vault_of_an_earlier_release_knows_lost_keys_too(scene: story.Scene, h
     names = vault.list("places/")
     vault.close()
     assert len(names) == 2, "noted once: those of the host, and that all are noted"
+
+
+def test_check_mode_reads_the_records_of_a_vault_without_notes_once(scene: story.Scene, host: story.Machine) -> None:
+    forget_places(scene)
+    with (
+        open_vault({"backend": "sqlite", "path": str(scene.vault_path)}, check_mode=True) as vault,
+        mock.patch.object(location_notes, "derive_from_records", wraps=location_notes.derive_from_records) as derive,
+    ):
+        first, second = (location_notes.find_expected(vault, host.name) for _question in range(2))
+    assert len(first) == 1 and second == first
+    assert derive.call_count == 1
 
 
 def test_an_unreadable_note_hides_no_other(scene: story.Scene, host: story.Machine) -> None:
