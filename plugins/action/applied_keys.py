@@ -164,6 +164,13 @@ class ActionModule(LifecycleAction):
                 raise HostUnreachable(absent_cas.append_sentence(str(error), absent_cas.OPTION_HINT)) from None
             raise
 
+    def _add_failure_context(self, failure: TaskResult) -> TaskResult:
+        """Leave out the rows of the host's last step, because ``results`` has the plans of the renewals."""
+        result = super()._add_failure_context(failure)
+        if "results" not in failure:
+            result.pop("results", None)
+        return result
+
     def _skip_offline_host(self, task: ControllerTask[Any, Vault | None], error: HostUnreachable) -> TaskResult:
         """Return the result for an offline CA's host that is switched off, unless the run needs it."""
         params = task.params

@@ -54,10 +54,12 @@ class Fleet:
         """Return the item of the key file with this name."""
         return next(item for item in self.site.hosts[host]["keyops_keys"] if Path(item["key"]).stem == name)
 
-    def play(self, playbook: str, **variables: object) -> Outcome:
+    def play(self, playbook: str, limit: str | None = None, **variables: object) -> Outcome:
         """Run a playbook."""
         self.clock.advance(minutes=1)
-        return playbooks.play(self.site, Run(playbook, {**self.variables, **variables}, check_mode=self.check_mode))
+        return playbooks.play(
+            self.site, Run(playbook, {**self.variables, **variables}, limit, check_mode=self.check_mode)
+        )
 
     def succeed(self, playbook: str, **variables: object) -> Outcome:
         """Run a playbook that prepares a row."""

@@ -18,7 +18,7 @@ is due, and lead to one next step (issuance_steps.py). Those of the *upkeep*, be
 | is not due, or has no certificate yet         | PROTECT, ARCHIVE, REQUEST  |                               |
 | stays, and its certificate is due             | PROTECT, ARCHIVE           | CERTIFY                       |
 | is due or banned, or has a successor          | PROTECT, ARCHIVE           | PREPARE, SWITCH or DISCARD    |
-| has replaced its predecessor                  | PROTECT, ARCHIVE           | FINISH                        |
+| has replaced its predecessor                  | PROTECT, ARCHIVE, REQUEST  | FINISH                        |
 | is due, and cannot proceed                    | PROTECT, ARCHIVE           | none; the plan has a problem  |
 
 Each key that is to exist also has SERVE. A next step orders a certificate with the item's present names, so REQUEST
@@ -119,7 +119,8 @@ def _check_request(plan: KeyPlan, _options: KeyOptions, host: HostFacts, _vault:
     """The CSR and the certificate must have the item's names, unless a next step is to order them."""
     if plan.is_first:
         return Upkeep(UpkeepStep.REQUEST, "it has no certificate")
-    if plan.step is not NextStep.NONE or plan.problem:
+    orders_nothing = plan.step is NextStep.NONE or (plan.step is NextStep.FINISH and not plan.reasons)
+    if plan.problem or not orders_nothing:
         return None
     return Upkeep(UpkeepStep.REQUEST, host.request_difference)
 
