@@ -233,7 +233,7 @@ def test_a_new_token_gets_no_key_unasked(host, has_journal):
     assert result["error_class"] == "KeyLost" and f"(key {ca_id[:16]}...)" in result["msg"]
     assert len(host.store.list_all()) == (0 if has_journal else 1)
     if has_journal:  # nothing else knows a key that has no certificate
-        assert result["lost_keys"] == {ca["key"]: ca_id, www["key"]: www_id}
+        assert f"{www['key']} (key {www_id[:16]}...)" in result["msg"]
         (warning,) = host.provision({**www, "lost": "replace"})["warnings"]
         assert www["key"] in warning and www_id[:16] in warning
     assert host.provision(host.respell(ca))["error_class"] == "KeyLost"
