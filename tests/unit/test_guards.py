@@ -5,8 +5,8 @@
 """Every action declares its guards (guards.py), and every declared guard stops its action.
 
 Each row of tests/lib/guarded/ prepares a task. That task must do nothing while the guard applies, and must then
-succeed without the obstacle, which shows that the row reaches the guard. A row may name a scope of applied_keys in place
-of an action.
+succeed without the obstacle, which shows that the row reaches the guard. A row may name a scope of applied_keys in
+place of an action.
 """
 
 from __future__ import annotations

@@ -18,7 +18,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors impo
     NotArchivedRefused,
     OptionError,
     RecoveryGroupError,
-    SigningUsageRefused,
+    SigningRegisterRefused,
 )
 
 KEYS = {"mail": "key_agreement", "sign": "signature"}
@@ -112,9 +112,13 @@ def test_a_lost_key_leaves_the_others_done(scene, host):
 
 
 def test_a_signing_key_has_no_way_into_the_vault(scene, host):
-    scene.generate(host, "sign.key", "signature")
-    with pytest.raises(SigningUsageRefused) as raised:
-        provision(scene, host, keys=[declare(host, "mail"), declare(host, "sign", usage="key_agreement")])
+    """Only the signing register knows the usage, since OpenSSL's copy of the key does not state it."""
+    signer = scene.machine(f"{host.name}-signer")
+    scene.generate(signer, "sign.key", "signature")
+    story.openssl("pkey", "-in", signer.folder / "sign.key", "-out", host.folder / "sign.key")
+    mislabelled = declare(host, "sign", usage="key_agreement", accept_declared_usage=True)
+    with pytest.raises(SigningRegisterRefused) as raised:
+        provision(scene, host, keys=[declare(host, "mail"), mislabelled])
     result = raised.value.result
     states = {Path(row["key"]).stem: row["state"] for row in result["archived"]["results"]}
     assert states == {"mail": "archived", "sign": "refused"}
