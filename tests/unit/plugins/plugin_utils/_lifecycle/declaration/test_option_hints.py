@@ -10,7 +10,9 @@ import pytest
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.declaration.declared_keys import expand
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.declaration.module_items import (
+    build_pass_lists,
+)
 
 
 @pytest.mark.parametrize(
@@ -29,13 +31,13 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.declar
 )
 def test_the_hint_is_one_line(item, message):
     with pytest.raises(OptionError, match=message) as raised:
-        expand({"keys": [item]}, declarations.read([item]), pytest.fail)
+        build_pass_lists(declarations.read([item]), None, has_groups=False, notifies=False)
     assert len(str(raised.value)) <= 160
 
 
 def explain(*items):
     with pytest.raises(OptionError) as raised:
-        expand({"keys": list(items)}, declarations.read(items), pytest.fail)
+        build_pass_lists(declarations.read(items), None, has_groups=False, notifies=False)
     return str(raised.value).removeprefix("keyops_keys: ")
 
 

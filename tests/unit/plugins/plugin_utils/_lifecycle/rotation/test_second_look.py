@@ -16,10 +16,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors impo
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.messages import Message
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Outcome
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import ca_lineages
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.provisioning.pass_results import (
-    Certified,
-    PassOutcome,
-)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.operations.certification import Certified
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.provisioning.pass_results import PassOutcome
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.rotation import second_look
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.rotation.actions import KeyPlan, NextStep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.rotation.upkeep import Kept
