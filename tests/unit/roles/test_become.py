@@ -69,7 +69,9 @@ def locate_included(options: Any, directory: Path) -> list[Path]:
             return [directory / options, *directory.glob("apply_end.yml"), *directory.glob("finish.yml")]
         files = sorted(directory.glob(re.sub("{{.*}}", "*", options)))
         if options == "{{ __keyops_errand.file }}":
-            files = [file for file in files if file.stem not in ("errand_loop", "next_step", "run_errands")]
+            files = [
+                file for file in files if file.stem not in ("closing_tasks", "errand_loop", "next_step", "run_errands")
+            ]
         assert files, options
         return files
     return [CHECKOUT / "roles" / options["name"].split(".")[-1] / "tasks" / options.get("tasks_from", "main.yml")]

@@ -111,7 +111,8 @@ def format_call(host: str, variables: Variables, step: str, check_mode: bool) ->
     """Return a line for each key that one call of a role has changed, or that needs attention."""
     keys: dict[str, list[KeyOutcome]] = {}
     for outcome in read_outcomes(variables, [step], None):
-        if outcome.subject.name:  # the task that fails the host shows any other failure
+        # A host's failure is shown by the task that fails it, and a written file by its step.
+        if outcome.subject.name and not outcome.is_about_file:
             keys.setdefault(outcome.subject.name, []).append(outcome)
     return [_format_key_line(host, outcomes, check_mode) for outcomes in keys.values()]
 

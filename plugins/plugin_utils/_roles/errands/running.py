@@ -70,10 +70,12 @@ class Work(TypedDict):
 
 def describe_work(routine: str, variables: Mapping[str, Any]) -> Work:
     """Plan the round if that is still to do, and return the part of the host that has these variables."""
+    work = Work(at_hosts=[], at_controller=[], includes=[], own=[], continues=False, next_file="next_step.yml")
+    if "inventory_hostname" not in variables:  # ansible-core 2.16 evaluates an include's name again, for its directory
+        return work
     host = str(variables["inventory_hostname"])
     board = Board(routine, host)
     board.plan(variables["ansible_play_batch"])
-    work = Work(at_hosts=[], at_controller=[], includes=[], own=[], continues=False, next_file="next_step.yml")
     for number, errand in enumerate(board.list_assignments()):
         if isinstance(errand, HostErrand):
             inclusion = Inclusion(file=errand.task_file, index=len(work["own"]))
@@ -96,7 +98,7 @@ def describe_work(routine: str, variables: Mapping[str, Any]) -> Work:
         return work
     # Closing tasks may end the play, so their host takes further steps for as long as any other does.
     if not _needs_round(board):
-        work["next_file"] = f"{variables['role_path']}/tasks/{routine}_end.yml"
+        work["next_file"] = "closing_tasks.yml"
     elif board.has_includes_in_round():
         work["next_file"] = "run_errands.yml"
     return work

@@ -50,7 +50,7 @@ def describe_work(host):
 
 def list_variables(host):
     registered = {"keyops_provisioned": {"waits": True}}
-    return {"inventory_hostname": host, "ansible_play_batch": HOSTS, "role_path": "/role", **registered}
+    return {"inventory_hostname": host, "ansible_play_batch": HOSTS, **registered}
 
 
 def list_enough(task):
@@ -155,10 +155,10 @@ def test_all_hosts_of_a_round_continue_with_the_same_file():
     assert {describe_work(host)["next_file"] for host in ("web1", "web3")} == {"next_step.yml"}
 
     post_end("web3")
-    assert describe_work("web3")["next_file"] == "/role/tasks/provision_end.yml"
+    assert describe_work("web3")["next_file"] == "closing_tasks.yml"
 
 
-@pytest.mark.parametrize(("is_alone", "next_file"), [(True, "/role/tasks/provision_end.yml"), (False, "next_step.yml")])
+@pytest.mark.parametrize(("is_alone", "next_file"), [(True, "closing_tasks.yml"), (False, "next_step.yml")])
 def test_closing_tasks_follow_a_last_errand_at_once_unless_another_host_needs_a_step(is_alone, next_file):
     board = post_end("web1", renew_crl(), stage=order.FIRST)
     if not is_alone:
@@ -168,6 +168,10 @@ def test_closing_tasks_follow_a_last_errand_at_once_unless_another_host_needs_a_
 
     assert describe_work("web1")["continues"]
     assert describe_work("web1")["next_file"] == next_file
+
+
+def test_the_next_file_has_a_name_even_without_a_host():
+    assert running.describe_work("provision", {})["next_file"] == "next_step.yml"
 
 
 def test_hosts_run_issuer_tasks_one_by_one_and_notify_together():
