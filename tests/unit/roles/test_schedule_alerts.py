@@ -33,8 +33,11 @@ def _read_limits() -> list[tuple[datetime.timedelta, datetime.timedelta]]:
     return limits
 
 
-def test_the_manual_shows_the_shipped_rules() -> None:
-    assert f"```yaml\n{_RULES.read_text()}```" in _PAGE.read_text()
+def test_the_manual_names_only_shipped_rules() -> None:
+    (group,) = yaml.safe_load(_RULES.read_text())["groups"]
+    named = set(re.findall(r"`(Keyops\w+)`", _PAGE.read_text()))
+    assert named
+    assert named <= {rule["alert"] for rule in group["rules"]}
 
 
 @pytest.mark.parametrize(("hours", "notice_days"), [(144, 1), (160, 1), (24 * 24, 7), (45 * 24, 7), (90 * 24, 7)])

@@ -4,6 +4,10 @@
 """The rules for a host and a controller whose clocks disagree (docs/reference/rotation.md, "Wrong clocks").
 
 Either clock may be the wrong one, so no rule trusts one of them alone.
+
+For the retention of an old key, each machine counts from the start time that it has recorded itself. For
+``recipient_usage_period``, the host counts from the time of the key's file, or from the vault's record if the key is on
+a token or in an age file.
 """
 
 from __future__ import annotations

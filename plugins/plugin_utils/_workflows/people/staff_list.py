@@ -8,6 +8,9 @@
 - With mail domains, other addresses are left out, and so are rows without any. A departure is never left out.
 - A row that an unmapped column may mark as gone counts as a mistake, unless a mapped column shows its departure.
 - Other columns may be confidential, so no message quotes their cells.
+
+A list that cannot show a departure never shows a return. That is a CSV file without such a column, a mapped attribute
+that every dictionary lacks, or a last row that looks cut off and may have lost its date.
 """
 
 from __future__ import annotations
