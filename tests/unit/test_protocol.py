@@ -52,7 +52,10 @@ def check_members(declared, spec, path):
 @pytest.mark.parametrize("module", MODULES)
 def test_declared_options_match_the_argument_spec(module):
     spec = importlib.import_module(f"{PREFIX}.modules.{module}").ARGUMENT_SPEC
-    name = "routine_step" if spec == option_specs.ROUTINE_STEP else module
+    name = module
+    if "resumes" in spec:
+        name = "routine_step"
+        spec = {**spec, **option_specs.ROUTINE_INPUTS}  # some actions read the inputs from the role's variables
     protocol = importlib.import_module(f"{PREFIX}.module_utils._protocol.{name}")
     check_members(protocol.Options, spec, module)
 

@@ -141,6 +141,7 @@ def test_only_hosts_that_may_share_a_key_are_tied(fleet, monkeypatch, usage, opt
         ("{debug: {msg: reload}, run_once: true}", True),
         ("{debug: {var: ansible_play_batch}}", True),
         ("{debug: {var: hostvars.host6.keyops_rotation}}", True),
+        ("{debug: {var: hostvars.host6.keyops_provisioned}}", True),
         ("{debug: {var: hostvars.host6.ansible_host}}", False),
         ("{include_tasks: balancer.yml}", True),
         ("{include_tasks: notify.yml}", False),

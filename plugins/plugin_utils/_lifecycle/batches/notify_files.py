@@ -22,6 +22,7 @@ from ..._ansible.ansible_internals import evaluate
 _NOTIFY = "keyops_rotation_notify"
 #: Ansible limits each of these to the current batch, or to the hosts that have had their turn.
 _WORDS_FOR_THE_PLAY = (b"run_once", b"play_batch", b"play_hosts")
+_RESULTS = (b"keyops_provisioned", b"keyops_rotation")
 _MAX_NAMED_GAPS = 5
 
 
@@ -68,5 +69,5 @@ def _read(path: object) -> included_tasks.TaskFiles:
 
 
 def _concerns_other_hosts(text: bytes) -> bool:
-    reads_their_results = b"hostvars" in text and b"keyops_rotation" in text
+    reads_their_results = b"hostvars" in text and any(result in text for result in _RESULTS)
     return reads_their_results or any(word in text for word in _WORDS_FOR_THE_PLAY)

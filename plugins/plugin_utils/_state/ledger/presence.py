@@ -10,7 +10,7 @@ splits a key takes its hosts from the vault, passes them to ``classify``, and ha
 
 - A member keeps a root or CRL until their certificates expire (ca_dependence.py).
 - A due CRL that only they use causes a warning (certificates_in_use.py).
-- A shared decryption key in a file is replaced with a warning, because teams also just delete hosts (holders.py).
+- A shared decryption key in a file is kept, and only its certificate is renewed (holders.py).
 - A key on a token is neither replaced nor removed, because they would lose it too (token_removal.py).
 - A theft or a departure warns if they have one of its keys (unsearched_holders.py).
 """

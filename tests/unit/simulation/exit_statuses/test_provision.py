@@ -46,6 +46,7 @@ def occupy_path_of_staged_key(fleet):
     """Let a key with its certificate in one file be generated again, and take its path while the CA signs."""
     item = fleet.get_item("host1", "shop")
     del item["restart"]  # its service would fail too
+    item["lost"] = "replace"
     path = Path(item["key"])
     path.unlink()
 
@@ -83,6 +84,7 @@ def block_ca_file(fleet):
 
 VANISHED = delete_file("host1", "api.key")
 NEEDS_CERTIFICATE = delete_file("host1", "api.pem")
+REPLACED_SHOP_KEY = [delete_file("host1", "shop.pem"), change_item("host1", "shop", lost="replace")]
 IN_BATCHES = set_variables(keyops_serial=1)
 STRICT_MISTAKE = [misspell_variable, set_variables(keyops_strict=True)]
 ROWS = {
@@ -113,7 +115,7 @@ ROWS = {
     "nothing, in batches": ([IN_BATCHES], PASSES),
     "a mistake, in batches": ([IN_BATCHES, *STRICT_MISTAKE], "keyops_rotate_ahaed"),
     "a stopped service, in batches": (
-        [IN_BATCHES, delete_file("host1", "shop.pem"), break_service("host1", "haproxy")],
+        [IN_BATCHES, *REPLACED_SHOP_KEY, break_service("host1", "haproxy")],
         "haproxy",
     ),
     "a lost key, in batches": ([IN_BATCHES, delete_file("host1", "backup.key")], "lost"),

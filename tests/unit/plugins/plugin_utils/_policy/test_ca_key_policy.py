@@ -190,6 +190,7 @@ def test_renewal_warns_and_an_idle_run_does_not(site: Site) -> None:
 def test_key_that_replaces_a_missing_one_is_certified(site: Site) -> None:
     site.provision()
     site.key.unlink()
+    site.item["lost"] = "replace"
     assert count_citations(site.provision(ON_TOKEN)) == 1
     assert site.key.exists() and site.count_issued() == 2
 

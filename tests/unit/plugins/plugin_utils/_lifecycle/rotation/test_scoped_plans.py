@@ -106,7 +106,7 @@ TABLE = {
         KEPT,
         "SERVE DISCARD",
     ),
-    "switched": (Key(replace(CURRENT, is_switched=True)), "ARCHIVE SERVE FINISH", KEPT, "SERVE FINISH"),
+    "switched": (Key(replace(CURRENT, is_switched=True)), "ARCHIVE REQUEST SERVE FINISH", KEPT, "SERVE FINISH"),
     "due, but blocked": (Key(replace(EXPIRING, obstacle="it is a link")), "ARCHIVE SERVE", KEPT, "SERVE"),
 }
 KEYS = {name: row[0] for name, row in TABLE.items()}
