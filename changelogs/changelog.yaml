@@ -3,6 +3,8 @@ releases:
   1.0.0:
     changes:
       breaking_changes:
+      - Messages of a pre-release name pages directly under ``docs/``. Find them by
+        the same file name in ``docs/README.md``.
       - Upgrade step 1 - with a vault server, run the playbook ``vault`` again. It
         updates the policy of every duty, raises the server's 32-day limit on secret
         IDs, and stores the recovery instructions. Then create new secret IDs, because
@@ -169,7 +171,9 @@ releases:
         useless. Before the old shares are destroyed, have each agent check all their
         shares with the playbook ``prove`` and ``-e keyops_proof_sample=1000000``.
         For this they need Ansible, and the vault or a copy of it (``docs/reference/playbooks.md``).
-        If a proof fails, do not approve the destruction.
+        If you upgrade to a release without the playbook ``prove``, run ``agents``
+        with ``-e keyops_proof_sample=all`` instead. If a proof fails, do not approve
+        the destruction.
       - Upgrade step 9 - if you have ever recovered a rotation's successor or predecessor,
         check its file (the key's path with ``.next`` or 16 hexadecimal digits appended).
         It was written without the passphrase, mode, owner and group of its key's
@@ -481,6 +485,8 @@ releases:
   1.2.0:
     changes:
       breaking_changes:
+      - Upgrade step - if ``status`` lists a disk as withdrawn because another disk
+        took its device, run ``provision`` once with that disk attached.
       - audit - also audits the keys of the file and token CAs that the inventory
         names. Expect new findings.
       - audit - fails by default while a declared key has a revoked certificate (KL049).
@@ -676,7 +682,7 @@ releases:
         hosts can share one. A service's certificate or a CA needs only a few lines
         of inventory, the policy covers CAs and recovery groups, and large inventories
         are faster. To upgrade from 1.1.0, run ``vault`` (for a vault server) and
-        then ``provision``; see ``docs/how-to/upgrade.md``.
+        then ``provision``; see the porting guide below.
       security_fixes:
       - agents - a successor no longer gets the shares of two departing agents if
         the inventory changes during their handovers.
@@ -704,6 +710,26 @@ releases:
   1.3.0:
     changes:
       breaking_changes:
+      - Upgrade step - if ``compromise`` could not revoke on a CA's host, repeat it.
+      - Upgrade step - if a run warns of a token's key with the label ``keyops-unfinished``
+        or ``keyops-removed``, an interrupted run of a release before 1.3.0 may have
+        left that key. Check the key, and remove it yourself. See ``docs/reference/tokens.md``.
+      - 'Upgrade step - if the audit reports a CA''s key as missing (KL055), but you
+        keep that key in a safe, set ``offline: true`` in each ``issuer.authority``
+        that names it.'
+      - Upgrade step - if the audit warns of an expired CRL (KL053) that you have
+        since renewed, run ``rotate``, which records its dates.
+      - Upgrade step - if you have ever restored a backup of the vault, merge the
+        newer copy and bring the vault up to date again. Otherwise, later archives,
+        bans and signing keys may be missing. See ``docs/how-to/restore-a-backup.md``.
+      - 'Upgrade step - if you have replaced the key of an intermediate CA with ``host``,
+        run ``rotate --check``: the former key''s certificates are now due. See ``docs/reference/rotation.md``.'
+      - Upgrade step - if you start to use ``through_memory``, send the agents the
+        new ``keyops-agent``. They need it to approve such a recovery. See ``docs/reference/tokens.md``.
+      - Upgrade step - if your own task has revoked a CA's certificate for ``keyCompromise``,
+        and its key is not banned, repeat that task. Until then, a certificate of
+        that CA counts as revoked only if its installed chain contains the revoked
+        CA certificate.
       - audit - passed although a declared key that had been in service was gone,
         or displaced by an older backup. It now fails by default (KL055, or KL031
         for an archived key). Follow the finding's remedy.
@@ -1010,7 +1036,7 @@ releases:
         TPMs, FIPS mode, SELinux, ansible-core 2.16, jobs in AWX and CI, and recovery
         agents on Windows; ``docs/reference/supported.md`` says how each was tested.
         To upgrade from 1.2.0, run ``vault`` (for a vault server) and then ``provision``;
-        ``docs/how-to/upgrade.md`` lists the special cases.
+        the porting guide below lists the special cases.
       security_fixes:
       - merge, vault_merge - restore the signing register and the notes about hosts'
         keys and certificates. After a restore from backup, a signing key could be
@@ -1037,6 +1063,27 @@ releases:
     release_date: '2027-01-01'
   1.4.0:
     changes:
+      breaking_changes:
+      - Upgrade step - if ``status`` or ``audit`` (KL058) shows an earlier incident
+        as unfinished, run the command that it prints. If you have already revoked
+        the certificate at your CA, add ``keyops_revoked_by_hand``.
+      - Upgrade step - if a recovery request is open, finish it; its approvals stay
+        valid. Until then, ``provision`` fails for the lost key, but needs no second
+        request.
+      - Upgrade step - if a script reads a playbook's closing summary, which is now
+        plain text, read ``keyops_result`` instead. See ``docs/reference/awx.md``.
+      - Upgrade step - if the issuer ``tasks`` has certified signing keys with a release
+        before 1.4.0, you can revoke those certificates only by hand. The vault has
+        no record of their issuer, so your task file ``revoke`` does not get them.
+        The report lists these certificates. See ``docs/reference/issuers.md``.
+      - Upgrade step - if you have copied the example alert for certificates, and
+        have six-day certificates, copy the current rules. See ``docs/reference/schedule.md``.
+      - Upgrade step - if you start to use ``people`` for those who already have archived
+        keys, name the owners of those keys in the column ``former_owners`` of the
+        list, so that a new device gets those keys too. See ``docs/how-to/people.md``
+        and ``docs/reference/people.md``.
+      - status - "OLD CRL" in the status leaves a host out until a run of the new
+        release has recorded the CRLs in its ``crl_file``. See ``docs/reference/status.md``.
       bugfixes:
       - A CA's former key that ``rotate`` moves to ``rotation_dir`` still revokes,
         signs its CRL, and stays in ``ca_file`` and ``crl_file``. A former root stays
@@ -1284,6 +1331,34 @@ releases:
     release_date: '2027-01-02'
   1.5.0:
     changes:
+      breaking_changes:
+      - Upgrade step - if agents want one letter and one code for an order for several
+        people, send them the new ``keyops-agent``. A ``keyops-agent`` before 1.5.0
+        cannot answer a joint letter. Send such an agent the single letters in ``letters/outbox/``.
+        The code for each letter is its request ID, which the run prints. See ``docs/reference/people.md``.
+      - Upgrade step - if the issuer ``tasks``, ``adcs`` or ``acme`` certifies people's
+        keys, first list that CA's root as a file in ``keyops_trusted_roots``, before
+        you run ``people``. Release 1.4.0 kept no receipts for the files that ``people``
+        wrote on its station. So ``people`` accepts the certificates in those files
+        only if they come from a known CA. Suppose that the root is missing while
+        another CA is known, such as your own CA for signing keys. Then ``people``
+        succeeds with warnings. The address book does not get the certificate from
+        a file that 1.4.0 wrote. The person's former certificate stays published,
+        and colleagues still encrypt to it. List the root and run ``people`` again
+        to publish the new certificate. A file with a person's history lacks that
+        CA's certificates. Listing the root completes only later files. For a complete
+        file, order ``keyops_people_add_device`` with a new ``keyops_reason``. See
+        ``docs/reference/people.md``.
+      - Upgrade step - if you mail each person's file to the address in its name,
+        use ``waiting.csv`` or ``waiting.json`` in ``keyops_people_dir``, which ``people``
+        writes. A file from 1.4.0 keeps its name, which may have ``anna-berg@`` for
+        ``anna_berg@``.
+      - 'people - people keep their keys. A key is replaced only if it cannot be recovered,
+        if it is archived but was certified for signing, or if it depends on a stolen
+        root. ``people --check`` shows those keys beforehand. Once ``people`` has
+        run, do not run it with 1.4.0 again: that release skips the new notes as damaged,
+        and writes an older state over them. Releases from 1.6.0 refuse a person whose
+        note has a newer format, and serve the others.'
       bugfixes:
       - agents - after a merge that left out a resharing as ``diverged``, it no longer
         asks for shares that the resharing had destroyed.
@@ -1465,6 +1540,38 @@ releases:
       breaking_changes:
       - SoftHSM2 - root may no longer write to another user's token. Set ``ansible_become_user``
         to the token's owner.
+      - Upgrade step - if a step of a scheduled job can take more than a tenth of
+        the job's ``timeout``, set ``keyops_step_timeout``. Otherwise the step can
+        miss its new deadline. In the last or only batch, a step has half of the time
+        that is left, if that is more than the tenth.
+      - Upgrade step - if you are about to merge a copy into a restored vault, upgrade
+        all controllers first. 1.5.0 misreads a change of agents that was merged for
+        only some keys. See ``docs/how-to/restore-a-backup.md``.
+      - Upgrade step - if you have scheduled jobs, run the role ``schedule`` again.
+        Until then, the jobs work as before, without deadlines and batches. See ``docs/reference/schedule.md``.
+      - Upgrade step - if you have variables whose names begin with ``keyops_keys__``,
+        or one named ``keyops_provisioned``, rename them before the first run. A variable
+        whose name begins with ``keyops_keys__`` is now added to ``keyops_keys``,
+        unless your ``keyops_keys`` already uses such a variable. The role ``provision``
+        now sets ``keyops_provisioned``. See ``docs/reference/keys.md``.
+      - Upgrade step - if you run ``compromise`` for a theft, or ``retire_host``,
+        without the duty ``migrator``, add ``migrator`` to ``keyops_vault_duties``,
+        and put its login in ``keyops_officer_vault``. After the playbook ``vault``
+        has updated the policies, no other duty can record a host's state, and the
+        auditor cannot ban a key. See ``roles/vault/README.md``.
+      - Upgrade step - if you send the agents the new ``keyops-agent``, which detects
+        a forged letter about a handover or a lost agent, upgrade the controllers
+        before the agents. The new ``keyops-agent`` asks for an officer's code that
+        a controller with 1.5.0 does not print. To get the code for letters that you
+        have already sent, run ``agents`` again. A script that pipes its answers needs
+        a first line with that code. See ``docs/reference/keyops-agent.md``.
+      - Upgrade step - if your own roles declare keys, let each role call ``apply``,
+        and schedule your play, or move the role's list into the inventory. Otherwise
+        nothing renews those keys. See ``docs/how-to/own-role.md``.
+      - 'Upgrade step - if your own tasks need all hosts of a scheduled rotation at
+        once, give the job the variable ``keyops_serial: 100%``, unless the job detects
+        those tasks in ``keyops_rotation_notify``. The job warns if it cannot read
+        some of those tasks, such as a role''s. See ``docs/reference/schedule.md``.'
       - compromise - it fails if the file from which a stolen key was archived is
         encrypted, has no item, and is older than that archive. If you have put an
         older key there, give its passphrase in ``keyops_audit_search``.
@@ -1756,6 +1863,30 @@ releases:
     release_date: '2027-01-04'
   1.7.0:
     changes:
+      breaking_changes:
+      - Upgrade step - if you have OpenBao 2.7 or later, run the playbook ``vault``.
+        It lets the duties scan, which makes ``status``, ``audit`` and ``agents``
+        faster. See ``roles/vault/README.md``.
+      - Upgrade step - if you have a role named ``apply``, and its play lists ``keyops.lifecycle``
+        under ``collections``, rename your role, or remove that entry from ``collections``.
+        Ansible searches the listed collections first, so the play would run the collection's
+        new role ``apply`` instead of yours.
+      - Upgrade step - if you have copied the alerting rules for Prometheus, add ``KeyopsMetricsAreMissing``
+        and ``KeyopsJobHasVanished`` from the current rules. Without them, no rule
+        fires while the controller is down. See ``docs/reference/schedule.md``.
+      - Upgrade step - if you have scheduled jobs, run the role ``schedule`` again
+        to update their runner, which is the program that starts each job. Until then,
+        the jobs lack the corrections that the changelog lists for that role. For
+        example, a job can report success although its playbook ended early. Also,
+        after a shared HSM did not answer, the next rotation does not move that HSM's
+        hosts to the end of the run. See ``docs/reference/shared-hsm.md``.
+      - Upgrade step - if you have your own variable named ``keyops_renew_before``
+        or ``keyops_vouched_certificates``, rename it. The collection now reads both
+        variables.
+      - Upgrade step - if you want to use ``keyops_vouched_certificates``, first upgrade
+        every controller that runs the audit, including those with scheduled jobs.
+        The audit of 1.6.0 does not know the list, and freezes the keys of those certificates.
+        See ``docs/reference/usage.md``.
       bugfixes:
       - ACME issuer - the CA's ``Retry-After`` is now also obeyed on HTTP 500, and
         for renewal information (RFC 9773), which the controller keeps for at most
@@ -2149,7 +2280,7 @@ releases:
         from 1.6.0, install this release on all controllers of a vault. Then run the
         playbook ``vault`` if you have a vault server, and the role ``schedule`` if
         you have scheduled jobs. If you have a role of your own named ``apply``, first
-        read "From 1.6.0" in ``docs/how-to/upgrade.md``.
+        read the porting guide below.
       security_fixes:
       - audit - an archived key that has certified itself as a root CA, with a key
         usage that allows signing, is now frozen. Before, the audit only raised an

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""One run of provision upgrades a release's scenarios, as docs/how-to/upgrade.md promises."""
+"""One run of apply, or of the narrower provision, upgrades a release's scenarios (docs/how-to/upgrade.md)."""
 
 from __future__ import annotations
 
