@@ -121,34 +121,34 @@ def test_the_page_from_top_to_bottom(reader: Reader) -> None:
 def test_the_key_of_the_readme_moves_before_it_has_a_certificate(reader: Reader) -> None:
     _generate_first_key(reader)
     _declare_key_of_readme(reader)
-    assert reader.play(Run("provision")).succeeded
+    assert reader.play(Run("apply")).succeeded
 
     _recover_into_token(reader)
     _remove_key_file(reader)
 
-    assert not reader.play(Run("provision")).changed
+    assert not reader.play(Run("apply")).changed
 
 
 def test_a_wrong_usage_in_the_moved_item_loses_no_key(reader: Reader) -> None:
     _generate_first_key(reader)
     _declare_key_of_readme(reader)
-    assert reader.play(Run("provision")).succeeded
+    assert reader.play(Run("apply")).succeeded
     _recover_into_token(reader)
     item = reader.host.items["mail"]
     del item["purpose"], item["names"]
     item["usage"] = "key_agreement"
 
-    outcome = reader.play(Run("provision"))
+    outcome = reader.play(Run("apply"))
 
     assert not outcome.succeeded
     assert "Error class: KeyExists" in outcome.screen
     assert outcome.message.index("give its item usage: key_transport") < outcome.message.index("regenerate")
     item["usage"] = "key_transport"
-    assert reader.play(Run("provision")).succeeded
+    assert reader.play(Run("apply")).succeeded
 
     # The failed run has removed the file, so only the archive can bring the key back.
     reader.remove_token()
-    assert not reader.play(Run("provision")).succeeded
+    assert not reader.play(Run("apply")).succeeded
     reader.follow("Replace a broken HSM", 1)
     assert reader.read_keys()["mail"] == reader.values["KEY_ID"]
 
@@ -157,12 +157,12 @@ def test_a_wrong_usage_in_the_moved_item_loses_no_key(reader: Reader) -> None:
 def test_the_file_stays_if_the_vault_has_lost_its_archive(reader: Reader, options: dict[str, str]) -> None:
     _generate_first_key(reader)
     _declare_key_of_readme(reader)
-    assert reader.play(Run("provision")).succeeded
+    assert reader.play(Run("apply")).succeeded
     _recover_into_token(reader)
     reader.host.items["file"].update(options)
     shutil.rmtree(reader.world.vault_path.parent)
 
-    assert not reader.play(Run("provision")).succeeded
+    assert not reader.play(Run("apply")).succeeded
 
     assert (reader.host.keys_dir / "mail.key").exists()
 
@@ -188,7 +188,7 @@ def _serve_and_rotate(reader: Reader) -> None:
     reader.follow("A service")
     first = reader.read_keys()["www"]
 
-    outcome = reader.play(Run("rotate", {"keyops_rotate_key_ids": [first]}))
+    outcome = reader.play(Run("apply", {"keyops_rotate_key_ids": [first]}))
 
     assert outcome.succeeded, outcome.message
     assert _read_certified_key(served) == reader.read_keys()["www"] != first
@@ -198,7 +198,7 @@ def _serve_and_rotate(reader: Reader) -> None:
 def _move_certified_key(reader: Reader) -> None:
     item = _declare_key_of_readme(reader)
     del item["issuer"]  # The fleet's CA takes the place of the one to which the reader sends the CSR.
-    assert reader.play(Run("provision")).succeeded
+    assert reader.play(Run("apply")).succeeded
     certificate = (reader.host.keys_dir / "mail.pem").read_bytes()
 
     _recover_into_token(reader)

@@ -71,12 +71,12 @@ def test_the_pages_play_creates_and_renews_its_keys(project: Project) -> None:
 
 def test_the_playbooks_manage_the_keys_that_a_role_passes_on(project: Project) -> None:
     _write_files(_INVENTORY_LIST.replace("/etc/shop", str(project.keys)), project.directory)
-    deploy, rotate = _read_commands(_INVENTORY_LIST)
+    deploy, apply = _read_commands(_INVENTORY_LIST)
     key = project.keys / "tls.key"
 
     assert "keyops_keys" not in "".join(re.findall(r".*WARNING.*", _run(deploy, project.directory)))
     first_key = key_id(key)
-    _run(f"{rotate} -e keyops_rotate_key_ids={first_key}", project.directory)
+    _run(f"{apply} -e keyops_rotate_key_ids={first_key}", project.directory)
 
     assert key_id(key) != first_key
     _verify_certificate(project)

@@ -4,7 +4,7 @@
 
 """Real programs generate keys, and decrypt data with the recovered files, which nothing converts.
 
-The items come from the table in docs/how-to/schedule-archival.md. For Bacula, Sealed Secrets and Java's
+The items come from the table in docs/how-to/archive-a-key.md. For Bacula, Sealed Secrets and Java's
 ``getEncoded()``, OpenSSL creates files like those of the program.
 """
 

@@ -26,14 +26,17 @@ def test_the_jobs_archive_a_key_and_succeed(tmp_path: Path) -> None:
     scene.generate(story.Machine(host.name, host.folder, tmp_path / "elsewhere.db"))
     inventory = desk.inventory(host, ["mail.key"], scene.vault_path)
 
-    (example,) = read_blocks("docs/how-to/schedule-archival.md", "2. Describe the jobs", "yaml")
-    example = example.replace("/srv/keyops/inventory.yml", str(inventory))
-    example = example.replace("/srv/keyops", str(inventory.parent))
-    example = example.replace("/usr/local/bin/alert", str(desk.hook))
-    (play,) = yaml.safe_load(example)
-    jobs = [{**desk.job(job["name"], inventory), **job} for job in play["vars"]["keyops_schedule_jobs"]]
+    def load_example(section: str) -> list[dict]:
+        (example,) = read_blocks("docs/how-to/schedule-archival.md", section, "yaml")
+        example = example.replace("/srv/keyops/inventory.yml", str(inventory))
+        example = example.replace("/srv/keyops", str(inventory.parent))
+        return yaml.safe_load(example.replace("/usr/local/bin/alert", str(desk.hook)))
+
+    (play,) = load_example("2. Describe the jobs")
+    described = play["vars"]["keyops_schedule_jobs"] + load_example("With a vault")
+    jobs = [{**desk.job(job["name"], inventory), **job} for job in described]
     desk.apply(jobs)
 
-    assert {job["name"]: desk.run(job["name"]) for job in jobs} == {"apply": 0, "verify-log": 0}
+    assert {job["name"]: desk.run(job["name"]) for job in jobs} == {"apply": 0, "status": 0, "verify-log": 0}
     assert len(read_objects(scene.vault_path, "records")) == 1
     assert "keys: archived 1" in (desk.folder / "log/apply/apply.log").read_text()

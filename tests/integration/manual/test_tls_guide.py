@@ -70,7 +70,7 @@ def test_an_acme_certificate_replaces_the_placeholder(tmp_path: Path) -> None:
     certificate = read_directive(tls_site, "ssl_certificate")
     key = read_directive(tls_site, "ssl_certificate_key")
     name = read_directive(tls_site, "server_name")
-    run_playbook("provision", variables, tmp_path)
+    run_playbook("apply", variables, tmp_path)
     story.openssl("verify", "-CAfile", certificate, "-verify_hostname", name, certificate)
 
     http_site = read_example("Let's Encrypt", "nginx", tmp_path)
@@ -78,7 +78,7 @@ def test_an_acme_certificate_replaces_the_placeholder(tmp_path: Path) -> None:
     with serve(read_directive(http_site, "root")) as port, start_pebble(tmp_path / "pebble", http_port=port) as pebble:
         pebble.add_name(read_directive(http_site, "server_name"), "127.0.0.1")
         variables["keyops_issuer"]["acme"].update(pebble.settings)
-        run_playbook("provision", variables, tmp_path)
+        run_playbook("apply", variables, tmp_path)
 
     story.openssl("verify", "-CAfile", pebble.root, "-untrusted", certificate, "-verify_hostname", name, certificate)
     certified_key = story.openssl("x509", "-in", certificate, "-noout", "-pubkey")
@@ -100,10 +100,10 @@ def test_a_rotation_reloads_the_container_and_keeps_its_access(tmp_path: Path) -
     if os.geteuid() != 0:
         item["group"] = str(os.getegid())
     key = Path(item["key"])
-    run_playbook("provision", variables, tmp_path)
+    run_playbook("apply", variables, tmp_path)
     first_key = key.read_bytes()
 
-    run_playbook("rotate", {**variables, "keyops_rotate_key_ids": [key_id(key)]}, tmp_path)
+    run_playbook("apply", {**variables, "keyops_rotate_key_ids": [key_id(key)]}, tmp_path)
 
     assert key.read_bytes() != first_key
     assert (key.stat().st_gid, stat.S_IMODE(key.stat().st_mode)) == (int(item["group"]), 0o640)

@@ -55,13 +55,18 @@ def environment(tmp_path: Path) -> dict[str, str]:
     }
 
 
+def use_installed_cryptography(commands: str) -> str:
+    """Remove the pages' limit on the library's version, which needs a package index. ``make tutorial`` keeps it."""
+    return commands.replace(" 'cryptography<51'", "")
+
+
 def test_the_tutorial_from_the_built_files(clone: Path, environment: dict[str, str], tmp_path: Path) -> None:
     dist = tmp_path / "dist"
     with closing(Shell(clone, environment)) as shell:
         shell.run(f"ansible-galaxy collection build --output-path {dist}")
         shell.run(f"python3 -m hatchling build --target wheel --directory {dist}")
         shell.run(f"cd {dist}")
-        tutorial.follow(shell, tutorial.read_steps())
+        tutorial.follow(shell, [use_installed_cryptography(step) for step in tutorial.read_steps()])
 
 
 def test_the_readme_from_a_git_url(clone: Path, environment: dict[str, str], tmp_path: Path) -> None:
@@ -69,7 +74,7 @@ def test_the_readme_from_a_git_url(clone: Path, environment: dict[str, str], tmp
 
     This machine's nginx is left alone; test_manual_examples.py runs the same examples with ``reload`` and ``verify``.
     """
-    (install,) = tutorial.read_blocks("README.md", "keyops.lifecycle", "sh")
+    install, _make_commands = tutorial.read_blocks("README.md", "keyops.lifecycle", "sh")
     (first_key,) = tutorial.read_blocks("README.md", "The first key", "yaml")
     (first_commands,) = tutorial.read_blocks("README.md", "The first key", "sh")
     archived_key, shared = tutorial.read_blocks("README.md", "An archived key", "yaml")
@@ -87,7 +92,7 @@ def test_the_readme_from_a_git_url(clone: Path, environment: dict[str, str], tmp
     assert "reload" not in host and "verify" not in host
 
     with closing(Shell(clone, environment)) as shell:
-        shell.run(install)
+        shell.run(use_installed_cryptography(install))
         shell.run("cd ~/fleet")
         (fleet / "host_vars/web1.yml").write_text(host.replace(" /etc/", f" {etc}/"))
         shell.run(first_commands.replace("lifecycle.prepare", "lifecycle.prepare --syntax-check"))

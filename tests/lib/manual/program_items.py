@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The table "Items for common programs" in docs/how-to/schedule-archival.md."""
+"""The table "Items for common programs" in docs/how-to/archive-a-key.md."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from pathlib import Path
 
 import yaml
 
-_PAGE = Path(__file__).resolve().parents[3] / "docs/how-to/schedule-archival.md"
+_PAGE = Path(__file__).resolve().parents[3] / "docs/how-to/archive-a-key.md"
 _ROW_WITH_ITEM = re.compile(r"^\| ([^|]+) \| `(\{.*?\})`", re.MULTILINE)
 
 

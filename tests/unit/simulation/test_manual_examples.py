@@ -37,6 +37,7 @@ class Reader:
         self.manager.write("nginx", services.Service(state="active"))
         self.shared = {}
         self.hosts = {}
+        self.switched_off = frozenset()
 
     def load(self, text):
         """Return an example's variables. The simulated nginx has no port, so a command checks what it serves."""
@@ -59,7 +60,7 @@ class Reader:
         self.run("vault")
 
     def run(self, playbook, **variables):
-        site = Site(self.world.desk / "inventory.yml", self.shared, self.hosts)
+        site = Site(self.world.desk / "inventory.yml", self.shared, self.hosts, unreachable=self.switched_off)
         with mock.patch.dict(os.environ, self.world.build_environment()):
             outcome = playbooks.play(site, Run(playbook, variables))
         assert outcome.succeeded, outcome.message
@@ -108,14 +109,14 @@ def test_the_readme_serves_a_certificate_and_then_archives_a_key(reader):
 def test_a_self_signed_service_moves_to_its_own_ca(reader):
     (self_signed,) = read_blocks(TLS_PAGE, "Self-signed", "yaml")
     reader.write_host("web1", self_signed)
-    reader.run("provision")
+    reader.run("apply")
     reader.enable_site()
     reader.verify_site(reader.certificate)
 
     (issuer,) = read_blocks(TLS_PAGE, "Your own CA", "yaml")
     reader.declare_ca()
     reader.hosts["web1"].update(reader.load(issuer))
-    reader.run("provision")
+    reader.run("apply")
 
     reader.verify_site(reader.etc / "keyops/ca/root.pem")
 
@@ -152,11 +153,36 @@ def test_one_run_creates_a_ca_and_certifies_the_fleet(reader):
     reader.write_host("web1", web_keys)
     reader.declare_ca()
 
-    reader.run("provision")
+    reader.run("apply")
     reader.enable_site()
 
     reader.verify_site(reader.etc / "keyops/ca/root.pem")
-    assert not reader.run("provision").changed
+    assert not reader.run("apply").changed
+
+
+def test_the_intermediate_is_replaced_while_the_root_is_on_for_only_the_first_step(reader):
+    _shared, web_keys = read_blocks(CA_PAGE, "The fleet's certificates", "yaml")
+    reader.write_host("web1", web_keys)
+    reader.declare_ca()
+    reader.run("apply")
+    reader.enable_site()
+    reader.switched_off = frozenset({"root1"})
+    assert not reader.run("apply").changed
+
+    first, second = (reader.etc / f"keyops/ca/{name}.pem" for name in ("issuing", "issuing2"))
+    items = reader.hosts["ca1"]["keyops_keys"]
+    items.append({**items[0], "key": str(second.with_suffix(".key"))})
+    reader.switched_off = frozenset()
+    reader.run("apply")
+
+    reader.switched_off = frozenset({"root1"})
+    reader.shared["keyops_issuer"]["authority"].update(key=items[1]["key"], certificate=str(second))
+    reader.run("apply")
+    del items[0]
+    reader.run("apply")
+
+    reader.verify_site(second, "-partial_chain")
+    assert first.read_text() not in reader.certificate.read_text()
 
 
 def test_a_restored_host_gets_the_chain_of_a_ca_on_another_host(reader):
@@ -166,7 +192,7 @@ def test_a_restored_host_gets_the_chain_of_a_ca_on_another_host(reader):
     reader.write_host(
         "mail1", "keyops_keys: [{key: /etc/mail/a.key, purpose: smime_encryption, names: [a@example.com]}]"
     )
-    reader.run("provision")
+    reader.run("apply")
     certificate = reader.etc / "mail/a.pem"
     shutil.rmtree(certificate.parent)
     shutil.rmtree(reader.hosts["mail1"]["keyops_state_dir"])
@@ -179,7 +205,7 @@ def test_a_restored_host_gets_the_chain_of_a_ca_on_another_host(reader):
     assert "without a chain" not in screen
     completed = certificate.read_text()
     assert completed.count("BEGIN CERTIFICATE") == 2
-    assert "WARNING" not in reader.run("provision").screen
+    assert "WARNING" not in reader.run("apply").screen
     assert certificate.read_text() == completed
     trust = ["-no_check_time", "-CAfile", reader.etc / "keyops/ca/root.pem", "-untrusted", certificate]
     assert openssl("verify", *trust, certificate).endswith(b": OK\n")
