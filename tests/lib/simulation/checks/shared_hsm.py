@@ -77,7 +77,8 @@ def _list_key_ids(state: State, host: Host) -> set[str]:
 def check_declared_label_keeps_its_history(step: Transition) -> Iterator[str]:
     """Require that a host which leaves destroys no generation of a label that another declares, unless it is banned.
 
-    That holds even if the other host was never provisioned, or has joined after a rotation.
+    That holds even if the other host was never provisioned, or has joined after a rotation. ``apply`` may also rotate
+    the key for the hosts that stay.
     """
     for host, name, item in tokens.list_token_items(step.world.hosts):
         if not host.token.is_shared or host.is_out_of_service or item.get("state") == "absent":
@@ -89,9 +90,25 @@ def check_declared_label_keeps_its_history(step: Transition) -> Iterator[str]:
         remaining = _list_key_ids(step.after, host)
         sharer = "a known" if (host.name, name) in step.ledger.told.token_keys else "an unprovisioned"
         for key in tokens.list_objects(step.before, host, name):
-            if key.private_key and not step.after.vault.has(f"freezes/ban/{key.key_id}"):
-                require(key.key_id in remaining, "shared HSM: history", f"{host.name} has lost {key.label}")
-                yield f"shared HSM: {sharer} sharer keeps {'the key' if key.label == name else 'another generation'}"
+            if not key.private_key or step.after.vault.has(f"freezes/ban/{key.key_id}"):
+                continue
+            if key.label == name and _is_rotated_away(step, host, name, key.key_id):
+                yield f"shared HSM: {sharer} sharer rotates the key while another leaves"
+                continue
+            require(key.key_id in remaining, "shared HSM: history", f"{host.name} has lost {key.label}")
+            yield f"shared HSM: {sharer} sharer keeps {'the key' if key.label == name else 'another generation'}"
+
+
+def _is_rotated_away(step: Transition, host: Host, name: str, key_id: str) -> bool:
+    """Return whether a host has switched from this signing key to a successor.
+
+    A rotation keeps the old key's certificate. A host that has only replaced a missing key has none for it.
+    """
+    in_use = step.after.find_key(host.locate(name))
+    if in_use is None or in_use.key_id == key_id or not _is_switched_for(step, host, name):
+        return False
+    path = host.items[name]["certificate"]
+    return key_id in {_read_key_id(step.after, path), _read_key_id(step.after, f"{path}.{key_id[:16]}")}
 
 
 def _is_leaving(step: Transition, host: Host, name: str) -> bool:
