@@ -40,7 +40,7 @@ def test_a_threshold_of_zero_is_not_answered_with_a_lower_minimum():
 @pytest.mark.parametrize("certificate", ["encryption_certificate", "signing_certificate", "wrapping_certificate"])
 def test_an_expired_certificate_has_the_remedies_for_agents(certificate):
     option = build_option()
-    expired = memory.certify(memory.get_key("expired").public_key(), days_left=-1)
+    expired = memory.certify(memory.get_rsa_key().public_key(), days_left=-1)
     option["agents"][0][certificate] = ssl.DER_cert_to_PEM_cert(expired)
     with pytest.raises(errors.RecoveryGroupError, match=f"{certificate}: has expired. Remedy: .* or replace the agent"):
         groups.parse_groups([option], 2, times.now())
