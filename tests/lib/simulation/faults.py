@@ -135,7 +135,7 @@ class Fault:
             outcome.succeeded &= other.succeeded
             outcome.failures += other.failures
             outcome.remedies += other.remedies
-            outcome.output += other.output
+            outcome.output += f"\n{other.output}"
             outcome.screen += other.screen
             outcome.warnings += other.warnings
         return outcome
