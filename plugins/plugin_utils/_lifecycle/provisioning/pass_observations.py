@@ -6,7 +6,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from ....module_utils._base.locations.location import KeyLocation
@@ -37,6 +37,7 @@ class PassObservations:
         ahead: The option of that name.
         certificates: By key reference, the installed certificate and its chain as PEM.
         service_rows: By key reference, the state of its services before any certificate was installed.
+        missing: The locations that had no key before the pass. If it has refused to generate one, it has no row.
     """
 
     items: ItemsByModule = field(repr=False)
@@ -44,6 +45,7 @@ class PassObservations:
     outcome: PassOutcome
     certificates: Mapping[str, str]
     service_rows: Mapping[str, key_services.Row]
+    missing: Collection[str]
 
     def record(self, host: ManagedHost, owned: Sequence[OwnedItem]) -> None:
         """Record the keys, except in check mode. If one replaces a vanished key, name the former certificates."""
@@ -91,7 +93,8 @@ class PassObservations:
         return {row["key"] for row in self.outcome.certificate_rows if row["changed"]}
 
     def _apply(self, keys: ObservedKeys) -> None:
-        key_ids = {row["key"]: row["key_id"] for row in self.outcome.generated.rows}
+        key_ids: dict[str, str | None] = dict.fromkeys(self.missing)
+        key_ids.update({row["key"]: row["key_id"] for row in self.outcome.generated.rows})
         served = {item["key"] for item in self.items["key_services"]}
         with_crls = {item["key"] for item in self.items["key_services"] if item["crl_file"]}
         certified = self._list_certified()

@@ -431,7 +431,9 @@ def _record(state: RotationState, context: Context, kept: Kept, certificates: Ma
     recorded = [item for item in items if item["key"] in kept.touched or not state.scope.renews]
     if recorded:
         lists = {**kept.items, "private_key": recorded}
-        observations = PassObservations(lists, state.params["ahead"], outcome, certificates, state.service_rows)
+        missing = [key for key, planned in state.planned.items() if planned.row["key_id"] is None]
+        ahead = state.params["ahead"]
+        observations = PassObservations(lists, ahead, outcome, certificates, state.service_rows, missing)
         observations.record(host, state.items.owned)
 
     cloned_keys.report(context.clones, items, outcome, certificates)

@@ -14,6 +14,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Literal
 
+from ....module_utils._base.errors import KeyLost
 from ....module_utils._base.formats import age_locations
 from ....module_utils._lifecycle.certification.held_requests import PENDING
 from ....module_utils._protocol.common import ErrorRow
@@ -323,9 +324,10 @@ def _read_upkeep(result: ApplyResult) -> Iterator[KeyOutcome]:
     outcomes = list(_read_upkeep_steps(result))
     yield from outcomes
     reported = {outcome.subject.location for outcome in outcomes if outcome.undone}
+    vanished = {key for key, error in result.get("key_errors", {}).items() if error["class"] == KeyLost.__name__}
     for key in result.get("failed_keys", ()):
         if key not in reported:
-            yield KeyOutcome(Subject(key), "FAILED", True)
+            yield KeyOutcome(Subject(key), "MISSING" if key in vanished else "FAILED", True)
 
 
 def _read_upkeep_steps(result: ApplyResult) -> Iterator[KeyOutcome]:
