@@ -10,6 +10,7 @@ nginx is simulated here. The Molecule scenario hsm runs the page's configuration
 from __future__ import annotations
 
 import argparse
+import datetime
 import json
 import os
 import re
@@ -57,6 +58,13 @@ class Reader:
     def remove_token(self) -> None:
         shutil.rmtree(self.token.store)
         self.token.store.mkdir()
+
+    def replace_token(self) -> None:
+        """Lose the token, and accept that a new one is initialised in its place."""
+        self.remove_token()
+        expires = f"{self.world.clock.now() + datetime.timedelta(days=2):%Y-%m-%d}"
+        entry = {"id": "missing-used-token", "place": "pkcs11:token=ops", "reason": "it is broken", "expires": expires}
+        self.host.variables["keyops_audit_accepted"] = [entry]
 
     def read_blocks(self, section: str, language: str) -> list[str]:
         text = tutorial.read_sections("docs/how-to/use-an-hsm.md")[section]
@@ -147,8 +155,10 @@ def test_a_wrong_usage_in_the_moved_item_loses_no_key(reader: Reader) -> None:
     assert reader.play(Run("apply")).succeeded
 
     # The failed run has removed the file, so only the archive can bring the key back.
-    reader.remove_token()
+    reader.replace_token()
+    reader.host.items["www"]["lost"] = "replace"
     assert not reader.play(Run("apply")).succeeded
+    del reader.host.items["www"]["lost"]
     reader.follow("Replace a broken HSM", 1)
     assert reader.read_keys()["mail"] == reader.values["KEY_ID"]
 
@@ -215,12 +225,13 @@ def _declare_key_of_readme(reader: Reader) -> dict:
 
 
 def _recover_into_token(reader: Reader) -> None:
-    """Recover the key, and declare the page's two items."""
+    """Recover the key, have the agents prove their keys, and declare the page's two items."""
     (on_token,), (absent,) = reader.read_yaml(MOVE)
     (script,) = reader.read_blocks(MOVE, "sh")
     reader.values["KEY_ID"] = subprocess.check_output(["sh", "-c", script], text=True).split()[0]
     reader.host.items["mail"] = on_token
     reader.follow(MOVE)
+    reader.world.prove_once()
     reader.host.items["file"] = absent
 
 
@@ -234,11 +245,11 @@ def _remove_key_file(reader: Reader) -> None:
 def _replace_hsm(reader: Reader) -> None:
     section = "Replace a broken HSM"
     before = reader.read_keys()
-    reader.remove_token()
+    reader.replace_token()
 
     reader.host.items["www"]["lost"] = "replace"
     outcome = reader.play(_parse_command(reader.read_blocks(section, "console")[0]))
-    del reader.host.items["www"]["lost"]
+    del reader.host.items["www"]["lost"], reader.host.variables["keyops_audit_accepted"]
     assert not outcome.succeeded
     assert "Error class: KeyLost" in outcome.screen
     assert "so a new key is generated" in outcome.screen
