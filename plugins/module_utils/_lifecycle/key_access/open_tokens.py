@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import contextlib
 import hmac
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 from typing import TYPE_CHECKING, Any
@@ -152,7 +152,24 @@ class OpenToken:
             labels.update(_LEFTOVER_LABELS)
 
         with libraries.token_errors(f"reading the objects of the token {self.facts.label!r}"):
-            present = objects.survey(self.session, labels)
+            self._store_objects(objects.survey(self.session, labels))
+
+    def reread_objects(self, object_ids: Collection[str]) -> None:
+        """Update a full reading after a change to the objects with these IDs; raise TokenError if the token fails.
+
+        All objects are read if one has no ID, or if the token changes objects in place, which may affect their IDs.
+        """
+        if not all(object_ids) or not self.capabilities.can_copy or self.capabilities.relabelling == "by_id":
+            self.read_objects(in_full=True)
+            return
+
+        present = [item for item in (*self.objects, *self.leftovers) if item.object_id not in object_ids]
+        with libraries.token_errors(f"reading the objects of the token {self.facts.label!r}"):
+            for object_id in sorted(set(object_ids)):
+                present += objects.read_by_id(self.session, object_id)
+        self._store_objects(present)
+
+    def _store_objects(self, present: list[TokenObject]) -> None:
         named = {key.uri.label for key in self.requested_keys}
         leftover_labels = {item.label for item in present if item.has_temporary_label} - named
         self.leftovers = [item for item in present if item.label in leftover_labels]

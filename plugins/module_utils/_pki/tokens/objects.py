@@ -18,6 +18,7 @@ import hashlib
 import re
 from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace
+from functools import cached_property
 from typing import Any
 
 from ..._base.algorithms import BY_NAME
@@ -114,6 +115,11 @@ class TokenObject:
         """The SHA-256 of the DER SubjectPublicKeyInfo in hex, if the public key is known."""
         return hashlib.sha256(self.public_key).hexdigest() if self.public_key else None
 
+    @cached_property
+    def value(self) -> bytes:
+        """The content of a certificate or data object, which is read on first use."""
+        return bytes(read_attributes(self.handle, ("VALUE",)).get("VALUE") or b"")
+
     @property
     def has_temporary_label(self) -> bool:
         """Whether the label marks the object as being created or destroyed."""
@@ -140,7 +146,17 @@ def survey(session: Any, labels: Collection[str] | None = None) -> list[TokenObj
     """
     handles = _search(session, {Attribute.TOKEN: True})
     items = [read(handle) for handle in handles] if labels is None else _read_selected(handles, labels)
+    return _attach_public_keys(items)
 
+
+def read_by_id(session: Any, object_id: str) -> list[TokenObject]:
+    """Return what ``survey`` would for the objects with this hexadecimal ID, without reading any others."""
+    handles = _search(session, {Attribute.TOKEN: True, Attribute.ID: bytes.fromhex(object_id)})
+    return _attach_public_keys([read(handle) for handle in handles])
+
+
+def _attach_public_keys(items: list[TokenObject]) -> list[TokenObject]:
+    """Complete each private key with the public key objects of the same ID."""
     public_keys_by_id: dict[str, list[TokenObject]] = {}
     for item in items:
         if item.kind == "public_key" and item.object_id and not item.is_marked_removed:

@@ -21,7 +21,7 @@ import hashlib
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 
-from ..._base import messages
+from ..._base import call_memory, messages
 from ..._base.errors import FormatError, TokenError
 from ..._base.formats import times, x509_loading
 from ..._base.locations.location import build_predecessor_name, build_successor_name
@@ -32,7 +32,7 @@ from ..._lifecycle.certification import installed_certificates
 from ..._lifecycle.certification.store import WantedCertificate
 from ..._lifecycle.key_access.open_tokens import OpenToken
 from ..._pki.keys import identity
-from ..._pki.tokens import deviations, importing, key_pairs, new_objects, objects, templates
+from ..._pki.tokens import deviations, importing, key_pairs, new_objects, templates
 from ..._pki.tokens.library import describe_write_error, token_errors
 from ..._pki.tokens.objects import TokenObject
 
@@ -233,8 +233,7 @@ def _list_of_former_keys(
 
 
 def _read(item: TokenObject) -> StoredCertificate:
-    der = bytes(objects.read_attributes(item.handle, ("VALUE",)).get("VALUE") or b"")
-    return StoredCertificate(item, der, _parse(der))
+    return StoredCertificate(item, item.value, call_memory.compute_once(_parse, item.value))
 
 
 def _parse(der: bytes) -> _Facts | None:

@@ -201,7 +201,9 @@ class TokenRotation(RotatingStore):
         private = self._get_pair(rotation, rotation.location, switch.key_id).private
         with key_in_errors(rotation.location):
             if certificates.keep_current(token, private, wanted, self._state_dir):
-                token.read_objects(in_full=True)
+                prefix = f"{private.label}."
+                former_keys = [key for key in token.list_private_keys(None) if key.label.startswith(prefix)]
+                token.reread_objects([key.object_id for key in (private, *former_keys)])
 
     def remove_predecessor(self, rotation: Rotation, key: StoredKey, permit: key_removal.Permit) -> None:
         """Destroy the key pair and its certificate."""
@@ -209,7 +211,7 @@ class TokenRotation(RotatingStore):
         pair = self._get_pair(rotation, key.location, key.facts.key_id)
         certificates.remove(token, pair.private)
         destruction.destroy_key(token, permit, pair)
-        token.read_objects(in_full=True)
+        token.reread_objects(_list_object_ids(pair))
 
     def _get_token(self, rotation: Rotation) -> OpenToken:
         token = self._tokens.get_token(rotation.item["key"])
@@ -319,14 +321,18 @@ class TokenRotation(RotatingStore):
             )
             renaming.apply_label(token.session, token.facts.label, token.capabilities, spec)
             if token.capabilities.can_copy:
-                token.read_objects(in_full=True)
+                token.reread_objects(_list_object_ids(pair))
                 copy = self._get_pair(rotation, uri.rename(rotation.location, new_label), key_id)
                 destruction.destroy_duplicate(pair, copy.private)
         elif _only_signs(pair.private):
             token_key_match.prove_match(self._get_pair(rotation, rotation.location, switch.key_id).private)
             permit = self._require_permit(rotation, pair.private, ProvenSuccessor(switch.old_key_id, switch.key_id))
             destruction.destroy_key(token, permit, pair)
-        token.read_objects(in_full=True)
+        token.reread_objects(_list_object_ids(pair))
+
+
+def _list_object_ids(pair: Pair) -> list[str]:
+    return [item.object_id for item in (pair.private, pair.public) if item is not None]
 
 
 def _is_bound_to_label(token: OpenToken, private: TokenObject) -> bool:

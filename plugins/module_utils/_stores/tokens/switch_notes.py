@@ -14,7 +14,7 @@ from collections.abc import Collection
 
 from ..._lifecycle.key_access.open_tokens import OpenToken
 from ..._lifecycle.rotation.rotation_files import PendingSwitch
-from ..._pki.tokens import key_pairs, new_objects
+from ..._pki.tokens import key_pairs, new_objects, objects
 from ..._pki.tokens.objects import TokenObject
 
 with contextlib.suppress(ImportError):  # opening a token reports a missing library first
@@ -40,7 +40,7 @@ def write(token: OpenToken, switch: PendingSwitch) -> None:
     }
     # Some HSMs have no data objects, and rotate with the host's record alone. The next write reports any other fault.
     with contextlib.suppress(PKCS11Error):
-        new_objects.create(token.session, template)
+        token.objects.append(objects.read(new_objects.create(token.session, template)))
 
 
 def find(token: OpenToken, location: str, key_ids: Collection[str]) -> PendingSwitch | None:

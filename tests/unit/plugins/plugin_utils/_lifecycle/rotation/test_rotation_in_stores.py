@@ -31,6 +31,15 @@ def prove(private, real=token_key_match.prove_match):
     real(private)
 token_key_match.prove_match = prove
 """
+#: Each object that is read in full adds a byte to the file {counter}.
+COUNTED_READS = """
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.tokens import objects
+def read(*arguments, real=objects.read):
+    with open("{counter}", "a") as counter:
+        counter.write(".")
+    return real(*arguments)
+objects.read = read
+"""
 COPY_KEY = """
 import json, sys
 from pkcs11 import Attribute
@@ -92,6 +101,30 @@ def test_old_token_key_and_its_csr_are_removed_only_if_the_new_key_works(host):
 
     assert rotate(host, "announced", request=str(csr))["results"][0]["old"] is None
     assert has(host, new_id) and not has(host, old_id) and not old_csr.exists()
+
+
+def count_object_reads(directory, size):
+    """Return how many objects are read to switch that many keys on one token, and to destroy the old ones."""
+    directory.mkdir(mode=0o700)
+    host = token_scene.Host(story.Scene(directory), "web1", ("ops",))
+    labels = [f"www{number}" for number in range(size)]
+    pairs = [host.key(label + suffix, sealed=False, **SIGNING) for label in labels for suffix in ("", ".next")]
+    key_ids = generate(host.machine, *pairs)
+    counter = directory / "reads"
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(tokens, "_STEP", COUNTED_READS.format(counter=counter) + tokens._STEP)
+        for state in ("switched", "announced"):
+            host.machine.run("key_rotation", keys=[host.key(label, usage="signature") for label in labels], state=state)
+
+    listing = host.objects()
+    assert [key_id[:40] in listing for key_id in key_ids] == [False, True] * size
+    assert "keyops-switch" not in listing
+    return counter.stat().st_size
+
+
+@pytest.mark.system
+def test_the_reads_of_a_token_grow_no_faster_than_its_rotated_keys(tmp_path):
+    assert count_object_reads(tmp_path / "many", 6) <= 3 * count_object_reads(tmp_path / "few", 2)
 
 
 def test_finishing_completes_a_token_switch_that_stopped_before_destroying_the_old_key(host):
