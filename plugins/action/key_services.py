@@ -59,7 +59,9 @@ class ActionModule(LifecycleAction):
         """Run the service manager, and show what it has changed."""
         try:
             with self._check_mode(is_query), self._wait_for_service(f"the service {name}"):
-                result = self.run_action("ansible.builtin.service", {"name": name, "state": state}, self._variables)
+                options = {"name": name, "state": state}
+                # Without the fact service_mgr, Ansible would detect the service manager anew for each call.
+                result = self.run_action("ansible.builtin.service", options, self._variables, self._share_facts)
         except ServiceOverdue as overdue:
             finding = "did not report its state" if is_query else f"was not {state}"
             return service_states.build_overdue_result(f"{finding} within {overdue.seconds} seconds")

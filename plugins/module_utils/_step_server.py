@@ -3,8 +3,8 @@
 
 """The process that loads a task's code once on an SSH host, and forks a child for each step (ADR 0046).
 
-It talks to plugin_utils/_ansible/host_process.py through its standard input and output. It prints a marker when it has
-started, and then repeats this exchange:
+It talks to plugin_utils/_ansible/host_process.py through its standard input and output. When it has started, it prints
+the magic number of its bytecode and a marker, and then repeats this exchange:
 
 1. It reads the code that it lacks and the names to import, imports them, and prints the marker.
 2. A child reads Ansible's script for the step, runs it, and prints the module's result. It hands back the code that
@@ -21,6 +21,7 @@ No module imports this file. The controller sends its text, so it may import onl
 
 from __future__ import annotations
 
+import atexit
 import gc
 import importlib
 import io
@@ -39,6 +40,8 @@ LENGTH_BYTES = 8
 _MAX_IDLE_SECONDS = 60
 _BYTECODE_HEADER_BYTES = 16
 _ERRORS = "ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors"
+#: A PKCS#11 library is finalized when Python frees its object.
+_PKCS11_BINDING = "pkcs11"
 _STDIN = 0
 _STDOUT = 1
 
@@ -59,7 +62,7 @@ class MemoryImporter:
     def find_spec(self, name: str, path: object = None, target: object = None) -> ModuleSpec | None:
         """Describe the Python module with this name, or return None if the controller has not sent it."""
         source_path = self._locate(name)
-        if source_path not in self._archives_by_path:
+        if not self._has(source_path):
             return None
         is_package = source_path.endswith("/__init__.py")
         # The base class of loaders is optional, and slow to import.
@@ -92,19 +95,40 @@ class MemoryImporter:
     def _locate(self, name: str) -> str:
         stem = name.replace(".", "/")
         package_path = f"{stem}/__init__.py"
-        return package_path if package_path in self._archives_by_path else f"{stem}.py"
+        return package_path if self._has(package_path) else f"{stem}.py"
+
+    def _has(self, source_path: str) -> bool:
+        return source_path in self._archives_by_path or f"{source_path}c" in self._archives_by_path
 
     def _read(self, path: str) -> bytes:
         archive = self._archives_by_path.get(path)
         return archive.read(path) if archive else b""
 
 
+class _Teardown:
+    """Lets a child that has succeeded exit without freeing its objects, which would copy all that it has inherited.
+
+    Python has joined the child's threads by then, and has run the exit handlers that were registered after this one.
+    """
+
+    def __init__(self) -> None:
+        self.is_needed = True
+        atexit.register(self._skip_unless_needed)
+
+    def _skip_unless_needed(self) -> None:
+        if not self.is_needed:
+            sys.stdout.flush()
+            sys.stderr.flush()
+            os._exit(0)
+
+
 def serve(marker: bytes) -> None:
-    """Run the steps that the controller sends. Only a child returns, or exits as its module does."""
+    """Run the steps that the controller sends. Only a child returns, or fails as its module does."""
     importer = MemoryImporter()
     sys.meta_path.insert(0, importer)
     gc.disable()  # imports create no garbage
-    _report(marker)
+    teardown = _Teardown()
+    _report(MAGIC_NUMBER + marker)
     while select.select([_STDIN], [], [], _MAX_IDLE_SECONDS)[0]:
         _load_code(importer)  # 1
         _report(marker)
@@ -116,6 +140,7 @@ def serve(marker: bytes) -> None:
                 _run_step()  # 2
             finally:
                 _hand_back_code(importer, to_parent)
+            teardown.is_needed = _PKCS11_BINDING in sys.modules
             return
         os.close(to_parent)
         with open(from_child, "rb") as pipe:
@@ -143,7 +168,11 @@ def _run_step() -> None:
         os.dup2(nothing.fileno(), _STDIN)  # a program that the step starts must not read later steps
     gc.enable()
     code = compile(script, "<stdin>", "exec", dont_inherit=True)
-    exec(code, {"__name__": "__main__"})  # noqa: S102
+    try:
+        exec(code, {"__name__": "__main__"})  # noqa: S102
+    except SystemExit as ending:
+        if ending.code not in (0, None):
+            raise
 
 
 def _hand_back_code(importer: MemoryImporter, descriptor: int) -> None:

@@ -20,7 +20,9 @@ import selectors
 import subprocess
 import time
 import zipfile
+from collections.abc import Callable
 from dataclasses import dataclass, field
+from importlib.util import MAGIC_NUMBER
 from pathlib import Path
 
 from ...module_utils import _step_server
@@ -30,6 +32,8 @@ _START_OF_CODE = re.compile(rb"\n(?:    ZIPDATA = |zip_data=)'")
 _MODULE_UTILS = "ansible_collections.keyops.lifecycle.plugins.module_utils"
 #: What Ansible's script and every module import.
 _COMMON_IMPORTS = ("base64", "pkgutil", "runpy", "tempfile", f"{_MODULE_UTILS}._module")
+#: By module, the further flows that nearly every task runs. What a step imports, the process must import again.
+_USUAL_FLOWS = {"applied_keys": ("key_rotation", "csr")}
 #: The seconds to wait for a process to start. One that takes longer may be waiting for the end of its input.
 _START_TIMEOUT = 30.0
 _EXIT_TIMEOUT = 5.0
@@ -70,6 +74,16 @@ def split_script(module: str, script: bytes) -> StepScript | None:
     return StepScript(module, code=script[start:end], text=script[:start] + script[end:])
 
 
+def edit_code(script: bytes, edit: Callable[[bytes], bytes]) -> bytes:
+    """Return Ansible's script for a module with an edited zip file. A script of an unknown form stays as it is."""
+    match = _START_OF_CODE.search(script)
+    if match is None:
+        return script
+    start = match.end()
+    end = script.index(b"'", start)
+    return script[:start] + base64.b64encode(edit(base64.b64decode(script[start:end]))) + script[end:]
+
+
 class HostProcess:
     """At most one process at a time, on the host of one task.
 
@@ -80,7 +94,10 @@ class HostProcess:
         has_timed_out: Whether that became clear only after a long wait.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, supply_bytecode: Callable[[bytes], bytes] | None = None) -> None:
+        """``supply_bytecode`` converts the first zip file for a host whose Python reads the controller's bytecode."""
+        self._supply_bytecode = supply_bytecode
+        self._reads_own_bytecode = False
         self._marker = f"\nkeyops-ready-{secrets.token_hex(16)}\n".encode()
         self.has_failed_to_start = False
         self.has_timed_out = False
@@ -123,6 +140,7 @@ class HostProcess:
             self._pipes.close()
             self._pipes = None
         else:
+            self._reads_own_bytecode = self._pipes.pop_end(len(MAGIC_NUMBER)) == MAGIC_NUMBER
             self._pipes.take_over()
 
     def run(self, step: StepScript) -> StepOutput | None:
@@ -155,15 +173,16 @@ class HostProcess:
             missing = [path for path in archive.namelist() if path not in self._sent_files]
             if self._sent_files:
                 content = _pack(archive, missing)
+            elif self._supply_bytecode and self._reads_own_bytecode:
+                content = self._supply_bytecode(content)
         self._sent_modules.add(step.module)
         self._sent_files.update(missing)
         return content
 
     def _list_imports(self, module: str) -> list[str]:
-        """Return the Python modules that every step of an Ansible module needs."""
-        flow = f"{_MODULE_UTILS}._tasks.{module.lstrip('_')}"
-        has_own_flow = f"{flow.replace('.', '/')}.py" in self._sent_files
-        return [*_COMMON_IMPORTS, flow] if has_own_flow else list(_COMMON_IMPORTS)
+        """Return the Python modules that the steps of an Ansible module usually need."""
+        flows = [f"{_MODULE_UTILS}._tasks.{name}" for name in (module.lstrip("_"), *_USUAL_FLOWS.get(module, ()))]
+        return [*_COMMON_IMPORTS, *(flow for flow in flows if f"{flow.replace('.', '/')}.py" in self._sent_files)]
 
 
 class _Pipes:
@@ -208,6 +227,12 @@ class _Pipes:
                 return False
         del self._output[position : position + len(marker)]
         return not unsent
+
+    def pop_end(self, length: int) -> bytes:
+        """Return and forget the last bytes of the output."""
+        end = bytes(self._output[-length:])
+        del self._output[-length:]
+        return end
 
     def pop_output(self, status: int) -> StepOutput:
         """Return and forget what was read, without the markers."""

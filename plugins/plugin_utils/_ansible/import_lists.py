@@ -63,8 +63,27 @@ def _is_file(module: str) -> bool:
 
 @functools.cache
 def parse_once(parse: Callable[[str, str | bytes], ast.Module], module: str, source: str | bytes) -> ast.Module:
-    """Return the syntax tree that Ansible's ``parse`` gives for a file. Ansible only reads it."""
-    return parse(module, source)
+    """Return the syntax tree that Ansible's ``parse`` gives for a file, without the definitions that import nothing.
+
+    Ansible only reads the tree. It looks for imports everywhere, and for other statements only at the top level.
+    """
+    tree = parse(module, source)
+    lines = (source.encode() if isinstance(source, str) else source).splitlines()
+    _prune(tree, [number for number, line in enumerate(lines, start=1) if b"import" in line])
+    return tree
+
+
+def _prune(parent: ast.Module | ast.ClassDef, import_lines: list[int]) -> None:
+    """Remove the functions and classes that span none of these lines."""
+    kept = []
+    for node in parent.body:
+        is_definition = isinstance(node, (ast.FunctionDef, ast.ClassDef))
+        if is_definition and not any(node.lineno <= line <= (node.end_lineno or line) for line in import_lines):
+            continue
+        if isinstance(node, ast.ClassDef):
+            _prune(node, import_lines)
+        kept.append(node)
+    parent.body = kept
 
 
 class ImportTrees:

@@ -40,6 +40,7 @@ from ...module_utils._base.remedies import Remedy
 from ...module_utils._protocol.common import TaskResult
 from . import (
     batch_sizes,
+    host_bytecode,
     host_output,
     host_process,
     import_lists,
@@ -229,10 +230,11 @@ class ModuleRunner(ActionBase):
         action._is_pipelining_enabled = self._is_pipelining_enabled
         if configure:
             configure(action)
-        # The collection's actions set a deadline for each of their steps.
-        deadline = contextlib.nullcontext() if isinstance(action, ModuleRunner) else self._limit_silence()
+        is_own = isinstance(action, ModuleRunner)  # those do the following for each of their steps
+        deadline = contextlib.nullcontext() if is_own else self._limit_silence()
+        packing = contextlib.nullcontext() if is_own else _supply_import_lists()
         try:
-            with deadline:
+            with deadline, packing:
                 result = dict(action.run(task_vars=task_vars))
         except AnsibleConnectionFailure:
             raise
@@ -244,6 +246,26 @@ class ModuleRunner(ActionBase):
             self._interpreter_facts = {fact_name: interpreter}
         result["warnings"] = [_get_warning_text(warning) for warning in result.get("warnings") or ()]
         return result
+
+    def _share_facts(self, action: Any) -> None:
+        """Let one of Ansible's actions reuse the facts that an earlier one has gathered for this action."""
+        execute = private_names.read(action, "_execute_module")
+
+        def execute_or_recall(*args: Any, **kwargs: Any) -> Any:
+            if kwargs.get("module_name") != "ansible.legacy.setup":
+                return execute(*args, **kwargs)
+            request = repr(kwargs.get("module_args"))
+            result = self._gathered.get(request) or execute(*args, **kwargs)
+            if not result.get("failed"):
+                self._gathered[request] = result
+            return result
+
+        action._execute_module = execute_or_recall
+
+    @functools.cached_property
+    def _gathered(self) -> dict[str, TaskResult]:
+        """By their options, the results of the module ``setup`` that ``_share_facts`` has seen."""
+        return {}
 
     def mask_module_options(self, options: dict[str, Any]) -> None:
         """Mask the secrets in a module's options in place, once Ansible has built the payload for the host."""
@@ -463,7 +485,14 @@ class ModuleRunner(ActionBase):
         with _garbage_collector_disabled(), _supply_import_lists():
             built = super()._configure_module(module_name, module_args, task_vars)
         self.mask_module_options(module_args)
-        return _add_importer(built)
+        return _edit_script(built, self._speed_up_imports)
+
+    def _speed_up_imports(self, script: bytes) -> bytes:
+        """Return a module's script with the faster importer, and with bytecode if the controller's Python runs it."""
+        interpreter = os.fsdecode(script[: script.find(b"\n")]).removeprefix("#!")
+        if self._transport == "local" and host_bytecode.is_own_python(interpreter):
+            script = host_process.edit_code(script, host_bytecode.supply)
+        return insert_importer(script)
 
     @contextlib.contextmanager
     def _share_host_process(self) -> Iterator[None]:
@@ -471,7 +500,7 @@ class ModuleRunner(ActionBase):
         if self._host_process:
             yield
             return
-        self._host_process = host_process.HostProcess()
+        self._host_process = host_process.HostProcess(host_bytecode.supply)
         try:
             yield
         finally:
@@ -693,14 +722,14 @@ def _is_output_json() -> bool:
     return "json" in C.DEFAULT_STDOUT_CALLBACK
 
 
-def _add_importer(built: tuple[Any, ...]) -> tuple[Any, ...]:
-    """Return the result of ``_configure_module`` with the faster importer in its script."""
+def _edit_script(built: tuple[Any, ...], edit: Callable[[bytes], bytes]) -> tuple[Any, ...]:
+    """Return the result of ``_configure_module`` with an edited script."""
     if dataclasses.is_dataclass(built[0]):  # since ansible-core 2.19
         module: Any = built[0]
-        script = insert_importer(module.b_module_data)
+        script = edit(module.b_module_data)
         return dataclasses.replace(module, b_module_data=script), *built[1:]
     style, shebang, script, path = built
-    return style, shebang, insert_importer(script), path
+    return style, shebang, edit(script), path
 
 
 def insert_importer(script: bytes) -> bytes:

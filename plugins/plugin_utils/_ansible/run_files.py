@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Keep JSON values for the later tasks of one run, in files on the controller.
+"""Keep JSON values or bytes for the later tasks of one run, in files on the controller.
 
 The files (0600) are in the run's local temporary directory (0700), which Ansible removes when it exits. No host can
 read or write them. A value must not contain a secret.
@@ -22,14 +22,18 @@ from . import run_logins
 
 def write(name: str, value: object) -> None:
     """Store a value under a name, and replace any earlier one atomically. Raise StateError on failure."""
+    # Ansible decodes some JSON objects of a host into values that JSON does not have, such as dates.
+    write_bytes(name, json.dumps(value, default=str).encode("ascii"))
+
+
+def write_bytes(name: str, content: bytes) -> None:
+    """Store bytes as ``write`` stores a value."""
     path = _locate(name)
     draft = f"{path}.{os.getpid()}"
-    # Ansible decodes some JSON objects of a host into values that JSON does not have, such as dates.
-    text = json.dumps(value, default=str)
     try:
         descriptor = os.open(draft, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600)
-        with open(descriptor, "w", encoding="ascii") as file:
-            file.write(text)
+        with open(descriptor, "wb") as file:
+            file.write(content)
         os.replace(draft, path)
     except OSError as error:
         remedy = offer("free some space there and run again", "free_space")
@@ -40,9 +44,15 @@ def write(name: str, value: object) -> None:
 
 def read(name: str) -> Any:
     """Return the value with this name, or None if the run has stored none."""
+    content = read_bytes(name)
+    return None if content is None else json.loads(content)
+
+
+def read_bytes(name: str) -> bytes | None:
+    """Return the bytes with this name, or None if the run has stored none."""
     try:
-        with open(_locate(name), encoding="ascii") as file:
-            return json.load(file)
+        with open(_locate(name), "rb") as file:
+            return file.read()
     except FileNotFoundError:
         return None
 

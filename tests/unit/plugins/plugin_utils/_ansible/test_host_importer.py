@@ -20,6 +20,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.module_r
     insert_importer,
 )
 
+RECORD_COMPILATIONS = """
+import os, sys
+log = open(os.environ["COMPILED"], "a", buffering=1)
+sys.addaudithook(lambda event, arguments: event == "compile" and print(arguments[1], file=log))
+"""
 SCRIPT = """
 import json, sys, zipimport
 compiled, compile_source = [], zipimport._compile_source
@@ -82,3 +87,22 @@ def test_the_script_that_ansible_builds_gets_the_importer(tmp_path: Path, monkey
     assert (tmp_path / "web.key").exists()
     assert b"install_zip_importer()" in (tmp_path / "script").read_bytes()
     assert "PYTHONUNBUFFERED=1" not in (tmp_path / "env").read_text().splitlines()
+
+
+@pytest.mark.system
+def test_a_local_host_compiles_a_module_only_for_its_first_call(tmp_path: Path) -> None:
+    (tmp_path / "sitecustomize.py").write_text(RECORD_COMPILATIONS)
+    tasks = []
+    for name in ("first", "second"):
+        options = {"keys": [{"key": f"{tmp_path}/{name}.key", "usage": "signature"}], "state_dir": f"{tmp_path}/state"}
+        variables = {"PYTHONPATH": str(tmp_path), "COMPILED": f"{tmp_path}/{name}.log"}
+        tasks.append({"keyops.lifecycle.private_key": options, "environment": variables})
+    (tmp_path / "play.json").write_text(json.dumps([{"hosts": "localhost", "gather_facts": False, "tasks": tasks}]))
+    accelerators = ("ANSIBLE_CALLBACK_PLUGINS", "KEYOPS_PRELOAD")  # they would avoid the compilations too
+    environment = {name: value for name, value in os.environ.items() if name not in accelerators}
+
+    subprocess.run(["ansible-playbook", tmp_path / "play.json"], env=environment, stdin=subprocess.DEVNULL, check=True)
+
+    assert (tmp_path / "second.key").exists()
+    assert "_base/errors.py" in (tmp_path / "first.log").read_text()
+    assert "_base/errors.py" not in (tmp_path / "second.log").read_text()

@@ -9,12 +9,14 @@ from __future__ import annotations
 import base64
 import fcntl
 import io
+import marshal
 import os
 import secrets
 import signal
 import subprocess
 import sys
 import zipfile
+from importlib.util import MAGIC_NUMBER
 from pathlib import PurePosixPath
 
 import pytest
@@ -85,6 +87,41 @@ def test_another_module_adds_only_the_files_that_are_missing(process):
     run(process, "")
     script = "import lazy, added; print(added.value)"
     assert run(process, script, module="second", added="value = 7", lazy="raise SystemExit(1)") == "7"
+
+
+@pytest.mark.parametrize(("magic_number", "expected"), [(MAGIC_NUMBER, "bytecode"), (b"\x00\x00\r\n", "source")])
+def test_only_a_python_that_reads_the_controllers_bytecode_gets_it(magic_number, expected, monkeypatch):
+    def supply(sources):
+        content = io.BytesIO()
+        with zipfile.ZipFile(io.BytesIO(sources)) as original, zipfile.ZipFile(content, "w") as archive:
+            for path in set(original.namelist()) - {"sample.py"}:
+                archive.writestr(path, original.read(path))
+            code = compile("form = 'bytecode'", "sample.py", "exec")
+            archive.writestr("sample.pyc", MAGIC_NUMBER + bytes(12) + marshal.dumps(code))
+        return content.getvalue()
+
+    monkeypatch.setattr(host_process, "MAGIC_NUMBER", magic_number)
+    process = HostProcess(supply)
+    process.attach(start_client(sys.executable, "-S", *process.arguments))
+    try:
+        assert run(process, "import sample; print(sample.form)", sample="form = 'source'") == expected
+    finally:
+        process.stop()
+
+
+def test_a_step_ends_only_after_its_threads_and_exit_handlers(process):
+    script = """
+import atexit, threading
+atexit.register(print, "handler")
+threading.Timer(0.02, print, ["thread"]).start()
+sys.exit(0)"""
+    assert run(process, script) == "thread\nhandler"
+
+
+@pytest.mark.parametrize(("imports", "expected"), [("", ""), ("import pkcs11", "freed")])
+def test_only_a_step_that_may_have_used_a_token_frees_its_objects(process, imports, expected):
+    library = "class Library:\n    def __del__(self, write=os.write): write(1, b'freed')\nsys.library = Library()"
+    assert run(process, f"{imports}\n{library}", pkcs11="") == expected
 
 
 def test_no_lock_outlives_its_step(process, tmp_path):
@@ -164,3 +201,8 @@ def test_the_code_is_taken_out_of_a_script(assignment):
 
 def test_a_script_of_an_unknown_form_is_not_split():
     assert host_process.split_script("first", b"main()") is None
+
+
+@pytest.mark.parametrize(("script", "expected"), [(b"\nzip_data='YWJj'", b"\nzip_data='QUJD'"), (b"main()", b"main()")])
+def test_only_the_code_in_a_script_is_edited(script, expected):
+    assert host_process.edit_code(script, bytes.upper) == expected

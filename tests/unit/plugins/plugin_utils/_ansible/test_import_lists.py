@@ -122,6 +122,21 @@ def test_a_file_that_is_left_to_ansible_is_parsed_once_for_all_modules(monkeypat
     assert parsed == [b"import os", b"import sys"]
 
 
+def test_ansible_visits_only_the_definitions_that_import_something():
+    source = """
+LIMIT = 1
+def add(): return LIMIT + 1
+class Reader:
+    def close(self): pass
+    def read(self):
+        from ansible.module_utils import basic
+"""
+    tree = import_lists.parse_once(lambda _module, text: ast.parse(text), "ansible.modules.sample", source)
+
+    expected = "LIMIT = 1\nclass Reader:\n    def read(self):\n        from ansible.module_utils import basic"
+    assert ast.dump(tree) == ast.dump(ast.parse(expected))
+
+
 @pytest.mark.parametrize(("version", "is_replaced"), [("2.18.9", False), ("2.19.0", True), ("2.23.0", False)])
 def test_ansibles_parser_is_replaced_only_on_tested_releases_and_always_restored(monkeypatch, version, is_replaced):
     monkeypatch.setattr(release, "__version__", version)
