@@ -92,7 +92,7 @@ def _kill_a_switch(host: token_scene.Host, rotated: list[dict], death: str) -> N
             return whole(flow, task)
         with host.store.process([sys.executable, "-c", death + tokens._STEP]) as process:
             assert process.stdin is not None
-            process.stdin.write(json.dumps({"flow": flow, "task": task, "now": None}))
+            process.stdin.write(json.dumps({"flow": flow, "task": task, "now": None, "accepted": []}))
             process.stdin.close()
             assert death == _AT_RANDOM or process.wait(120) == 9
             while process.poll() is None and not (begun.exists() and list(begun.iterdir())):
