@@ -7,10 +7,11 @@
 from __future__ import annotations
 
 import contextlib
+from collections.abc import Sequence
 from dataclasses import replace
 
 from ...module_utils._base.errors import CertificateRefused
-from ...module_utils._pki.keys import certificate_parts
+from ...module_utils._pki.keys import certificate_parts, pem
 from ...module_utils._pki.usage import ca_limits
 from ...module_utils._protocol.common import Diff
 from . import issued
@@ -22,6 +23,8 @@ _Fields = dict[str, object]
 
 _UNKNOWN = "set by the issuer"
 #: The value of basicConstraints for a CA without a path length.
+_UNKNOWN_FIELDS: _Fields = dict.fromkeys(("serial", "not_before", "not_after"), _UNKNOWN)
+_UNKNOWN_KEY = "of a key that is not generated yet"
 _UNLIMITED_CA = bytes.fromhex("30030101ff")
 
 
@@ -31,6 +34,24 @@ def build(plan: CertificatePlan) -> Diff:
     after = _describe(plan.new_certificate, plan.csr) if plan.new_certificate else {**before, **_predict(plan)}
     path = plan.item["certificate"]
     return {"before_header": path, "after_header": path, "before": before or "", "after": after}
+
+
+def build_replacement(path: str, current: bytes, successor: bytes, names: Sequence[str]) -> Diff:
+    """Return the diff from one DER certificate to that of a new key. Either is empty if it does not exist yet."""
+    before = _describe_der(current)
+    after = _describe_der(successor)
+    if not after:
+        after = {**before, **_UNKNOWN_FIELDS, "key_id": _UNKNOWN_KEY}
+        if names:
+            after["subject_alt_name"] = sorted(names)
+    return {"before_header": path, "after_header": path, "before": before or "", "after": after}
+
+
+def _describe_der(der: bytes) -> _Fields:
+    try:
+        return _describe(issued.read(pem.write("CERTIFICATE", der).decode()), None) if der else {}
+    except CertificateRefused:  # an unreadable one is still replaced
+        return {}
 
 
 def _describe(certificate: IssuedCertificate, csr: HostCsr | None) -> _Fields:
@@ -63,12 +84,12 @@ def _read_extensions(certificate: IssuedCertificate, csr: HostCsr | None) -> dic
 
 def _predict(plan: CertificatePlan) -> _Fields:
     """Return the fields in which a certificate that is not issued yet may differ from the current one."""
-    fields: _Fields = dict.fromkeys(("serial", "not_before", "not_after"), _UNKNOWN)
+    fields = dict(_UNKNOWN_FIELDS)
     earlier_issuer, issuer = plan.inspection["issuer_id"], plan.item["issuer_id"]
     if plan.current_certificate is None or (earlier_issuer and issuer and earlier_issuer != issuer):
         fields["issuer"] = _UNKNOWN
     if plan.csr is None:
-        return {**fields, "key_id": "of a key that is not generated yet"}
+        return {**fields, "key_id": _UNKNOWN_KEY}
     return {**fields, **_list_requested_changes(plan.csr, plan.current_certificate, plan.inspection["asked"])}
 
 

@@ -76,6 +76,7 @@ from .._lifecycle.rotation import (
     kept_predecessors,
     left_out,
     offline_cas,
+    rotation_diffs,
     rotation_items,
     rotation_observations,
     rotation_peers,
@@ -274,6 +275,7 @@ def _install(task: _Task, declared: Sequence[Declaration]) -> TaskResult:
         split_addresses.report(addresses, lists["key_certificate"], ())
 
     result = pass_results.build_result(outcome)
+    result["diff"] = rotation_diffs.omit_successor_files(result.get("diff", ()))
     if result.get("failed"):
         raise KeysFailed(result) if outcome.certified else HostFailed(result)
     return result

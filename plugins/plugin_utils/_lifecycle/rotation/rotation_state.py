@@ -27,7 +27,7 @@ from ..operations.batch_connection import BatchConnection
 from ..operations.batch_steps import Inspection
 from ..operations.isolation import ItemT
 from ..provisioning.issuer_upkeep import Upkeep
-from . import actions, planned_keys, vanished_keys
+from . import actions, planned_keys, rotation_diffs, vanished_keys
 from .actions import NextStep, Scope
 from .planned_keys import InspectedKey, PlannedKey
 from .rotation_inspections import InspectionReport, Inspections
@@ -287,7 +287,7 @@ class RotationState:
 
     def absorb(self, outcome: Outcome[Any]) -> None:
         """Add an operation's changes to the task's."""
-        self.diff += outcome.diff
+        self.diff += rotation_diffs.omit_successor_files(outcome.diff)
         if outcome.changed:
             self.changed = True
 
@@ -321,8 +321,11 @@ class RotationState:
         """Record in check mode that a key's successor would be prepared, and whether it would then have to wait."""
         if self.needs_operator(key):
             self.mark_replaced(key, "waiting")
-        else:
-            self.mark_replaced(key, "rotated")
+            return
+        if not self.progress.of(key).is_stopped:
+            names = self.items.get_declaration(key).request.get("subject_alt_name") or ()
+            self.diff += rotation_diffs.build(self.items.rotated[key], self.planned[key].row, names)
+        self.mark_replaced(key, "rotated")
 
     def needs_notification(self, key: str) -> bool:
         """Return whether the role must run before the key's rotation can be finished."""

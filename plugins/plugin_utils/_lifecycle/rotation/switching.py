@@ -44,7 +44,7 @@ from ..._state.ledger.records import RevisionsByKey
 from ..._state.log import rotation_events
 from ..operations import hsm_sharers
 from ..removal import derived_removals, token_removal
-from . import old_ca_keys, rotation_rows, switch_guard
+from . import old_ca_keys, rotation_diffs, rotation_rows, switch_guard
 from .predecessor_plans import only_signs
 from .rotation_rows import CheckedRow, get_key_ids, get_next_key_id
 
@@ -165,7 +165,7 @@ def _switch(job: Switching, reply: _InspectionReply, rows: list[CheckedRow]) -> 
     host = job.host
     ready = [row for row in rows if row["state"] == "ready"]
     to_switch = [row for row in rows if row["state"] in ("ready", "switched")]
-    diff = [_build_diff(row["key"], row["key_id"], row["next_key_id"]) for row in ready]
+    diff = _build_switch_diffs(job, ready)
     if host.vault and to_switch and not host.check_mode:
         host.vault.require_writable()
 
@@ -537,6 +537,16 @@ def _predict_row(row: protocol.InspectionRow) -> protocol.Row:
 def _describe_switch(row: protocol.InspectionRow) -> protocol.Row:
     """Return the result row of a key that is already switched."""
     return {**_predict_row(row), "key_id": row["key_id"], "old_key_id": row["old_key_id"]}
+
+
+def _build_switch_diffs(job: Switching, ready: Iterable[CheckedRow]) -> list[Diff]:
+    """Return the changes of the keys and their certificates."""
+    items = {item["key"]: item for item in job.items}
+    diffs = []
+    for row in ready:
+        diffs.append(_build_diff(row["key"], row["key_id"], row["next_key_id"]))
+        diffs += rotation_diffs.build(items[row["key"]], row)
+    return diffs
 
 
 def _build_diff(location: str, before: str | None, after: str | None) -> Diff:

@@ -190,7 +190,8 @@ def test_a_successor_waits_for_its_certificate(rotated: RotationHost) -> None:
     beside.write_bytes(good.read_bytes())
     predicted = rotated.host.run("key_rotation", check_mode=True, keys=[item])
     assert (predicted["changed"], (folder / "mail.key").read_bytes()) == (True, before)
-    (diff,) = predicted["diff"]
+    diff, of_certificate = predicted["diff"]
+    assert of_certificate["after_header"] == item["certificate"]
     assert (diff["before"]["key_id"], diff["before_header"]) == (rotated.made["mail"][1], item["key"])
     assert rotated.host.run("key_rotation", keys=[item])["results"][0]["state"] == "switched"
     # Until the services know, it is told again; then no more.

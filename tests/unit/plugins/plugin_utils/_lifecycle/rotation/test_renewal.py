@@ -697,6 +697,21 @@ def test_an_unrelated_mistake_does_not_keep_a_stolen_key_in_use(site):
     assert [damaged["key"] in warning for warning in site.roles.warnings] == [True]
 
 
+@pytest.mark.parametrize("check_mode", [False, True])
+def test_the_diff_of_a_rotation_compares_the_certificate_in_use(site, check_mode):
+    item = site.item("www")
+    item["request"]["subject_alt_name"] = ["DNS:shop.example.com", "DNS:www.example.com"]
+    site.provision(item)
+    item["request"]["subject_alt_name"] = ["DNS:www.example.com"]
+    diffs = {diff["after_header"]: diff for diff in site.replace(item, check_mode=check_mode)["diff"]}
+
+    assert not [path for path in diffs if path.endswith(".next")]
+    before, after = (diffs[item["certificate"]][side] for side in ("before", "after"))
+    changed = {field for field in after if after[field] != before[field]} - {"not_before", "not_after"}
+    assert changed == {"key_id", "serial", "subject_alt_name"}
+    assert after["subject_alt_name"] == ["DNS:www.example.com"]
+
+
 def test_two_keys_never_get_the_same_successor(site):
     items = [site.item(f"{name}/ssl/tls") for name in "ab"]
     for name, item in zip("ab", items):

@@ -35,7 +35,7 @@ def test_each_module_has_the_options_of_its_calls():
     [({}, True), ({"failed": True}, False), ({"failed": True, IS_COMPLETE: True}, True)],
 )
 def test_only_the_action_can_call_a_failed_result_complete(members, is_complete):
-    result = calls.PROVISION.read({"changed": True, "certified": {}, "diff": [], **members})
+    result = calls.APPLY.read({"changed": True, "certified": {}, "diff": [], **members})
 
     assert result.is_complete is is_complete
     assert result.values == {"certified": {}}
