@@ -23,8 +23,8 @@ _MAY_BE_BLANK = """
     people_add_device people_confirm people_page_text people_profile people_departures people_dir people_domains
     people_lost_device people_new_device people_passwords_to people_resend policy proof_sample rebuilt receipts
     recover_into recover_keys report_metrics_file report_title request_all request_destination request_email
-    returned revoke_first renew_before revoked_by_hand rotate_before state_dir status_file unfreeze vault_copy
-    wheels write_off
+    returned revoke_first revoke_removed renew_before revoked_by_hand rotate_before state_dir status_file unfreeze
+    vault_copy wheels write_off
 """
 
 

@@ -273,6 +273,8 @@ def _install(task: _Task, declared: Sequence[Declaration]) -> TaskResult:
     addresses = _build_address_context(task)
     if addresses and outcome.certified:
         split_addresses.report(addresses, lists["key_certificate"], ())
+    if outcome.certified:  # only its certificate shows for whom a decryption key is
+        cloned_keys.report(_build_clone_context(task), [], outcome, outcome.certified.installed)
 
     result = pass_results.build_result(outcome)
     result["diff"] = rotation_diffs.omit_successor_files(result.get("diff", ()))

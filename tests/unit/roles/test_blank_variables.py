@@ -19,8 +19,8 @@ NOT_SET = """
     destruction_certificate dismiss_bans duty expires_in former_host import_report known_log_problems
     known_lost_heads people_add_device people_confirm people_page_text people_profile people_departures people_dir
     people_domains people_lost_device people_new_device people_passwords_to people_resend proof_sample rebuilt
-    recover_into recover_keys request_destination renew_before returned revoke_first revoked_by_hand rotate_before
-    vault_copy wheels write_off
+    recover_into recover_keys request_destination renew_before returned revoke_first revoke_removed revoked_by_hand
+    rotate_before vault_copy wheels write_off
 """
 #: A blank is a valid value.
 ACCEPTED = """

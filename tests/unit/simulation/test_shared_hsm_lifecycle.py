@@ -130,6 +130,20 @@ def test_hosts_get_one_key_and_replace_it_together(simulation, name):
 
 
 @pytest.mark.system
+def test_a_shared_key_waits_for_the_renewal_of_its_intermediate(simulation):
+    simulation.world.add_mesh()
+    cluster = Cluster(simulation)
+    cluster.set_options(issuer=simulation.world.mesh.intermediate.build_issuer(days=90))
+    key_id = cluster.provision()
+    simulation.world.clock.advance(days=490)  # the intermediate has 10 days left
+
+    cluster.run("apply")
+
+    cluster.assert_replaced(key_id)
+    assert [cluster.count_days_left(host) for host in cluster.hosts] == [89, 89]
+
+
+@pytest.mark.system
 @BOTH_KEYS
 def test_a_service_that_was_notified_before_another_host_switched_is_notified_again(simulation, name):
     cluster, key_id = start(simulation, name, days=61)

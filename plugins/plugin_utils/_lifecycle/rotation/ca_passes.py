@@ -41,7 +41,7 @@ def defer(state: RotationState, peers: Peers, only_finished: bool = False) -> No
         if only_finished and (state.progress.ca_level or state.progress.of(key.key).outcome != "rotated"):
             continue
         ca = _get_ca(state, key)
-        if ca is None or ca["host"] not in peers.batch or key.key in state.progress.shared:
+        if ca is None or ca["host"] not in peers.batch:
             continue
         if _count_intermediates(key):
             state.progress.dependants[key.key] = _describe(key, ca, is_deferred=True)

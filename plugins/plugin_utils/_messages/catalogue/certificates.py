@@ -39,7 +39,7 @@ ENTRIES: tuple[Entry, ...] = (
         "lifetime-rejected-by-clients",
         Kind.ADVICE,
         "A server's certificate lasts longer than macOS and iOS accept",
-        "If they connect to it, lower the issuer's days, and replace it",
+        "If they connect to it, have the CA issue for fewer days, as with the issuer's days, and replace it",
         is_about_host=False,
     ),
     Entry(

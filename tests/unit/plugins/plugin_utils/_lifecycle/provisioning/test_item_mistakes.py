@@ -63,9 +63,7 @@ def test_only_the_key_with_a_mistake_is_not_generated(host, name):
 
 def test_check_mode_reports_the_mistake(host):
     with pytest.raises(OptionError, match="extended_key_usage: "):
-        host.run(
-            "provision", True, key_owner="web", keys=[build_item(host, "bad", {"extended_key_usage": ["web"]})]
-        )
+        host.run("provision", True, key_owner="web", keys=[build_item(host, "bad", {"extended_key_usage": ["web"]})])
 
 
 def test_a_key_is_not_replaced_while_its_item_has_a_mistake(host):

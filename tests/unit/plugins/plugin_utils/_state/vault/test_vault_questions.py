@@ -6,6 +6,7 @@
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 from pathlib import Path
 
@@ -17,16 +18,20 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.discovery im
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.host_retirement import SYSTEM_VOLUME
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.sqlite import SqliteVault
 
+HOST_NOTE = re.compile(r"places/[0-9a-f]{64}/\d+")
+
 
 @pytest.fixture(autouse=True)
 def _each_object_once(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Fail a task that reads an object again; but for the log, whose end moves while a task runs."""
+    """Fail a task that reads an object again; but for the log and the end of a host's notes, which both move."""
     reads: Counter[str] = Counter()
     read, run = SqliteVault._read, story.Machine.run
 
     def counting(vault: SqliteVault, paths: list[str]) -> dict[str, bytes]:
-        reads.update(path for path in paths if not path.startswith("events/"))
-        return read(vault, paths)
+        found = read(vault, paths)
+        ends = {path for path in paths if HOST_NOTE.fullmatch(path) and path not in found}
+        reads.update(path for path in paths if not (path.startswith("events/") or path in ends))
+        return found
 
     def checked(machine: story.Machine, module: str, **options: object) -> dict:
         reads.clear()
