@@ -190,7 +190,10 @@ def _describe_items(state: RotationState, play: Play, kept: upkeep.Kept | None) 
     if play.read_origin is None or not (is_first and state.items.declared) or state.criteria.compromised:
         return
     rows = kept.outcome.generated.rows if kept else ()
-    encrypted_files = {row["key"]: row["encrypted"] for row in rows}
+    # A rewritten file has its item's passphrase, and an item that has one counts as encrypted anyway.
+    rewritten = set(state.new_passphrases).difference(state.progress.list_errors())
+    encrypted_files: dict[str, bool | None] = dict.fromkeys(rewritten, False)
+    encrypted_files.update({row["key"]: row["encrypted"] for row in rows})
     findings = replace(described_items.Findings.of(state.items.declared), encrypted_files=encrypted_files)
     described_items.record(state.host, findings, play.read_origin())
 

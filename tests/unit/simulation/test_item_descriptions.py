@@ -119,7 +119,8 @@ def test_the_first_playbook_stays_while_its_file_exists(fleet):
     assert {name: entry.playbook for name, entry in fleet.read().items()} == {"mail": "site.yml", "web": "web.yml"}
 
 
-def test_a_key_counts_as_encrypted_until_its_file_is_not(fleet):
+@pytest.mark.parametrize("decrypting_playbook", ["provision", "rotate"])
+def test_a_key_counts_as_encrypted_until_its_file_is_not(fleet, decrypting_playbook):
     fleet.play("provision")
     del fleet.mail["passphrase"]
     for playbook in ("archive", "rotate", "provision"):
@@ -127,7 +128,7 @@ def test_a_key_counts_as_encrypted_until_its_file_is_not(fleet):
         assert fleet.read()["mail"].is_encrypted
 
     fleet.mail["old_passphrase"] = PASSPHRASE
-    fleet.play("provision")
+    fleet.play(decrypting_playbook)
 
     assert not fleet.read()["mail"].is_encrypted
 
