@@ -30,6 +30,7 @@ import os
 import select
 import sys
 import zipfile
+import zlib
 from importlib.machinery import ModuleSpec
 from importlib.util import MAGIC_NUMBER
 from types import CodeType, ModuleType
@@ -39,6 +40,7 @@ LENGTH_BYTES = 8
 #: A connection or a controller can die without notice. A controller that was only slow starts another process.
 _MAX_IDLE_SECONDS = 60
 _BYTECODE_HEADER_BYTES = 16
+_ZIP_SIGNATURE = b"PK"
 _ERRORS = "ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors"
 #: A PKCS#11 library is finalized when Python frees its object.
 _PKCS11_BINDING = "pkcs11"
@@ -55,8 +57,9 @@ class MemoryImporter:
         self.compiled: dict[str, CodeType] = {}
 
     def add(self, content: bytes) -> None:
-        """Make the files in a zip file importable."""
-        archive = zipfile.ZipFile(io.BytesIO(content))
+        """Make the files in a zip file importable. It may be compressed as a whole."""
+        is_plain = content.startswith(_ZIP_SIGNATURE)
+        archive = zipfile.ZipFile(io.BytesIO(content if is_plain else zlib.decompress(content)))
         self._archives_by_path.update(dict.fromkeys(archive.namelist(), archive))
 
     def find_spec(self, name: str, path: object = None, target: object = None) -> ModuleSpec | None:

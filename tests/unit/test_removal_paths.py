@@ -257,7 +257,7 @@ SAFE = {
         "run": OWN_FORMAT,
     },
     "plugin_utils/_tasks/key_compromise.py": {"_finish_report": OWN_FORMAT},
-    "plugin_utils/_ansible/host_bytecode.py": {"supply": STATE},
+    "plugin_utils/_ansible/host_bytecode.py": {"_supply": STATE},
     "plugin_utils/_ansible/run_files.py": {"write_bytes": STATE},
     "plugin_utils/_workflows/letters/armour.py": {"write_several": OWN_NAME},
     "plugin_utils/_workflows/letters/joint_letters.py": {"JointFiles.keep_only": "letters"},

@@ -18,6 +18,8 @@ import marshal
 import os
 import sys
 import zipfile
+import zlib
+from collections.abc import Callable
 from importlib.machinery import SourceFileLoader
 from pathlib import Path
 from types import CodeType
@@ -37,25 +39,40 @@ def is_own_python(interpreter: str) -> bool:
     return os.path.isabs(interpreter) and os.path.realpath(interpreter) == os.path.realpath(sys.executable)
 
 
-def supply(sources: bytes) -> bytes:
-    """Return the zip file to send in the place of a module's. One worker converts it for the whole run."""
-    name = f"bytecode {hashlib.sha256(sources).hexdigest()}"
+def supply_for_call(sources: bytes) -> bytes:
+    """Return the zip file to put into Ansible's script in the place of a module's."""
+    return _supply(sources, convert)
+
+
+def supply_for_process(sources: bytes) -> bytes:
+    """Return what to send to a task's process in the place of a module's zip file."""
+    return _supply(sources, _convert_and_compress)
+
+
+def _supply(sources: bytes, conversion: Callable[[bytes], bytes]) -> bytes:
+    """Return the sources for their first use, and then the conversion that one worker has made for the whole run."""
+    name = f"bytecode {conversion.__name__} {hashlib.sha256(sources).hexdigest()}"
     if run_notes.claim(name):
         return sources
     with run_notes.lock(name):
         converted = run_files.read_bytes(name)
         if converted is None:
-            converted = convert(sources)
+            converted = conversion(sources)
             run_files.write_bytes(name, converted)
     return converted
 
 
-def convert(sources: bytes) -> bytes:
+def _convert_and_compress(sources: bytes) -> bytes:
+    """Compress the zip file as a whole. It is then a quarter smaller, and ``ssh -C`` has less work for each host."""
+    return zlib.compress(convert(sources, zipfile.ZIP_STORED))
+
+
+def convert(sources: bytes, compression: int = zipfile.ZIP_DEFLATED) -> bytes:
     """Return a zip file in which ``NAME.pyc`` replaces each ``NAME.py`` that the controller has installed."""
     content = io.BytesIO()
     with (
         zipfile.ZipFile(io.BytesIO(sources)) as original,
-        zipfile.ZipFile(content, "w", zipfile.ZIP_DEFLATED, compresslevel=1) as converted,
+        zipfile.ZipFile(content, "w", compression, compresslevel=1) as converted,
     ):
         paths = original.namelist()
         if any(path.endswith(".pyc") for path in paths):  # its packer has already chosen what to compile

@@ -75,6 +75,7 @@ _MODULE_METHODS = (
 )
 #: The exit status of an SSH client whose connection has failed.
 _SSH_FAILED = 255
+_LARGE_BLOCK_BYTES = 16 << 20
 #: The lookups that the roles use for each host.
 _LOOKUPS = (
     "ansible.builtin.varnames",
@@ -97,6 +98,9 @@ LATE_IMPORTS = (
 atexit.register(gc.freeze)  # skip garbage collection at exit; module_utils/_importing.py has the measurement
 # A full collection in a worker would visit, and thereby copy, all that it has inherited: 0.1 s for each task and host.
 os.register_at_fork(after_in_child=gc.freeze)
+# Ansible copies each step's script of 1 MB many times. glibc would request new pages for most copies, which doubles
+# their time. Once it has freed a larger block, it reuses its pages instead (mallopt(3), M_MMAP_THRESHOLD).
+os.register_at_fork(after_in_child=lambda: bytes(_LARGE_BLOCK_BYTES))
 
 
 class _BeforeWorker:
@@ -491,7 +495,7 @@ class ModuleRunner(ActionBase):
         """Return a module's script with the faster importer, and with bytecode if the controller's Python runs it."""
         interpreter = os.fsdecode(script[: script.find(b"\n")]).removeprefix("#!")
         if self._transport == "local" and host_bytecode.is_own_python(interpreter):
-            script = host_process.edit_code(script, host_bytecode.supply)
+            script = host_process.edit_code(script, host_bytecode.supply_for_call)
         return insert_importer(script)
 
     @contextlib.contextmanager
@@ -500,7 +504,7 @@ class ModuleRunner(ActionBase):
         if self._host_process:
             yield
             return
-        self._host_process = host_process.HostProcess(host_bytecode.supply)
+        self._host_process = host_process.HostProcess(host_bytecode.supply_for_process)
         try:
             yield
         finally:

@@ -10,6 +10,7 @@ import secrets
 import sys
 import zipfile
 import zipimport
+import zlib
 from pathlib import Path
 from types import CodeType
 from unittest import mock
@@ -74,13 +75,16 @@ def test_other_files_stay_as_they_are(files):
     assert unpack(host_bytecode.convert(pack(files))) == files
 
 
-def test_a_module_is_converted_once_and_only_when_it_is_used_again():
+@pytest.mark.parametrize(
+    ("supply", "unwrap"), [(host_bytecode.supply_for_call, bytes), (host_bytecode.supply_for_process, zlib.decompress)]
+)
+def test_a_module_is_converted_once_and_only_when_it_is_used_again(supply, unwrap):
     sources = pack({**INSTALLED, "unique": secrets.token_bytes(8)})
-    with mock.patch.object(host_bytecode, "convert", wraps=host_bytecode.convert) as convert:
-        first, second, third = (host_bytecode.supply(sources) for _use in range(3))
+    with mock.patch.object(host_bytecode, "convert", autospec=True, side_effect=host_bytecode.convert) as convert:
+        first, second, third = (supply(sources) for _use in range(3))
 
     assert first == sources
-    assert second == third and f"{OWN_FILE}c" in unpack(second)
+    assert second == third and f"{OWN_FILE}c" in unpack(unwrap(second))
     assert convert.call_count == 1
 
 

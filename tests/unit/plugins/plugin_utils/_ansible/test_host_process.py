@@ -16,6 +16,7 @@ import signal
 import subprocess
 import sys
 import zipfile
+import zlib
 from importlib.util import MAGIC_NUMBER
 from pathlib import PurePosixPath
 
@@ -98,7 +99,7 @@ def test_only_a_python_that_reads_the_controllers_bytecode_gets_it(magic_number,
                 archive.writestr(path, original.read(path))
             code = compile("form = 'bytecode'", "sample.py", "exec")
             archive.writestr("sample.pyc", MAGIC_NUMBER + bytes(12) + marshal.dumps(code))
-        return content.getvalue()
+        return zlib.compress(content.getvalue())
 
     monkeypatch.setattr(host_process, "MAGIC_NUMBER", magic_number)
     process = HostProcess(supply)
