@@ -9,6 +9,7 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Collection, Iterator
+from pathlib import Path
 
 from cryptography.hazmat.primitives import hashes
 
@@ -74,8 +75,11 @@ def check_status_shows_unfinished_incidents(step: Transition) -> Iterator[str]:
 
 
 def _list_awaiting_provision(step: Transition, rows: list[dict]) -> set[str]:
-    """Return the deleted keys for which only provision is left: absent items, identity files and named losses."""
-    present = {copy.key.key_id for copy in step.after.copies}
+    """Return the deleted keys for which only provision is left: absent items, identity files and named losses.
+
+    A file that the operator has moved aside, as a remedy asks, is as good as deleted: no run can find it.
+    """
+    present = {copy.key.key_id for copy in step.after.copies if Path(copy.path).parent != copy.host.disk / "aside"}
     waiting = set()
     for key_id in step.after.vault.records.keys() - present:
         record = step.after.vault.records[key_id][-1]
