@@ -33,6 +33,14 @@ class IssuerGroup(TypedDict):
     certificates: list[dict[str, Any]]
 
 
+def check_default(default: object) -> None:
+    """Raise OptionError if ``keyops_issuer`` has a wrong type. A blank is one, as after a lookup that found nothing."""
+    if not (default is None or default is False or default == SELF_SIGNED or isinstance(default, Mapping)):
+        raise OptionError(
+            f"keyops_issuer: it must be a dictionary with one of {', '.join(registry.KINDS)}, or just {SELF_SIGNED}"
+        )
+
+
 def get_issuer(item: Declaration, default: object) -> dict[str, Any] | None:
     """Return the settings of the CA that certifies a key: the key's own option ``issuer``, or else ``default``.
 
@@ -42,10 +50,7 @@ def get_issuer(item: Declaration, default: object) -> dict[str, Any] | None:
     Raises:
         OptionError: The issuer is invalid, or the key has its own issuer but no CSR.
     """
-    if not (default is None or default is False or default == SELF_SIGNED or isinstance(default, Mapping)):
-        raise OptionError(
-            f"keyops_issuer: it must be a dictionary with one of {', '.join(registry.KINDS)}, or just {SELF_SIGNED}"
-        )
+    check_default(default)
     declared = item.choose_issuer(default)
     if item.is_absent or not declared:
         return None

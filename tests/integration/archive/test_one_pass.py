@@ -121,7 +121,7 @@ def test_tasks_calls_and_lines_of_each_host(fleet):
 
     first = fleet.run("keyops.lifecycle.provision", keyops_strict=True)
     assert first.status == 0, first.text
-    first.check_calls(plain=3, issuer=3, policy=4, served=5)
+    first.check_calls(plain=4, issuer=4, policy=5, served=6)
     assert [first.count(name, "ok", "changed") for name in ("plain", "issuer", "policy")] == [1, 1, 1]
     for name in ("issuer", "policy", "served"):
         fleet.check_certified(name)

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any, TypedDict, cast
 
 from ....module_utils._base.errors import OptionError
 from ..._ansible.role_variables import RoleVariables
+from ..._certificates import issuers
 from ..._items.exports import exported_keys
 from ..._lifecycle.rotation.actions import SCOPES
 from ..errands import calls
@@ -57,7 +58,9 @@ def read(role: str, variables: RoleVariables) -> Inputs:
     """Return the inputs for a role, or raise OptionError if one of its variables cannot be evaluated."""
     scope = SCOPES[role]
     options = variables.read_all(_COMMON_OPTIONS) | variables.read_defined(_OPTIONAL_COMMON_OPTIONS)
-    if issuer := variables.read("keyops_issuer"):
+    issuer = variables.read("keyops_issuer")
+    issuers.check_default(issuer)
+    if issuer:
         options["issuer"] = issuer
     if scope.renews:
         options |= variables.read_all(_RENEWAL_OPTIONS) | variables.read_defined(_OPTIONAL_RENEWAL_OPTIONS)

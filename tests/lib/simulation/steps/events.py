@@ -119,12 +119,16 @@ def renew_ca(simulation: Simulation, _choices: Choices) -> None:
 
 @step("losses", weight=1)
 def delete_key(simulation: Simulation, choices: Choices) -> None:
-    """Delete a key's file by accident."""
+    """Delete a key's file by accident, and perhaps give a TLS key's item ``lost: replace``."""
     host, name = inventory.choose_item(simulation, choices)
-    path = Path(host.items[name]["key"])
+    item = host.items[name]
+    path = Path(item["key"])
+    is_replaced = item.get("usage") == "authentication" and choices.flag("replace", 0.2)
     if not path.exists():
         raise NotApplicable
     path.unlink()
+    if is_replaced:
+        item["lost"] = "replace"
 
 
 @step("losses", weight=1)
