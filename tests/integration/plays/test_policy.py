@@ -37,7 +37,7 @@ def not_provisioned(key: str) -> list[dict]:
     """The role, without recovery groups for a key that the policy wants archived; and proof that it made none."""
     keys = [{"key": key, "usage": "key_agreement", "algorithm": "ec-p384"}]
     role = {"name": "Provision", "ansible.builtin.include_role": {"name": "keyops.lifecycle.provision"}}
-    conditions = ["'they would not be archived' in ansible_failed_result.msg", f"'{key}' is not exists"]
+    conditions = ["'it would not be archived' in ansible_failed_result.msg", f"'{key}' is not exists"]
     return [
         {
             "block": [{**role, "vars": {"keyops_keys": keys, "keyops_policy": POLICY}}, {"ansible.builtin.fail": {}}],
