@@ -60,6 +60,8 @@ def test_hosts_of_two_vaults_are_retired_and_rebuilt_together(simulation):
     fleet.succeed("provision")
     both = {"keyops_host": [fleet.production.name, fleet.staging.name], "keyops_reason": "replaced"}
     fleet.succeed("retire_host", **both)
+    fleet.production.install()
+    fleet.staging.install()
     fleet.succeed("retire_host", **both, keyops_rebuilt=True)
     fleet.succeed("provision")
 

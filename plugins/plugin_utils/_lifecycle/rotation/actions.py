@@ -9,6 +9,7 @@ from __future__ import annotations
 import datetime
 import enum
 from dataclasses import dataclass, replace
+from typing import TYPE_CHECKING
 
 from ....module_utils._base.errors import KeyopsError
 from ....module_utils._base.messages import Message
@@ -42,7 +43,8 @@ class NextStep(enum.Enum):
 REPLACING_STEPS = (NextStep.DISCARD, NextStep.PREPARE, NextStep.SWITCH)
 BUSY_STEPS = tuple(step for step in NextStep if step is not NextStep.NONE)
 
-Action = UpkeepStep | NextStep
+if TYPE_CHECKING:  # the tests of the code for hosts import this file on Python 3.9
+    Action = UpkeepStep | NextStep
 
 
 @dataclass(frozen=True)

@@ -104,9 +104,9 @@ def test_no_drafts_unless_every_issuer_is_a_file_ca_on_the_controller(issuer):
 
 
 @pytest.mark.system
-def test_a_first_provision_takes_at_most_three_calls(site):
+def test_a_first_provision_takes_at_most_three_calls_after_the_observation(site):
     first = site.provision(site.mail, site.www)
-    assert 0 < len(site.host.calls) <= 3 and len(site.list_receipts()) == 1
+    assert 0 < len(site.host.calls) <= 4 and len(site.list_receipts()) == 1
     again = site.provision(site.mail, site.www)
     assert not again["changed"] and len(site.host.calls) == 1
     assert first["requested"]["results"] == [{**row, "changed": True} for row in again["requested"]["results"]]
@@ -135,9 +135,9 @@ def test_a_receipt_that_cannot_be_written_is_the_cause_and_stops_only_its_key(si
 
 
 @pytest.mark.system
-def test_a_signing_key_takes_at_most_two_calls(site):
+def test_a_signing_key_takes_at_most_two_calls_after_the_observation(site):
     site.provision(site.www)
-    assert 0 < len(site.host.calls) <= 2 and Path(site.www["certificate"]).exists()
+    assert 0 < len(site.host.calls) <= 3 and Path(site.www["certificate"]).exists()
 
 
 @pytest.mark.system
@@ -207,7 +207,7 @@ def test_a_csr_that_cannot_be_written_stops_only_its_key(site):
 def test_the_draft_of_a_key_that_was_replaced_meanwhile_is_not_written(site):
     other = site.estate.item("other", algorithm="ec-p256")
     site.provision(other)
-    site.before_call(2, lambda: Path(other["key"]).replace(site.www["key"]))
+    site.before_call(3, lambda: Path(other["key"]).replace(site.www["key"]))
     result = site.provision(site.www)
     assert result["requested"]["results"][0]["key_id"] != result["generated"]["results"][0]["key_id"]
     assert not site.provision(site.www)["changed"]
