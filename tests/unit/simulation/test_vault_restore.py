@@ -76,5 +76,6 @@ def test_a_retired_host_stays_retired_and_has_lost_no_key(simulation):
     for playbook in ("archive", "status", "audit"):
         succeed(world, playbook)
     world.hosts = [staying, retired]
+    retired.install()
     succeed(world, "retire_host", keyops_host=retired.name, keyops_reason="again", keyops_rebuilt=True)
     succeed(world, "provision")

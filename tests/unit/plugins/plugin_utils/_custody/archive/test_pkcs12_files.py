@@ -6,6 +6,7 @@
 
 from __future__ import annotations
 
+import functools
 import subprocess
 import sys
 from pathlib import Path
@@ -27,7 +28,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.pkcs12
     pkcs12_write,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys import file, pem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys.containers.pkcs12_kdf import Derivation
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys.containers import pkcs12_kdf
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.operations import archiving
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import location_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
@@ -267,16 +268,7 @@ def test_without_cryptodome_a_key_under_rc4_only_decrypts(
 @pytest.fixture
 def _derive_once(monkeypatch: pytest.MonkeyPatch) -> None:
     """Compute each result of the KDF once: certtool asks for 600,000 iterations, and each step reads the file."""
-    compute = Derivation._hash_repeatedly
-    results: dict[tuple[str, int, bytes], bytes] = {}
-
-    def compute_once(derivation: Derivation, data: bytes) -> bytes:
-        arguments = (derivation._hash_name, derivation._iterations, data)
-        if arguments not in results:
-            results[arguments] = compute(derivation, data)
-        return results[arguments]
-
-    monkeypatch.setattr(Derivation, "_hash_repeatedly", compute_once)
+    monkeypatch.setattr(pkcs12_kdf, "_hash_repeatedly", functools.cache(pkcs12_kdf._hash_repeatedly))
 
 
 @pytest.mark.system
