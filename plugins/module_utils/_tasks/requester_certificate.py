@@ -21,7 +21,7 @@ from .._base.host_task import FlowResult, HostTask
 from .._base.messages import Message
 from .._custody.sealing.agent_certificate import get_validity_time, read_certificate
 from .._lifecycle.key_access.key_files import MAX_KEY_FILE_SIZE, read_private_key
-from .._pki.keys import identity, reference
+from .._pki.keys import identity, reference, root_certificates
 from .._protocol import requester_certificate as protocol
 
 try:
@@ -51,7 +51,7 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
         certificate = x509_loading.load_certificate(der)
         matches_key = identity.key_id_of_certificate(der) == identity.key_id_of_private_key(key)
         expiry = get_validity_time(certificate, "not_valid_after")
-        if certificate.issuer != certificate.subject:
+        if not root_certificates.is_root(der):
             _check_ca_issued_certificate(path, matches_key, expiry, now)
             return _build_result(path, changed=False)
         if matches_key and expiry - now > datetime.timedelta(days=_RENEW_BEFORE_DAYS):

@@ -47,7 +47,7 @@ from .._pki.ca import (
 from .._pki.ca.authority import CertificateAuthority
 from .._pki.ca.ca_records import CRL_PEM, KEY_COMPROMISE, Records, Revocation, describe_new_records
 from .._pki.ca.crl_update import CrlUpdate, NotesNeeded, has_new_notes, require_notes
-from .._pki.keys import identity, pem
+from .._pki.keys import identity, pem, root_certificates
 from .._protocol import revoked_certificates as protocol
 from .._protocol.issuer_types import RevocationRow
 from .._protocol.revocation_notes import BANS_NEEDED, NOTES_NEEDED
@@ -85,7 +85,7 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[str, RevocationRow]:
     if days is not None:
         messages.report(*ca.check_expiry(days, times.now(), task.params["certificate"]))
         extra["ca_lineage"] = ca.list_key_identifiers()
-        extra["ca_subject"] = {"name_id": ca.name_id, "is_root": ca.chain[0].subject == ca.chain[0].issuer}
+        extra["ca_subject"] = {"name_id": ca.name_id, "is_root": root_certificates.is_loaded_root(ca.chain[0])}
     if days is not None or outcome.changed:
         extra["ca_dates"] = crl_dates.describe(ca, records)
     if days is not None and not outcome.changed and not records.exists():

@@ -29,7 +29,7 @@ from .._pki.ca import ca_copy, ca_settings, crl_dates, foreign_csrs, former_keys
 from .._pki.ca.authority import CertificateAuthority, build_url_extensions
 from .._pki.ca.ca_records import Records
 from .._pki.ca.crl_update import CrlUpdate, NotesNeeded, require_notes
-from .._pki.keys import certificate_signature, certificate_signing
+from .._pki.keys import certificate_signing, root_certificates
 from .._protocol import signed_certificates as protocol
 from .._protocol.issuer_types import IssuedRow
 from .._protocol.revocation_notes import NOTES_NEEDED, LateRevocations
@@ -216,21 +216,13 @@ def _build_row(certificate: x509.Certificate | None, ca: CertificateAuthority) -
 
     The chain omits the root, which verifiers already have. ``certificate`` is None if nothing was signed.
     """
-    intermediates = [issuer for issuer in ca.chain if not _is_root(issuer)]
+    intermediates = [issuer for issuer in ca.chain if not root_certificates.is_loaded_root(issuer)]
     issued = None
     if certificate:
         issued = _encode_pem(certificate)
         for intermediate in intermediates:
             issued += _encode_pem(intermediate)
     return {"issued": issued, "issued_by": _encode_pem(ca.chain[0])}
-
-
-def _is_root(certificate: x509.Certificate) -> bool:
-    """Return whether a CA certificate is self-signed. An intermediate can have the same name as its issuer."""
-    if certificate.issuer != certificate.subject:
-        return False
-    outcome = certificate_signature.verify_issuer(certificate, certificate)
-    return outcome is not certificate_signature.Verification.INVALID
 
 
 def _encode_pem(certificate: x509.Certificate) -> str:

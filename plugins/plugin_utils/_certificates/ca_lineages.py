@@ -18,6 +18,7 @@ from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
 from ...module_utils._pki.ca import ca_replies
+from ...module_utils._pki.keys import root_certificates
 from .._ansible import run_notes
 from .._state.ledger.certificate_chains import MAX_IDENTIFIER_DIGITS
 
@@ -44,8 +45,8 @@ class Subject(NamedTuple):
 
 def read_subject(certificate: bytes) -> Subject:
     """Return the subject of a CA's DER certificate, or raise FormatError."""
-    subject, issuer = ca_replies.hash_names(certificate)
-    return Subject(subject, subject == issuer)
+    subject, _issuer = ca_replies.hash_names(certificate)
+    return Subject(subject, root_certificates.is_root(certificate))
 
 
 def compare_names(issuer_name: str, present: Subject | None) -> CaChange | None:

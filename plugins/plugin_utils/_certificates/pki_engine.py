@@ -28,6 +28,7 @@ from ...module_utils._base.errors import (
 from ...module_utils._base.formats import x509_loading
 from ...module_utils._base.formats.names import escape_controls
 from ...module_utils._base.messages import Message
+from ...module_utils._pki.keys import root_certificates
 from ...module_utils._protocol.common import TaskResult
 from ...module_utils._protocol.issuer_types import IssuedRow
 from ...module_utils._protocol.vault_certificates import Options
@@ -187,10 +188,8 @@ def _build_row(data: _SignedData) -> IssuedRow:
 
 
 def _is_root(pem: str) -> bool:
-    """Return whether a CA certificate is self-issued."""
+    """Return whether a CA certificate in PEM is a root; raise VaultError if it is unreadable."""
     try:
-        certificate = x509_loading.load_pem_certificate(pem)
-        with x509_loading.translate_errors():
-            return certificate.subject == certificate.issuer
+        return root_certificates.is_loaded_root(x509_loading.load_pem_certificate(pem))
     except FormatError as error:
         raise VaultError("the CA chain of the server's PKI engine contains an unreadable certificate") from error

@@ -21,7 +21,7 @@ from ..._base.formats import x509_loading
 from ..._base.formats.names import escape_controls
 from ..._base.messages import Message
 from ..._base.remedies import offer
-from ..._pki.keys import der, pem
+from ..._pki.keys import der, pem, root_certificates
 from ..._pki.keys.usage_attribute import CONFLICT, classify_bits
 from ..._pki.usage import ca_limits, csr_profiles, external_csr, usages
 from ..._protocol.key_certificate import SelfSigningRow
@@ -122,7 +122,7 @@ def explain_dropped_serial(path: str) -> Message:
 
 def _find_identifier_with_serial(root: x509.Certificate) -> x509.AuthorityKeyIdentifier | None:
     """Return a root's authority key identifier if that names the root's own serial number."""
-    if root.issuer != root.subject:
+    if not root_certificates.is_loaded_root(root):
         return None
     for extension in root.extensions:
         if isinstance(extension.value, x509.AuthorityKeyIdentifier):

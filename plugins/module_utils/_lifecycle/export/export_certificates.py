@@ -12,7 +12,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 
 from ..._base.errors import ArchiveRefusal
-from ..._pki.keys import pem
+from ..._pki.keys import pem, root_certificates
 from ..._pki.usage import eligibility
 from ..._pki.usage.key_evidence import CertificateFacts, Evidence
 from ..pkcs12 import key_certificates
@@ -45,7 +45,7 @@ def choose(evidence: Evidence, local: Sequence[CertificateFacts], from_vault: Se
     chain = [certificate.der for certificate in local if certificate.key_id != key_id]
     without_issuer = []
     for certificate in own.values():
-        if key_certificates.is_self_issued(certificate.der):
+        if root_certificates.is_root(certificate.der):
             continue
         issuers = key_certificates.find_chain(certificate, [*local, *stored])
         chain += issuers

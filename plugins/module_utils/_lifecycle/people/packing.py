@@ -17,9 +17,10 @@ from ..._base.messages import Message
 from ..._base.remedies import offer
 from ..._custody.sealing import cms_seal
 from ..._pki.discovery import describe
+from ..._pki.keys import root_certificates
 from ..._pki.usage import usages
 from ..._protocol._people_keys import Package
-from ..pkcs12 import key_certificates, passwords, pkcs12_mac, pkcs12_summary, pkcs12_write
+from ..pkcs12 import passwords, pkcs12_mac, pkcs12_summary, pkcs12_write
 from ..pkcs12.export_profiles import PROFILES, Profile
 from . import packed_keys, pages
 from .packed_keys import CheckedKey
@@ -65,7 +66,7 @@ def pack(package: Package, recipient: bytes | None, work: WorkDirectory, state_d
         raise OptionError(f"profile: {package['profile']!r} is unknown; give one of {', '.join(PROFILES)}")
     keys, advice = packed_keys.read(package, work.path, state_dir)
     without_root = pages.list_without_root(package["page"], keys)
-    if any(not key_certificates.is_self_issued(key.certificates[0].der) for key in without_root):
+    if any(not root_certificates.is_root(key.certificates[0].der) for key in without_root):
         advice.append(_UNKNOWN_ROOT)
     password = passwords.generate()
     groups = [[key] for key in keys] if len(package["page"]["file_names"]) > 1 else [keys]

@@ -53,12 +53,6 @@ def find_chain(certificate: CertificateFacts, candidates: Sequence[CertificateFa
     return chain
 
 
-def is_self_issued(certificate: bytes) -> bool:
-    """Return whether a DER certificate names its own subject as its issuer."""
-    issuer, _validity, subject = certificate_parts.read(certificate, tolerant=True).fields[2:5]
-    return issuer.whole == subject.whole
-
-
 def describe_certificate(certificate: bytes) -> str:
     """Return a DER certificate's subject and serial number, for a message."""
     description = describe.describe_certificate(certificate_reading.read_der(certificate, "a certificate"))

@@ -17,6 +17,7 @@ from ..._base.errors import FormatError, KeyUnreadable, OptionError, WrongPassph
 from ..._base.formats import x509_loading
 from ..._base.model import PrivateKey
 from ..._pki.keys import file as key_file
+from ..._pki.keys import root_certificates
 from ..._pki.keys.containers import pkcs12
 from ..._pki.usage import certificate_reading
 from . import pkcs12_open, pkcs12_write
@@ -124,9 +125,9 @@ def _extract_chain(
         certificate, _attributes = matches[0]
         chain.append(certificate)
 
-        subject, issuer = _read_subject_and_issuer(certificate)
-        if subject == issuer:
+        if root_certificates.is_root(certificate):
             break
+        _subject, issuer = _read_subject_and_issuer(certificate)
         matches = [bag for bag in untrusted if _read_subject_and_issuer(bag[0])[0] == issuer]
     others = [bag for bag in bags if _TRUSTED in bag[1] or bag[0] not in chain]
     return tuple(chain), tuple(others)

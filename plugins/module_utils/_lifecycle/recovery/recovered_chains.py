@@ -26,7 +26,7 @@ from ..._base.messages import Message
 from ..._base.remedies import offer
 from ..._pki.ca import ca_replies
 from ..._pki.discovery import describe
-from ..._pki.keys import certificate_signature, identity
+from ..._pki.keys import certificate_signature, identity, root_certificates
 from ..._pki.usage import certificate_reading, directory_certificates
 from ..._pki.usage.key_evidence import CertificateFacts
 from ..._protocol.key_recovery import ChainSources
@@ -149,12 +149,11 @@ def _has_signed(issuer: CertificateFacts, certificate: bytes) -> bool:
 
 
 def _is_intermediate(facts: CertificateFacts) -> bool:
-    """Return whether a certificate is a CA's, and issued by another CA."""
+    """Return whether a certificate is a CA's, and no root."""
     if not facts.is_authority:
         return False
     try:
-        certificate = x509_loading.load_certificate(facts.der)
-        with x509_loading.translate_errors():
-            return certificate.subject != certificate.issuer
+        x509_loading.load_certificate(facts.der)
+        return not root_certificates.is_root(facts.der)
     except FormatError:  # such a certificate cannot verify another
         return False

@@ -16,7 +16,7 @@ from ..._base.errors import FormatError
 from ..._base.formats import canonical, times, x509_loading
 from ..._protocol.descriptions import ChainLink
 from ..discovery import describe
-from ..keys import ber, certificate_parts, der, pem
+from ..keys import ber, certificate_parts, der, pem, root_certificates
 from ..usage import certificate_reading
 from ..usage.key_evidence import CertificateFacts
 
@@ -188,22 +188,22 @@ def _build_candidate(facts: CertificateFacts) -> _Candidate:
     not_after = description["not_after"] or ""
     is_current = not_before <= times.format_time(times.now()) < not_after
     _own, issuer_key = certificate_parts.read_key_identifiers(facts.der)
-    return _Candidate(facts, _normalize_name(subject), _normalize_name(issuer), is_current, not_after, issuer_key)
+    return _Candidate(
+        facts,
+        certificate_parts.normalize_name(subject),
+        certificate_parts.normalize_name(issuer),
+        is_current,
+        not_after,
+        issuer_key,
+    )
 
 
 def hash_names(certificate: bytes) -> tuple[str, str]:
     """Return 16 digits that identify the subject of a DER certificate, and 16 for its issuer. Raise FormatError."""
     issuer, _validity, subject = certificate_parts.read(certificate, tolerant=True).fields[2:5]
-    return canonical.hash_bytes(_normalize_name(subject))[:16], canonical.hash_bytes(_normalize_name(issuer))[:16]
-
-
-def _normalize_name(name: der.Element) -> bytes:
-    """Return a distinguished name without its string types, which may differ between subject and issuer fields."""
-    bodies = []
-    for rdn in name.children():
-        for attribute in rdn.children():
-            bodies += [field.body for field in attribute.children()]
-    return b"\0".join(bodies)
+    return canonical.hash_bytes(certificate_parts.normalize_name(subject))[:16], canonical.hash_bytes(
+        certificate_parts.normalize_name(issuer)
+    )[:16]
 
 
 def _find_issuer(path: Sequence[_Candidate], candidates: Sequence[_Candidate]) -> _Candidate | None:
@@ -221,7 +221,7 @@ def _find_issuer(path: Sequence[_Candidate], candidates: Sequence[_Candidate]) -
     def rank(candidate: _Candidate) -> tuple[bool, bool, bool]:
         """Prefer a currently valid issuer, then a cross-signed one, then a root."""
         # Prefer a cross-signed certificate to a root, so that the path serves clients that trust either root.
-        is_root = candidate.issuer == candidate.subject
+        is_root = root_certificates.is_root(candidate.facts.der)
         extends_path = not is_root and candidate.issuer not in used_subjects
         return candidate.is_current, extends_path, is_root
 

@@ -4,7 +4,7 @@
 """Describe the names, validity and constraints of certificates and CSRs, for users and for the audit.
 
 The collection's own DER parser is used, not a library, so that every certificate with a readable key is described.
-Nothing is verified. Names are untrusted and end up on terminals, so they are escaped and truncated.
+Only a self-signature is verified. Names are untrusted and end up on terminals, so they are escaped and truncated.
 """
 
 from __future__ import annotations
@@ -12,7 +12,6 @@ from __future__ import annotations
 import datetime
 import hashlib
 import re
-from collections.abc import Mapping
 
 from ..._base.errors import FormatError
 from ..._protocol.descriptions import (
@@ -22,7 +21,7 @@ from ..._protocol.descriptions import (
     SubjectAndExpiry,
     UsageDescription,
 )
-from ..keys import certificate_parts, der, identity
+from ..keys import certificate_parts, der, identity, root_certificates
 from ..usage import usages
 from ..usage.key_evidence import CertificateFacts
 
@@ -54,8 +53,6 @@ _STRING_ENCODINGS = {
 _UTC_TIME = 0x17
 _GENERALIZED_TIME = 0x18
 _TIME = re.compile(rb"([0-9]{2})?([0-9]{2})([0-9]{2})([0-9]{2})([0-9]{2})([0-9]{2})([0-9]{2})Z\Z")
-_SUBJECT_KEY_ID = "2.5.29.14"
-_AUTHORITY_KEY_ID = "2.5.29.35"
 
 
 def describe_certificate(facts: CertificateFacts) -> CertificateDescription:
@@ -63,7 +60,6 @@ def describe_certificate(facts: CertificateFacts) -> CertificateDescription:
     parts = certificate_parts.read(facts.der, tolerant=True)
     serial, signature_algorithm, issuer, validity, subject = parts.fields[:5]
     not_before, not_after = _read_validity(validity)
-    extensions = parts.extensions or {}
     return {
         **_describe_key_and_fingerprint(facts, parts),
         "subject": _format_distinguished_name(subject),
@@ -74,7 +70,7 @@ def describe_certificate(facts: CertificateFacts) -> CertificateDescription:
         "not_after": not_after,
         **_describe_usage_extensions(facts),
         "ca": facts.is_authority,
-        "self_signed": issuer.whole == subject.whole and _key_identifiers_agree(extensions),
+        "self_signed": root_certificates.is_root(facts.der),
     }
 
 
@@ -161,17 +157,6 @@ def _read_time(element: der.Element) -> str | None:
     except ValueError:
         return None
     return timestamp.isoformat() + "Z"
-
-
-def _key_identifiers_agree(extensions: Mapping[str, bytes]) -> bool:
-    """Return whether the authority key identifier equals the subject key identifier, or either is missing."""
-    try:
-        fields = der.read_sequence(extensions.get(_AUTHORITY_KEY_ID, b"\x30\x00"))
-        subject_key_id = der.read(extensions.get(_SUBJECT_KEY_ID, b"\x04\x00")).body
-    except FormatError:
-        return False
-    issuer_key_ids = [field.body for field in fields if field.tag == 0x80]
-    return not issuer_key_ids or not subject_key_id or issuer_key_ids[0] == subject_key_id
 
 
 # --- names (RFC 4514) ---------------------------------------------------------------------------------------------

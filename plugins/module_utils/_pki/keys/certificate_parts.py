@@ -90,6 +90,15 @@ def read_public_key(data: bytes) -> tuple[bytes, bytes]:
     return public_key.whole, outer.whole
 
 
+def normalize_name(name: Element) -> bytes:
+    """Return a distinguished name without its string types, which may differ between subject and issuer fields."""
+    bodies = []
+    for rdn in name.children():
+        for attribute in rdn.children():
+            bodies += [field.body for field in attribute.children()]
+    return b"\0".join(bodies)
+
+
 def _parse_signed_structure(data: bytes) -> tuple[Element, _SignedParts]:
     """Return the outer SEQUENCE of a certificate or CSR, and the fields of its signed part."""
     # OpenSSL's TRUSTED CERTIFICATE has a second element, the trust settings.

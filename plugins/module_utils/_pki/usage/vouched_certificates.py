@@ -20,7 +20,7 @@ from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 
 from ..._base.errors import FormatError, OptionError
-from ..keys import certificate_parts, identity
+from ..keys import certificate_parts, identity, root_certificates
 from . import certificate_reading
 from .key_evidence import CertificateFacts
 
@@ -130,11 +130,10 @@ def has_readable_extensions(certificate: CertificateFacts) -> bool:
 
 
 def _is_self_signed(parts: certificate_parts.Parts) -> bool:
-    """Return whether a certificate names itself as its issuer, and its own key has signed it."""
-    if parts.kind != certificate_parts.CERTIFICATE:
+    """Return whether a certificate is proven to be self-signed. A signature that cannot be checked is not enough."""
+    if not root_certificates.is_root(parts.der):
         return False
-    _serial, _algorithm, issuer, _validity, subject = parts.fields[:5]
     # Imported lazily: few tasks meet such a certificate.
     from ..keys import certificate_signature
 
-    return issuer.whole == subject.whole and certificate_signature.is_issued_with(parts.der, parts.public_key)
+    return certificate_signature.is_issued_with(parts.der, parts.public_key)

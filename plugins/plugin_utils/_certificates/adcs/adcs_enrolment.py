@@ -18,7 +18,7 @@ from ....module_utils._base import messages, remedies
 from ....module_utils._base.errors import IssuerRefused, IssuerUnavailable, KeyopsError
 from ....module_utils._base.messages import Message
 from ....module_utils._pki.ca import ca_replies
-from ....module_utils._pki.keys import pem
+from ....module_utils._pki.keys import pem, root_certificates
 from ....module_utils._pki.usage.key_evidence import CertificateFacts
 from ....module_utils._protocol.common import TaskResult
 from ....module_utils._protocol.issuer_types import IssuedRow
@@ -159,14 +159,9 @@ class _Enrolment:
 def _build_issued_row(certificate: CertificateFacts, chain: Sequence[CertificateFacts]) -> IssuedRow:
     """Return a certificate with its chain. That omits the root, because verifiers already have it."""
     _leaf, *cas = ca_replies.build_path([certificate, *chain], certificate.key_id)
-    intermediates = [ca for ca in cas if not _is_root(ca)]
+    intermediates = [ca for ca in cas if not root_certificates.is_root(ca.der)]
     issued = "".join(_write_pem(member) for member in [certificate, *intermediates])
     return IssuedRow(issued=issued, issued_by=_write_pem(cas[0]) if cas else None)
-
-
-def _is_root(certificate: CertificateFacts) -> bool:
-    subject, issuer = ca_replies.hash_names(certificate.der)
-    return subject == issuer
 
 
 def _write_pem(certificate: CertificateFacts) -> str:

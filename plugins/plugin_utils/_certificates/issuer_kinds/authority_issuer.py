@@ -26,6 +26,7 @@ from ....module_utils._base.messages import Message
 from ....module_utils._module import run_flow
 from ....module_utils._pki.ca import ca_settings, crl_dates
 from ....module_utils._pki.ca.ca_records import Records, describe_new_records
+from ....module_utils._pki.keys import root_certificates
 from ....module_utils._pki.usage import certificate_reading
 from ....module_utils._protocol.acme_order import OrderItem
 from ....module_utils._protocol.common import ArgumentSpec, TaskResult
@@ -197,7 +198,7 @@ class AuthorityIssuer(Issuer):
             place = str(self.settings.get("certificate"))
             return IssuerStatus(advice=(Message("unusable-issuing-ca", cause, error.remedy, place=place),))
         records = Records(params["records"], params["certificate"], ca.key_id)
-        subject = ca_lineages.Subject(ca.name_id, is_root=ca.chain[0].subject == ca.chain[0].issuer)
+        subject = ca_lineages.Subject(ca.name_id, is_root=root_certificates.is_loaded_root(ca.chain[0]))
         advice = ca.check_expiry(params["days"], now, params["certificate"])
         return IssuerStatus(ca.not_after, tuple(advice), records, subject)
 

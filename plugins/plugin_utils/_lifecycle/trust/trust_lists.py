@@ -16,7 +16,7 @@ from ....module_utils._base.formats import x509_loading
 from ....module_utils._base.fs import safe_files
 from ....module_utils._base.remedies import offer
 from ....module_utils._pki.ca import ca_replies, crl_dates, crl_sets, trusted_cas
-from ....module_utils._pki.keys import pem
+from ....module_utils._pki.keys import pem, root_certificates
 from ....module_utils._protocol.key_services import SourcedCrl
 from ..._ansible import controller_paths, named_hosts
 from ..._ansible.ca_inventory import InventoryCa
@@ -115,7 +115,7 @@ def read_roots(entry: object) -> list[str]:
     roots = []
     for facts in ca_replies.parse(_read_content(entry), "its content"):
         certificate = x509_loading.load_certificate(facts.der)
-        if not facts.is_authority and certificate.subject != certificate.issuer:
+        if not facts.is_authority and not root_certificates.is_root(facts.der):
             raise FormatError(f"{trusted_cas.describe(certificate)} is not a CA")
         roots.append(trusted_cas.encode(certificate))
     return roots

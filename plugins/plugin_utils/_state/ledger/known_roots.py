@@ -16,6 +16,7 @@ from dataclasses import dataclass
 from ....module_utils._base.errors import FormatError, record_missing_library
 from ....module_utils._base.formats import x509_loading
 from ....module_utils._base.locations.location import KeyLocation
+from ....module_utils._pki.keys import root_certificates
 from ..vault.contract import Vault
 from . import ca_notes, signing_register, standing
 from .entries import key_notes, observed_keys
@@ -85,7 +86,7 @@ def _read_root_subject(der: bytes) -> x509.Name | None:
     try:
         with x509_loading.translate_errors():
             certificate = x509_loading.load_certificate(der)
-            return certificate.subject if certificate.subject == certificate.issuer else None
+            return certificate.subject if root_certificates.is_root(der) else None
     except FormatError:
         return None
 
