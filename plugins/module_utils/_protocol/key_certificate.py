@@ -58,6 +58,10 @@ class RefusalNote(TypedDict):
     problem: str
     #: The path of the refused certificate.
     reply: str
+    #: When it was refused, on the controller's clock; empty in a note of the first format.
+    time: str
+    #: How many certificates of this order were refused as less usable; 0 for an invalid one, which ends the orders.
+    count: int
 
 
 class HeldNote(TypedDict):
@@ -142,6 +146,8 @@ class RefusedCertificate(TypedDict):
     serial: str
     order: str
     problem: str
+    time: str
+    count: int
 
 
 class WriteRequest(TypedDict):

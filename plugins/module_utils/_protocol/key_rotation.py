@@ -160,9 +160,15 @@ class NextCertificate(TypedDict):
 
 
 class SuccessorCertificate(NextCertificate):
-    """A successor's certificate, with the usage in the successor's receipt."""
+    """A successor's certificate, with the usage in the successor's receipt, and what it is compared with."""
 
     archived_usage: str
+    #: The certificate of the key in use and its chain, in PEM.
+    in_use: str
+    #: When an issuer's certificate was saved for the successor; empty if the operator has saved it.
+    ordered: str
+    #: How many certificates in a row that issuer has sent for the same CSR. Counting stops at 3.
+    order_count: int
 
 
 class _SuppliedCertificates(TypedDict, total=False):

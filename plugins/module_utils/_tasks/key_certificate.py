@@ -235,7 +235,7 @@ def _inspect_item(item: protocol.KeyItem, state_dir: str) -> protocol.Inspection
             "newer": False,
             "asked": "",
             "issuer_id": "",
-            "refused": {"path": "", "order": "", "serial": "", "problem": "", "reply": ""},
+            "refused": refused_certificates.build_empty(),
             "held": held_requests.build_empty(),
             "uninstalled": {"path": "", "content": "", "asked": "", "issuer_id": "", "restored": ""},
             "key_id": "",

@@ -71,6 +71,7 @@ class ControllerTask(Generic[OptionsT_co, VaultT_co]):
         unencrypted_keys: The locations of the task's keys whose items state that with ``passphrase: ''``.
         list_declared_keys: Returns some options of the keys that the host should have; nothing outside a role.
         read_default_issuer: Returns ``keyops_issuer`` with its members unevaluated, or None.
+        read_trusted_roots: Returns the unvalidated value of ``keyops_trusted_roots``, or None.
         explain_unreadable_lists: Returns why a list is missing from those keys; None if they are complete.
         transport: Ansible's connection type; ``local`` is this machine.
         show: Displays a line to the user immediately, while the task continues.
@@ -104,6 +105,7 @@ class ControllerTask(Generic[OptionsT_co, VaultT_co]):
     unencrypted_keys: Collection[str] = ()
     list_declared_keys: Callable[[Collection[str]], list[Declaration]] = field(default=lambda _options: [], repr=False)
     read_default_issuer: Callable[[], object] = field(default=lambda: None, repr=False)
+    read_trusted_roots: Callable[[], object] = field(default=lambda: None, repr=False)
     explain_unreadable_lists: Callable[[], OptionError | None] = field(default=lambda: None, repr=False)
     transport: str = ""
     show: Callable[[str], None] = field(default=_show_nothing, repr=False)
@@ -159,6 +161,7 @@ class ControllerTask(Generic[OptionsT_co, VaultT_co]):
             list_absent_keys=self.list_absent_keys,
             is_issuer=self.is_issuer,
             has_fixed_crl_url=self.has_fixed_crl_url,
+            read_trusted_roots=self.read_trusted_roots,
             show=self.show,
             explain_unreadable_lists=self.explain_unreadable_lists,
         )

@@ -441,6 +441,7 @@ class LifecycleAction(ModuleRunner):
             list_declared_keys=self._list_declared_keys,
             unencrypted_keys=unencrypted_keys,
             read_default_issuer=self._read_default_issuer,
+            read_trusted_roots=cache(self._read_trusted_roots),
             explain_unreadable_lists=cache(self._explain_unreadable_lists),
             transport=self._transport,
             show=self._show,
@@ -465,6 +466,12 @@ class LifecycleAction(ModuleRunner):
         from . import role_keys
 
         return role_keys.list_items(self._templar, self._variables, options)
+
+    def _read_trusted_roots(self) -> object:
+        """Return the value of ``keyops_trusted_roots``, or raise OptionError if it is a fact or cannot be evaluated."""
+        name = "keyops_trusted_roots"
+        omitted_options.refuse_facts(["trusted_roots"], self._variables)
+        return VariableScope(self._templar, self._variables).evaluate_fully(self._variables.get(name), name)
 
     def _read_default_issuer(self) -> object:
         return VariableScope(self._templar, self._variables).read("keyops_issuer")

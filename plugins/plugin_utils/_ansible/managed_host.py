@@ -52,6 +52,7 @@ class ManagedHost:
     show: Callable[[str], None] = field(repr=False)
     explain_unreadable_lists: Callable[[], OptionError | None] = field(default=lambda: None, repr=False)
     has_fixed_crl_url: Callable[[str], bool] = field(default=lambda _location: False, repr=False)
+    read_trusted_roots: Callable[[], object] = field(default=lambda: None, repr=False)
     list_absent_keys: Callable[[str], Sequence[str]] = field(default=lambda _host: (), repr=False)
 
     @property

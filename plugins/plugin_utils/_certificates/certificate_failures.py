@@ -56,6 +56,8 @@ def summarize(plans: Sequence[CertificatePlan]) -> ErrorRow | None:
 
 def describe_refusal(plan: CertificatePlan) -> str:
     """Return why a key's issued certificate failed validation, where the host keeps it, and how to order another."""
+    if plan.reorder:
+        return str(plan.refusal)
     reason = f"{plan.item['certificate']}: {plan.refusal}"
     note = plan.refusal_note
     if note is None:
@@ -71,9 +73,10 @@ def describe_refusal(plan: CertificatePlan) -> str:
 
 def _summarize_refusals(refused_plans: Sequence[CertificatePlan]) -> ErrorRow:
     """Return one failure for all certificates that a CA issued but that failed validation."""
-    by_clock = [plan for plan in refused_plans if _is_explained_by_clock(plan)]
-    others = [plan for plan in refused_plans if not _is_explained_by_clock(plan)]
-    errors = []
+    invalid = [plan for plan in refused_plans if not plan.reorder]
+    by_clock = [plan for plan in invalid if _is_explained_by_clock(plan)]
+    others = [plan for plan in invalid if not _is_explained_by_clock(plan)]
+    errors = [plan.refusal for plan in refused_plans if plan.refusal and plan.reorder]
     if by_clock:
         errors.append(_explain_clocks(by_clock))
     if others:

@@ -27,7 +27,7 @@ from ...module_utils._protocol.key_certificate import (
     RefusalNote,
     Row,
 )
-from . import client_limits, constrained_common_names, due_dates, foreign_certificates, issued, server_names
+from . import client_limits, constrained_common_names, due_dates, foreign_certificates, issued, replacements
 from .current_certificates import (
     HostCsr,
     PredictedKey,
@@ -47,6 +47,19 @@ _NO_CERTIFICATE = CertificateSummary(
 
 
 @dataclass(frozen=True)
+class Reorder:
+    """The refusal of a less usable certificate, after which another is ordered (reorders.py).
+
+    Attributes:
+        order: The digest of the terms under which it was refused.
+        count: How many certificates have been refused in a row under these terms.
+    """
+
+    order: str
+    count: int
+
+
+@dataclass(frozen=True)
 class CertificatePlan:
     """The plan for one item of ``keys``.
 
@@ -60,6 +73,7 @@ class CertificatePlan:
         refusal: Why the issued certificate is not installed.
         refused_certificate: The issued certificate, if it is refused and readable.
         refusal_note: The host's note of this refusal, or of an earlier one that still applies.
+        reorder: Set if the certificate is valid, and is refused only as less usable than the one in use.
         advice: The messages about the item, which are reported unless it has an error.
         backup_path: The path of the host's backup of the replaced certificate, if any.
         reply: The issuer's reply, if it was called or found unusable in this task, or the certificate that the host
@@ -77,6 +91,7 @@ class CertificatePlan:
     refusal: Refusal | None = None
     refused_certificate: IssuedCertificate | None = None
     refusal_note: RefusalNote | None = None
+    reorder: Reorder | None = None
     advice: tuple[Message, ...] = ()
     backup_path: str | None = None
     reply: IssuerReply | None = field(default=None, repr=False)
@@ -189,7 +204,7 @@ def _evaluate_valid_certificate(
     item: KeyItem, inspection: InspectionRow, csr: HostCsr, current: IssuedCertificate, context: IssuerContext | None
 ) -> tuple[str, tuple[Message, ...]]:
     """Return the reason to replace a certificate that lacks names, or else "" and the messages about it."""
-    advice = tuple(list_advice(item, inspection, csr, current))
+    advice = (*list_advice(item, inspection, csr, current), *_check_granted_names(item, inspection, csr, current))
     missing = foreign_certificates.list_missing_names(item, inspection, csr, current)
     if context is None or not missing:
         return "", advice
@@ -198,6 +213,22 @@ def _evaluate_valid_certificate(
         return f"the current certificate lacks {', '.join(missing)}", ()
     others = [message for message in advice if message.id != "foreign-certificate-differs"]
     return "", (*others, foreign_certificates.explain_kept(item, csr.content.key_id, missing, obstacle))
+
+
+def _check_granted_names(
+    item: KeyItem, inspection: InspectionRow, csr: HostCsr, current: IssuedCertificate
+) -> list[Message]:
+    """Return the problem of a certificate in use that was ordered with this CSR, and lacks some of its names."""
+    if inspection["asked"] != csr.digest or rotation_files.is_successor_name(item["certificate"]):
+        return []
+    try:
+        missing = replacements.list_missing_names(current, csr.content)
+    except CertificateRefused:  # ``list_advice`` reports a certificate that cannot be parsed
+        return []
+    if not missing:
+        return []
+    message = replacements.describe_missing_names(item["certificate"], missing)
+    return [replace(message, place=item["key"] or item["certificate"], key_id=csr.content.key_id)]
 
 
 def _require_complete_limits(item: KeyItem) -> None:
@@ -294,8 +325,6 @@ def validate_new_certificate(plan: CertificatePlan, policy: object) -> Certifica
         certificate = issued.read(reply.issued, csr.content.key_id)
         terms = issued.Requirements(csr.content, csr.usage, policy, reply.issued_by, days=item["days"])
         advice = issued.validate(certificate, terms, item["certificate"])
-        _subject, alt_names = certificate.names
-        advice += server_names.check_bare_host_name(csr.content, csr.usage, alt_names, item["certificate"])
         advice += client_limits.check(certificate)
         advice += constrained_common_names.check(certificate, item["key"] or item["certificate"])
         advice += due_dates.check_short_lifetime(item["certificate"], *certificate.validity)

@@ -12,10 +12,11 @@
    (for encryption keys, see _pki/usage/usages.py);
 5. it is a CA certificate, and none was requested;
 6. its issuer has not signed it, where the issuer's certificate is known. An algorithm that the library cannot verify
-   causes a warning;
+   is left to replacements.py;
 7. the policy forbids it.
 
 Anything else may differ, because a CA has rules of its own. A warning names what the CA has changed or shortened.
+replacements.py then compares the certificate with the one in use.
 """
 
 from __future__ import annotations
@@ -213,7 +214,7 @@ def validate(certificate: IssuedCertificate, terms: Requirements, path: str) -> 
     differences.extend(_list_constraint_differences(certificate, terms, bool(excess_usages)))
     if differences:
         cause = f"{path}: the certificate differs from the CSR: {'; '.join(differences)}"
-        if _lacks_requested_content(certificate, requested):
+        if _list_extension_differences(certificate, requested):
             found.append(Message("certificate-lacks-requested-content", cause, place=path, key_id=facts.key_id))
         else:
             found.append(Message("certificate-differs-from-csr", cause, place=path, key_id=facts.key_id))
@@ -223,14 +224,6 @@ def validate(certificate: IssuedCertificate, terms: Requirements, path: str) -> 
     if terms.usage:
         found += _check_policy(terms.policy, path, terms.usage, certificate)  # 7
     return found
-
-
-def _lacks_requested_content(certificate: IssuedCertificate, requested: Content) -> bool:
-    """Return whether the CA has left out an alternative name, or has left out or changed a further extension."""
-    _subject, alternative_names = certificate.names
-    if not set(requested.alt_names).issubset(alternative_names):
-        return True
-    return bool(_list_extension_differences(certificate, requested))
 
 
 def _require_requested_purposes(facts: CertificateFacts, requested: Content) -> None:

@@ -125,6 +125,8 @@ class Successor:
         remedy: The steps that ``problem`` offers.
         needs_revocation: Its certificate was refused, and no other may be ordered until the operator removes it.
         has_clock_conflict: Its certificate is far from valid on the host's clock, on which the one in use is valid.
+        refused: When its certificate was ordered, if that is refused as less usable than the one in use.
+        refusal_count: How many certificates in a row it has got for the same order.
     """
 
     key_id: str
@@ -135,6 +137,8 @@ class Successor:
     needs_revocation: bool = False
     has_clock_conflict: bool = False
     remedy: Remedy = remedies.NONE
+    refused: datetime.datetime | None = None
+    refusal_count: int = 0
 
 
 @dataclass(frozen=True)
@@ -143,12 +147,14 @@ class SuppliedCertificate:
 
     Attributes:
         problem: Why it is refused.
+        is_less_usable: It is valid, and is refused only by the comparison with the one in use.
         remedy: The steps that ``problem`` offers.
     """
 
     not_before: datetime.datetime | None = None
     problem: str | None = None
     remedy: Remedy = remedies.NONE
+    is_less_usable: bool = False
 
 
 @dataclass(frozen=True)

@@ -12,7 +12,7 @@ from dataclasses import replace
 
 from ...module_utils._base.errors import record_missing_library
 from ...module_utils._base.messages import Message
-from ...module_utils._base.remedies import Remedy
+from ...module_utils._base.remedies import Remedy, offer
 from ...module_utils._pki.usage import alternative_names, csr_profiles, usages
 from ...module_utils._pki.usage.csr_profiles import Content
 from ...module_utils._protocol.csr import KeyItem
@@ -33,7 +33,7 @@ def check_omitted_common_names(item: KeyItem) -> list[Message]:
     advice = []
     for common_name in _list_common_names(subject):
         name = csr_profiles.derive_host_name(common_name)
-        if name and not _is_covered(name, alt_names):
+        if name and not is_covered(name, alt_names):
             cause = (
                 f"{item['path']}: subject_alt_name omits the common name {common_name}. Clients ignore the common name"
             )
@@ -43,7 +43,7 @@ def check_omitted_common_names(item: KeyItem) -> list[Message]:
 
 
 def check_bare_host_name(content: Content, usage: str, issued_alt_names: Sequence[str], path: str) -> list[Message]:
-    """Return advice if a new certificate names a host only in its common name, and has no stated purpose.
+    """Return a message if a new certificate names a host only in its common name, and has no stated purpose.
 
     ``content`` is that of its CSR. Only a key with the usage ``authentication`` can be a server's.
     """
@@ -55,10 +55,15 @@ def check_bare_host_name(content: Content, usage: str, issued_alt_names: Sequenc
     cause = (
         f"{path}: TLS clients reject this certificate for {host_names[0]}, because it has no subject alternative name"
     )
-    return [Message("no-alternative-name", cause, place=path, key_id=content.key_id)]
+    remedy = offer(
+        "For a server, set purpose: tls_server, or extended_key_usage: [serverAuth] in request; for a client, use "
+        "clientAuth",
+        "correct",
+    )
+    return [Message("no-alternative-name", cause, remedy, place=path, key_id=content.key_id)]
 
 
-def _is_covered(name: str, alt_names: Sequence[str]) -> bool:
+def is_covered(name: str, alt_names: Sequence[str]) -> bool:
     """Return whether a name such as ``DNS:a.example.com`` is among the alternative names, or matches a wildcard."""
     listed = {alt_name.lower() for alt_name in alt_names}
     wildcard = re.sub(r"^DNS:[^.]+", "DNS:*", name)

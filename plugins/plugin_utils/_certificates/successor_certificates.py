@@ -27,7 +27,7 @@ from ...module_utils._pki.usage import csr_profiles, usages
 from ...module_utils._pki.usage.csr_profiles import Content
 from ...module_utils._protocol.key_rotation import InspectionReply, InspectionRow, KeyItem, SuccessorCertificate
 from .._ansible.host_reply import HostReply, explain_malformed_reply
-from . import issued
+from . import issued, replacements
 
 try:
     from cryptography import x509
@@ -42,6 +42,9 @@ _REPORTED_FILE_FIELDS = {
     "problem": str,
     "archived_usage": str,
     "unused": str,
+    "in_use": str,
+    "ordered": str,
+    "order_count": int,
 }
 
 
@@ -58,6 +61,9 @@ class Verdict:
         has_clock_conflict: The certificate is refused only because of the host's clock (clocks.py).
         not_before, not_after: The validity period of a certificate that may be used.
         delivered_chain: The DER certificates of the CAs, if it is a decryption key's certificate.
+        candidate, in_use: What rotation/replacement_rows.py has yet to compare.
+        is_less_usable: The certificate is refused only by that comparison.
+        ordered, order_count: See ``SuccessorCertificate``.
     """
 
     digest: str
@@ -70,6 +76,11 @@ class Verdict:
     not_after: str | None = None
     delivered_chain: tuple[bytes, ...] = ()
     remedy: Remedy = remedies.NONE
+    candidate: replacements.Candidate | None = None
+    in_use: issued.IssuedCertificate | None = None
+    is_less_usable: bool = False
+    ordered: datetime.datetime | None = None
+    order_count: int = 0
 
 
 def validate(
@@ -121,17 +132,41 @@ def validate(
     conflict = clocks.find_conflict(certificate.validity, installed, times.parse(row["now"]))
     correction = clocks.offer_correction() if conflict else remedies.NONE
     description = certificate.description
+    requested = _parse_csr_content(file["request"])
+    candidate = replacements.Candidate(
+        certificate,
+        path=path,
+        place=item["key"],
+        requested=requested if requested and requested.key_id == key_id else None,
+        usage=usage,
+        issuer_id=row["next_issuer_id"],
+        findings=tuple(advice),
+    )
     return Verdict(
         file["digest"],
         remedies.format_line(f"{path}: {conflict}", correction) if conflict else None,
-        tuple(advice),
+        tuple(replacements.list_advice(advice)),
         certificate.facts.der,
         has_clock_conflict=conflict is not None,
         not_before=description["not_before"],
         not_after=description["not_after"],
         delivered_chain=tuple(part.der for part in certificate.parts[1:]) if usage in usages.NONSIGNING else (),
         remedy=Remedy(steps=correction.steps),
+        candidate=candidate,
+        in_use=_read_certificate_in_use(file, row),
+        ordered=times.parse(file["ordered"]) if file["ordered"] else None,
+        order_count=file["order_count"],
     )
+
+
+def _read_certificate_in_use(file: SuccessorCertificate, row: InspectionRow) -> issued.IssuedCertificate | None:
+    """Return the certificate of the key in use with its chain; None if it has none that can be read."""
+    if not (file["in_use"] and row["not_before"] and row["not_after"]):
+        return None
+    try:
+        return issued.read(file["in_use"], row["key_id"])
+    except Refusal:  # it then sets no standard for the new one
+        return None
 
 
 def _get_reported_file(reply: HostReply[InspectionReply, InspectionRow], item: KeyItem) -> SuccessorCertificate:
@@ -145,6 +180,8 @@ def _get_reported_file(reply: HostReply[InspectionReply, InspectionRow], item: K
             raise FormatError("a successor's certificate is missing")
         file: SuccessorCertificate = files[item["key"]]
         canonical.check_fields(file, _REPORTED_FILE_FIELDS, "a certificate")
+        if file["ordered"]:
+            times.parse(file["ordered"])
     return file
 
 

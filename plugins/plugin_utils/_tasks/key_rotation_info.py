@@ -57,7 +57,14 @@ def run(task: ControllerTask[protocol.Options, Vault | None]) -> TaskResult:
     for item, row in zip(items, rows):
         inspected.append(InspectedKey(item, planned_keys.build_options(item), row, advice.get(row["key"], {})))
     planned = planned_keys.plan_all(
-        inspected, criteria, task.vault, task.host, task.hosts, task.read_shared_keys, task.is_issuer
+        inspected,
+        criteria,
+        task.vault,
+        task.host,
+        task.hosts,
+        task.read_shared_keys,
+        task.is_issuer,
+        read_trusted_roots=task.read_trusted_roots,
     )
 
     for key in planned:

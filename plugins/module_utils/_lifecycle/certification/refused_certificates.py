@@ -10,15 +10,18 @@ ordering the same certificate again.
 from __future__ import annotations
 
 import os
+from typing import Any
 
-from ..._base.errors import FormatError, StateError
+from ..._base.errors import FormatError, StateError, UnknownVersion
 from ..._base.formats import canonical
 from ..._base.fs import safe_files
 from ..._protocol.key_certificate import RefusalNote, RefusedCertificate
 
-_FORMAT = "keyops-refused/1"
+_FORMAT = "keyops-refused/2"
+_FIRST_FORMAT = "keyops-refused/1"
+_FIRST_FIELDS = {"order": str, "serial": str, "problem": str, "reply": str}
 #: The members that the controller receives; ``order`` is the digest of what was requested from which issuer.
-NOTE_FIELDS = {"order": str, "serial": str, "problem": str, "reply": str}
+NOTE_FIELDS = {**_FIRST_FIELDS, "time": str, "count": int}
 
 
 def build_note_path(state_dir: str, certificate_path: str) -> str:
@@ -34,9 +37,9 @@ def read_note(state_dir: str, certificate_path: str) -> RefusalNote:
     path = build_note_path(state_dir, certificate_path)
     existing = safe_files.read_existing(path)
     if existing is None:
-        return {"path": path, "order": "", "serial": "", "problem": "", "reply": ""}
+        return build_empty(path)
     try:
-        stored = canonical.load_object(existing.content, _FORMAT, NOTE_FIELDS)
+        stored = _load(existing.content)
     except FormatError as error:
         raise StateError(f"{path} is damaged ({error}): remove it and run again") from error
     return {
@@ -45,7 +48,21 @@ def read_note(state_dir: str, certificate_path: str) -> RefusalNote:
         "serial": stored["serial"],
         "problem": stored["problem"],
         "reply": stored["reply"],
+        "time": stored["time"],
+        "count": stored["count"],
     }
+
+
+def build_empty(path: str = "") -> RefusalNote:
+    """Return the value that stands for no note."""
+    return {"path": path, "order": "", "serial": "", "problem": "", "reply": "", "time": "", "count": 0}
+
+
+def _load(content: bytes) -> dict[str, Any]:
+    try:
+        return canonical.load_object(content, _FORMAT, NOTE_FIELDS)
+    except UnknownVersion:
+        return {**canonical.load_object(content, _FIRST_FORMAT, _FIRST_FIELDS), "time": "", "count": 0}
 
 
 def store(state_dir: str, refused: RefusedCertificate) -> None:
@@ -61,6 +78,8 @@ def store(state_dir: str, refused: RefusedCertificate) -> None:
         "order": refused["order"],
         "serial": refused["serial"],
         "problem": refused["problem"],
+        "time": refused["time"],
+        "count": refused["count"],
     }
     safe_files.create_private_directory(directory)
     files = [safe_files.NewFile(reply_path, content), safe_files.NewFile(note_path, canonical.dumps(note))]

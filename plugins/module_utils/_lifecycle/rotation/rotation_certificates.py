@@ -32,6 +32,8 @@ from ..key_access import key_bundles
 from . import rotation_files, switch_files
 
 _SUBJECT_ALT_NAME = "2.5.29.17"
+#: The wait before the next order grows no further.
+_MAX_COUNTED_ORDERS = 3
 #: A PEM block that TLS libraries load: no indentation, no byte order mark, lines of ordinary length.
 _PLAIN_PEM_BLOCK = re.compile(
     rb"^-----BEGIN CERTIFICATE-----\r?\n(?:[A-Za-z0-9+/=]{1,76}\r?\n)+-----END CERTIFICATE-----\r?$", re.MULTILINE
@@ -98,6 +100,36 @@ def describe_successor(item: KeyItem, key_id: str, is_in_use: bool = False) -> N
     }
 
 
+def read_chain_in_use(item: KeyItem, key_id: str | None) -> str:
+    """Return the certificate of the key in use and its chain as PEM, or "" if it has none."""
+    current = _read_current(item)
+    if current is None or not current.certificates or current.certificates[0].key_id != key_id:
+        return ""
+    issuers = current.certificates[1:] or _read_separate_chain(item)
+    return b"".join(pem.write("CERTIFICATE", part.der) for part in [current.certificates[0], *issuers]).decode()
+
+
+def read_orders(item: KeyItem, key_id: str, state_dir: str) -> tuple[str, int]:
+    """Return when the successor's certificate was ordered, and how many in a row were, for the same CSR and issuer.
+
+    The installation note of each names the backup of the one before. Return "" and 0 if there is no such note.
+    """
+    chain = _read_successor_chain(item, key_id)
+    last = installed_certificates.read_note(state_dir, chain)
+    ordered = installed_certificates.read_time(state_dir, chain.certificates[0].der) if chain else None
+    if last is None or ordered is None:
+        return "", 0
+    count = 1
+    backup_path = last.replaced
+    while backup_path and count < _MAX_COUNTED_ORDERS:
+        earlier = installed_certificates.read_note(state_dir, certificate_files.read(backup_path))
+        if earlier is None or (earlier.asked, earlier.issuer_id) != (last.asked, last.issuer_id):
+            break
+        count += 1
+        backup_path = earlier.replaced
+    return times.format_time(ordered), count
+
+
 def convert_successor(item: KeyItem, key_id: str) -> None:
     """Rewrite the successor's certificate in the form of the current one, and warn of what it lacks.
 
@@ -127,12 +159,6 @@ def convert_successor(item: KeyItem, key_id: str) -> None:
         safe_files.replace(safe_files.NewFile(path, content, **protection))
 
     report_dropped_names(item)
-    if len(ders) == 1 and current and len(current.certificates) > 1:
-        cause = (
-            f"{item['certificate']}: the new certificate came without a chain, and the old chain has expired or does "
-            "not verify it"
-        )
-        messages.report(Message("successor-lacks-chain", cause, place=item["key"], key_id=key_id))
 
 
 def _build_pem(chain: CertificateFile, kept_ders: list[bytes]) -> bytes:

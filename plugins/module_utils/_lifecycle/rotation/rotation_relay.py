@@ -53,7 +53,14 @@ def build_inspection_reply(
             receipt = receipt_files.read_receipt(state_dir, key_id)
             usage = receipt.usage if receipt else ""
             description = rotation_certificates.describe_successor(item, key_id, is_in_use=is_supplied)
-            certificates[row["key"]] = {**description, "archived_usage": usage}
+            ordered, order_count = rotation_certificates.read_orders(item, key_id, state_dir)
+            certificates[row["key"]] = {
+                **description,
+                "archived_usage": usage,
+                "in_use": rotation_certificates.read_chain_in_use(item, row["key_id"]),
+                "ordered": "" if is_supplied else ordered,
+                "order_count": order_count,
+            }
             if is_supplied:
                 supplied[row["key"]] = rotation_certificates.is_supplied_installed(item, key_id)
 

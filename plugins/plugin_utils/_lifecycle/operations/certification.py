@@ -16,7 +16,8 @@
 5. A new certificate is validated (issued.py, and the policy), and only then installed. If it is refused, the existing
    files stay, and an event is logged if there is a vault. Hosts that share a decryption key install the same
    certificate (shared_certificates.py). One from a banned or revoked CA is dropped (revoked_issuers.py).
-6. A refused certificate is kept on the host, and not ordered again until the CSR or the issuer changes.
+6. A refused certificate is kept on the host, and not ordered again until the CSR or the issuer changes. One that is
+   only less usable than the certificate in use is ordered again after a wait (renewal_comparison.py).
    If it allows an archived key to sign, that key is frozen (_state/ledger/signing_certificates.py).
 7. The CA may hold a request for approval, or deny it. Neither is submitted again (held_orders.py).
 
@@ -72,12 +73,13 @@ from ..._certificates.certificate_plans import CertificatePlan
 from ..._certificates.current_certificates import PredictedKey
 from ..._certificates.issuer_kinds import registry
 from ..._certificates.issuer_kinds.issuer import CheckContext, IssuerContext
+from ..._certificates.key_facts import Criteria
 from ..._custody.owners import departed_certificates
 from ..._state.ledger import certificate_standing, holders, host_claims, prefetching, signing_certificates, standing
 from ..._state.ledger.certificate_chains import Leaf
 from ..._state.ledger.entries import ca_chains, issuer_notes, key_notes, open_requests
 from ..._state.ledger.key_evidence import KeyEvidence
-from . import shared_certificates
+from . import renewal_comparison, shared_certificates
 
 #: The members that are an ErrorRow or None.
 _INSPECTION_ERRORS = ("error", "target_error", "issued_error")
@@ -113,6 +115,7 @@ class Certification(KeyJob[protocol.KeyItem]):
         ca_obstacles: By the path of its certificate, why a CA that the inventory declares does not exist yet.
         is_observed_later: The caller records the certificates for the status itself.
         adds_missing_names: Another tool's certificate must have the item's names too (foreign_certificates.py).
+        criteria: Those of the run, if it has found these certificates due.
     """
 
     presumes_requests: bool
@@ -120,6 +123,7 @@ class Certification(KeyJob[protocol.KeyItem]):
     ca_obstacles: Mapping[str, FileMissing] = field(default_factory=dict)
     is_observed_later: bool = False
     adds_missing_names: bool = False
+    criteria: Criteria | None = None
 
 
 @dataclass(frozen=True)
@@ -184,6 +188,7 @@ def certify(job: Certification, inspection: HostReply[None, protocol.InspectionR
         plans = [held_orders.settle(plan) for plan in plans]  # 7
 
     plans = [certificate_plans.validate_new_certificate(plan, host.policy) for plan in plans]  # 5
+    plans = [renewal_comparison.compare(host, plan) for plan in plans]
     if not host.check_mode:
         has_new_refusal = any(plan.refusal and not plan.refusal_note for plan in plans)
         _record_issued_certificates(host, plans)  # first, because the vault must know all that were issued
@@ -221,6 +226,8 @@ def _validate_inspection(reply: HostReply[None, protocol.InspectionRow], count: 
             times.parse(row["now"])
             canonical.check_fields(row["refused"], _REFUSAL_NOTE_FIELDS, "a refusal")
             canonical.check_fields(row["held"], _HELD_NOTE_FIELDS, "a held request")
+            if row["refused"]["count"]:
+                times.parse(row["refused"]["time"])
             if row["held"]["order"]:
                 times.parse(row["held"]["since"])
             canonical.check_fields(row["uninstalled"], _UNINSTALLED_FIELDS, "an uninstalled certificate")
@@ -254,6 +261,7 @@ def _plan_item(
         plan = certificate_plans.build_plan(
             item, inspection, host.check_mode, job.presumes_requests, predicted, context
         )
+        plan = renewal_comparison.recall(host, plan, job.criteria)
         plan = _reuse_earlier_order(host, plan)
         plan = held_orders.recall(plan, host.check_mode)
         subject_keys.check_supported(plan, predicted)
@@ -534,12 +542,15 @@ def _build_write_request(plans: Sequence[CertificatePlan]) -> protocol.WriteRequ
             request["prepare"].append(path)
 
         if plan.refused_certificate and plan.csr:
+            reorder = plan.reorder
             refused = protocol.RefusedCertificate(
                 path=path,
                 content=plan.refused_certificate.pem,
                 serial=plan.refused_certificate.description["serial"],
-                order=plan.csr.compute_order_digest(plan.item, plan.inspection),
+                order=reorder.order if reorder else plan.csr.compute_order_digest(plan.item, plan.inspection),
                 problem=str(plan.refusal),
+                time=times.format_time(times.now()),
+                count=reorder.count if reorder else 0,
             )
             request["refused"].append(refused)
     return request

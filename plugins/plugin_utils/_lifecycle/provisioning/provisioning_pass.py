@@ -37,6 +37,7 @@ from ..._ansible.host_reply import HostReply
 from ..._ansible.managed_host import ManagedHost, Placement
 from ..._ansible.outcomes import ErrorClasses, Outcome
 from ..._certificates.current_certificates import PredictedKey
+from ..._certificates.key_facts import Criteria
 from ..._custody.archive import layered_archives, lost_keys, vault_guard
 from ..._custody.archive.archive_results import Archived
 from ..._custody.archive.sealer import Sealer
@@ -72,7 +73,7 @@ class PassSettings:
     """What applies to all keys of a pass.
 
     Attributes:
-        ca_obstacles, adds_missing_names: See ``Certification``.
+        ca_obstacles, adds_missing_names, criteria: See ``Certification``.
         fatal_at_first: The errors that are fatal in step 1.
         may_declare: A test of what the inventory may declare, if the pass may generate a root.
         adopts_keys: Whether step 1 accepts another program's key file on the evidence that step 2 accepts.
@@ -95,6 +96,7 @@ class PassSettings:
     clones: cloned_keys.Context | None = field(default=None, repr=False)
     refusals: Mapping[str, KeyopsError] = field(default_factory=dict)
     adds_missing_names: bool = False
+    criteria: Criteria | None = None
 
 
 class ProvisioningPass:
@@ -429,6 +431,7 @@ class ProvisioningPass:
             ca_obstacles=self._settings.ca_obstacles,
             is_observed_later=True,
             adds_missing_names=self._settings.adds_missing_names,
+            criteria=self._settings.criteria,
         )
         certified = Certified.attempt(lambda: certification.certify(job, inspection))
         errors = {}

@@ -103,7 +103,7 @@ class KeyPlan:
         generated: When the key was generated, if that is known.
         problem: Why the key cannot proceed, with the remedy. The step is then ``NONE``.
         is_urgent: The key in use is banned, or clients or services reject its certificate, so waiting is a failure.
-        renews_successor: The successor's certificate is from another issuer than the desired one.
+        renews_successor: The successor's certificate is from another issuer than the desired one, or was refused.
         renewable_reasons: Those of the reasons that the run could end with a new certificate for the key in use.
         messages: What the run that executes the plan reports.
         withheld: Why a key that was to be replaced only gets a new certificate. That fails the run at its end.

@@ -12,6 +12,7 @@
 - What happens to a CA exposes no key below it, so only their certificates become due.
 - A key's age comes from its records. Its file's time counts only if it has none.
 - A successor that existed when its key was stolen may have been stolen with it, and is never activated.
+- A successor whose certificate is less usable than the one in use waits for another (reorders.py).
 - A key on a token that undeclared hosts use is not replaced, but its certificate is still renewed.
 - So is that of a key whose location could not select a successor. If the key is due, the plan names what to change.
 - So is that of a decryption key whose successor could not be archived, or that an unknown host may use.
@@ -38,7 +39,7 @@ from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._base.messages import Message
 from ....module_utils._base.playbook_names import PROVISION, ROTATE
 from ....module_utils._base.remedies import Remedy, offer
-from ..._certificates import absent_cas, due_reasons, placeholders
+from ..._certificates import absent_cas, due_reasons, placeholders, reorders
 from ..._certificates.due_reasons import Check, Reason
 from ..._certificates.key_facts import (
     Criteria,
@@ -403,7 +404,7 @@ def _plan_supplied(
 ) -> KeyPlan:
     """Plan a key for which the operator has supplied a certificate; ``plan`` is its plan without that.
 
-    An unusable one is a failure only if the key needs a certificate.
+    An invalid one is a failure only if the key needs a certificate, and a less usable one always.
     """
     path = options.next_certificate
     problem = supplied.problem
@@ -416,7 +417,7 @@ def _plan_supplied(
         return replace(plan, state="renew", step=NextStep.CERTIFY, reasons=reasons, problem=None, messages=())
 
     cause = f"{options.key} keeps its certificate, because the next one is unusable: {problem}"
-    if plan.problem is None:
+    if plan.problem is None and not supplied.is_less_usable:
         remedy = supplied.remedy + "Replace or remove that file"
         return plan.add_messages(Message("unusable-supplied-certificate", cause, remedy, place=options.key))
     remedy = offer("Save a valid certificate of this key there, and run again", "certify", key=options.key)
@@ -443,7 +444,18 @@ def _plan_successor(
 
     has_other_issuer = bool(successor.issuer_id and options.issuer_id and successor.issuer_id != options.issuer_id)
     step = NextStep.PREPARE if successor.problem or has_other_issuer else NextStep.SWITCH
-    return _unless_obstructed(replace(plan, step=step, renews_successor=has_other_issuer), host)
+    renews_successor = has_other_issuer or _is_reorder_due(plan, successor, criteria)
+    return _unless_obstructed(replace(plan, step=step, renews_successor=renews_successor), host)
+
+
+def _is_reorder_due(plan: KeyPlan, successor: Successor, criteria: Criteria) -> bool:
+    """Return whether a successor whose certificate was refused as less usable gets another now."""
+    if successor.refused is None:
+        return False
+    if any(reason.is_overdue or reason.check is Check.NAMED for reason in plan.reasons):
+        return True
+    requested = max(filter(None, (criteria.renew_before, criteria.before)), default=None)
+    return reorders.is_due(successor.refused, successor.refusal_count, criteria.now, requested)
 
 
 def _find_objection(

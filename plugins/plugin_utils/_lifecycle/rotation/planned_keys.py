@@ -52,6 +52,7 @@ from . import (
     key_records,
     old_ca_keys,
     predecessor_plans,
+    replacement_rows,
     rotation_rows,
     switch_guard,
 )
@@ -220,6 +221,7 @@ def plan_all(
     is_issuer: Callable[[str], bool],
     find_group_refusal: FindGroupRefusal = lambda _key: None,
     has_fixed_crl_url: Callable[[str], bool] = lambda _key: False,
+    read_trusted_roots: Callable[[], object] = lambda: None,
 ) -> list[PlannedKey]:
     """Read the vault's facts about a host's keys, and plan each key."""
     old_ids = [old["key_id"] for key in keys for old in key.row["old"]]
@@ -232,6 +234,7 @@ def plan_all(
     keys = _add_noted_issuers(keys, vault)
     banned = {*records.ban_times, *criteria.compromised}
     keys = [replace(key, row=rotation_rows.waive_clock_conflict(key.row, banned)) for key in keys]
+    keys = [_compare_replacement(key, banned, read_trusted_roots) for key in keys]
     keys, records = _add_inherited_times(keys, records, criteria, vault)
     keys = [replace(key, row=old_ca_keys.mark_predecessors(key.row, is_issuer)) for key in keys]
     planned = [_plan(key, records, None, criteria) for key in keys]
@@ -268,6 +271,13 @@ def plan_all(
             related = _omit_unrelated(key.inspected, undeclared, vault, host, criteria)
             planned[index] = _plan(key.inspected, records, related, criteria)
     return planned
+
+
+def _compare_replacement(
+    key: InspectedKey, banned: Collection[str], read_trusted_roots: Callable[[], object]
+) -> InspectedKey:
+    is_unusable = key.row["key_id"] in banned or key.revocation is not None
+    return replace(key, row=replacement_rows.compare(key.row, is_unusable, read_trusted_roots))
 
 
 def _add_inherited_times(
@@ -545,10 +555,13 @@ def _build_host_facts(key: InspectedKey) -> HostFacts:
             has_clock_conflict=rotation_rows.has_clock_conflict(row),
             remedy=rotation_rows.get_problem_remedy(row) or remedies.read(row),
         )
+        if "verdict" in row and row["verdict"].is_less_usable:
+            successor = replace(successor, refused=row["verdict"].ordered, refusal_count=row["verdict"].order_count)
     supplied = None
     if "supplied" in row and not row["is_supplied_installed"]:
+        verdict = row["supplied"]
         supplied = SuppliedCertificate(
-            parse_optional_time(row["supplied"].not_before), row["supplied"].problem, row["supplied"].remedy
+            parse_optional_time(verdict.not_before), verdict.problem, verdict.remedy, verdict.is_less_usable
         )
     holds_key_history = KeyLocation.of_item(key.item).capabilities.holds_key_history
     return HostFacts(

@@ -124,6 +124,7 @@ def _provision(state: RotationState, items: ModuleLists) -> PassOutcome:
         state.items.archive_settings if items["key_archive"] else state.items.given_archive_settings,
         state.build_placement(),
         is_rotation=True,
+        criteria=state.criteria,
     )
     return ProvisioningPass(state.host, state.connection, items, settings).run()
 
@@ -292,8 +293,8 @@ def _explain_barred_successor(location: str, error: ErrorRow) -> ErrorRow:
 def _predict_outcome(state: RotationState, key: PlannedKey, outcome: PassOutcome) -> None:
     """Record in check mode what would become of a key that is being rotated.
 
-    A successor that waits for the operator and keeps its CSR gets no outcome here: its inspection is still valid, so
-    ``rotation_results.request_tasks`` treats it as in a real run.
+    A successor that keeps its CSR, and waits for the operator or for its next order, gets no outcome here: its
+    inspection is still valid, so ``rotation_results.request_tasks`` treats it as in a real run.
     """
     if key.plan.step is NextStep.SWITCH:
         if key.key not in state.progress.shared:  # otherwise that depends on the other hosts
@@ -301,5 +302,7 @@ def _predict_outcome(state: RotationState, key: PlannedKey, outcome: PassOutcome
         return
     gets_csr = any(row["changed"] for row in outcome.request_rows if row["key"] == key.row["next"])
     is_prepared = key.row["next_key_id"] is not None and not gets_csr
-    if not (is_prepared and state.needs_operator(key.key)):
+    gets_certificate = any(row["changed"] for row in outcome.certificate_rows if row["key"] == key.row["next"])
+    stays_refused = "verdict" in key.row and key.row["verdict"].is_less_usable and not gets_certificate
+    if not (is_prepared and (stays_refused or state.needs_operator(key.key))):
         state.predict_rotation(key.key)

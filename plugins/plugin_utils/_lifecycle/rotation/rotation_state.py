@@ -111,6 +111,10 @@ class RotationState:
         """Return the keys' items of key_rotation."""
         return [self.items.rotated[key] for key in keys]
 
+    def list_revoked(self) -> list[str]:
+        """Return the keys whose certificates count as revoked."""
+        return [key for key, planned in self.planned.items() if planned.inspected.revocation]
+
     def list_reserved(self) -> list[str]:
         """Return the locations from which no archived key may move to a copy."""
         key_ids: dict[str, str | None] = dict.fromkeys(self.items.rotated)
@@ -183,6 +187,7 @@ class RotationState:
             host.is_issuer,
             self._find_group_refusal,
             host.has_fixed_crl_url,
+            host.read_trusted_roots,
         )
 
     def _find_group_refusal(self, key: str) -> Message | None:

@@ -158,7 +158,7 @@ def _run_rotation(
 
     def work(items: Sequence[key_rotation.KeyItem]) -> Outcome[key_rotation.Row]:
         inspection = state.inspections.build_reply(keys) if len(items) == len(keys) else None
-        job = switching.Switching(state.host, items, state.partners, state.criteria.compromised)
+        job = switching.Switching(state.host, items, state.partners, state.criteria.compromised, state.list_revoked())
         return operation(job, inspection)
 
     state.begin_step(keys)

@@ -114,7 +114,7 @@ def agree(state: RotationState) -> None:
         return
 
     def work(items: Sequence[key_rotation.KeyItem]) -> Outcome[key_rotation.Row]:
-        job = switching.Switching(state.host, items, stolen=state.criteria.compromised)
+        job = switching.Switching(state.host, items, stolen=state.criteria.compromised, revoked=state.list_revoked())
         return switching.agree(job, state.inspections.build_reply(item["key"] for item in items))
 
     state.begin_step(keys)

@@ -36,6 +36,7 @@ from ....module_utils._stores.age import item_options as age_options
 from ..._ansible.host_reply import HostReply, hold_messages
 from ..._ansible.managed_host import KeyJob, ManagedHost
 from ..._ansible.outcomes import Outcome
+from ..._certificates import known_revocations
 from ..._custody.archive import confirmed_archives, lost_keys
 from ..._custody.archive.confirmed_archives import ConfirmedArchives
 from ..._state.ledger import ca_notes, host_claims, records, standing
@@ -44,7 +45,7 @@ from ..._state.ledger.records import RevisionsByKey
 from ..._state.log import rotation_events
 from ..operations import hsm_sharers
 from ..removal import derived_removals, token_removal
-from . import old_ca_keys, rotation_diffs, rotation_rows, switch_guard
+from . import old_ca_keys, replacement_rows, rotation_diffs, rotation_rows, switch_guard
 from .predecessor_plans import only_signs
 from .rotation_rows import CheckedRow, get_key_ids, get_next_key_id
 
@@ -58,10 +59,12 @@ class Switching(KeyJob[protocol.KeyItem]):
     Attributes:
         partners: By key reference, the other hosts that take part in the switch of a shared key.
         stolen: The IDs of the keys that this run bans, which check mode does not note in the vault.
+        revoked: The keys whose certificates the caller knows to be revoked, perhaps from their CA's own records.
     """
 
     partners: Mapping[str, Collection[str]] = field(default_factory=dict)
     stolen: Collection[str] = ()
+    revoked: Collection[str] = ()
 
 
 @dataclass(frozen=True)
@@ -105,13 +108,24 @@ def _inspect(job: Switching, reply: _InspectionReply | None) -> tuple[_Inspectio
 
 
 def _check_inspection(job: Switching, reply: _InspectionReply) -> list[CheckedRow]:
-    """Return the validated rows of an inspection. A clock conflict does not block the replacement of a banned key."""
+    """Return the validated rows of an inspection. Neither a clock conflict nor a loss blocks a banned key's switch."""
     rows = rotation_rows.check_inspection_rows(job.items, job.host.policy, reply)
-    key_ids = [str(row["key_id"]) for row in rows if rotation_rows.has_clock_conflict(row)]
-    if not key_ids:
-        return rows
-    banned = {*job.stolen, *standing.find_banned(job.host.vault, key_ids)}
-    return [rotation_rows.waive_clock_conflict(row, banned) for row in rows]
+    return [_judge_successor(job, row) if "verdict" in row else row for row in rows]
+
+
+def _judge_successor(job: Switching, row: CheckedRow) -> CheckedRow:
+    """Compare a successor's certificate with the one in use. The vault is asked only if that would stop the switch."""
+    host = job.host
+    judged = replacement_rows.compare(row, False, host.read_trusted_roots)
+    if not (judged["verdict"].is_less_usable or rotation_rows.has_clock_conflict(row)):
+        return judged
+    banned = {*job.stolen, *standing.find_banned(host.vault, [str(row["key_id"])])}
+    is_unusable = row["key_id"] in banned or row["key"] in job.revoked
+    if row["leaf"] and not is_unusable:
+        leaves = {row["key"]: known_revocations.read_leaf(row["leaf"], row["chain"])}
+        is_unusable = bool(known_revocations.find(leaves, {}, host.vault))
+    row = rotation_rows.waive_clock_conflict(row, banned)
+    return replacement_rows.compare(row, is_unusable, host.read_trusted_roots)
 
 
 def agree(job: Switching, reply: _InspectionReply) -> Switched:

@@ -6,8 +6,9 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -20,6 +21,7 @@ from ....module_utils._pki.keys import pem, root_certificates
 from ....module_utils._protocol.key_services import SourcedCrl
 from ..._ansible import controller_paths, named_hosts
 from ..._ansible.ca_inventory import InventoryCa
+from ..._certificates.replacements import TrustedRoots
 
 ROOTS = "keyops_trusted_roots"
 CRLS = "keyops_crls"
@@ -62,6 +64,26 @@ def read(roots: object, crls: object, cas: Sequence[InventoryCa]) -> TrustLists:
         except KeyopsError as error:
             raise type(error)(f"{CRLS}[{index}]: {error}. Give a file with complete CRLs in PEM or DER") from error
     return lists
+
+
+def read_known_roots(read_variable: Callable[[], object]) -> TrustedRoots:
+    """Return the trusted roots that the controller can read without a call to a host.
+
+    A mistake in the variable must not stop a renewal. The trust files and the playbook validate report it.
+    """
+    try:
+        entries = to_list(read_variable() or [])
+    except KeyopsError:
+        return TrustedRoots()
+    roots: list[str] = []
+    has_remote_cas = False
+    for entry in entries:
+        if isinstance(entry, Mapping) and entry.get("host") and not named_hosts.is_controller(entry["host"]):
+            has_remote_cas = True
+            continue
+        with contextlib.suppress(KeyopsError):
+            roots += read_roots(entry.get("certificate") if isinstance(entry, Mapping) else entry)
+    return TrustedRoots(tuple(roots), has_remote_cas)
 
 
 def require_declared_roots(roots: object, cas: Sequence[InventoryCa]) -> None:

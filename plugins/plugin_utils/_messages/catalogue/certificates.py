@@ -24,7 +24,7 @@ ENTRIES: tuple[Entry, ...] = (
     ),
     Entry(
         "no-alternative-name",
-        Kind.ADVICE,
+        Kind.REFUSAL,
         "A new certificate names a host only in its common name, which TLS clients ignore",
         "For a server, set purpose: tls_server, or extended_key_usage: [serverAuth] in request; for a client, use "
         "clientAuth",
@@ -58,19 +58,44 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "certificate-differs-from-csr",
         Kind.ADVICE,
-        "A CA has changed the subject, usages or validity of a certificate, or has added names",
+        "A CA has changed the subject, usages or validity of a certificate, or its names",
     ),
     Entry(
         "certificate-lacks-requested-content",
         Kind.ADVICE,
-        "A new certificate lacks a requested alternative name or extension",
+        "A CA has left out or changed a requested extension",
+    ),
+    Entry(
+        "certificate-lacks-names",
+        Kind.REFUSAL,
+        "A certificate lacks a requested name. If no better one can stay in use, it is installed, and is a problem",
+        "Remove what the CA does not certify from the item, or correct the CA and renew the certificate",
+    ),
+    Entry(
+        "certificate-lacks-ca-limits",
+        Kind.REFUSAL,
+        "A CA's new certificate lacks the requested path length or name constraints",
+        "Have its issuer grant these limits, or remove them from the item",
+    ),
+    Entry(
+        "certificate-lacks-chain",
+        Kind.REFUSAL,
+        "A new certificate came without a chain, and the old chain has expired or does not verify it",
+        "Have the CA's reply include the certificates of its issuers. If a root has issued it, list that in "
+        "`keyops_trusted_roots`",
+    ),
+    Entry(
+        "certificate-outside-trusted-roots",
+        Kind.REFUSAL,
+        "Unlike the one in use, a new certificate does not verify against `keyops_trusted_roots`",
+        "Add its root there once its peers trust it, or correct the issuer",
     ),
     Entry("unused-certificates-in-reply", Kind.ADVICE, "A CA's reply has certificates that are not part of the chain"),
     Entry(
         "unverified-signature",
-        Kind.ADVICE,
+        Kind.REFUSAL,
         "The controller's library cryptography cannot verify a signature in a new certificate's chain",
-        "Upgrade it on the controller, or check the chain with openssl verify",
+        "Upgrade it on the controller, or have the CA sign with another algorithm",
     ),
     Entry(
         "possession-not-challenged",

@@ -139,12 +139,6 @@ ENTRIES: tuple[Entry, ...] = (
         "A successor is outside `rotation_dir`, and is ignored",
         "Remove it with `private_key` and `state: absent`",
     ),
-    Entry(
-        "successor-lacks-chain",
-        Kind.ADVICE,
-        "A new certificate came without a chain, and the old chain has expired or does not verify it",
-        "append its issuers' certificates, unless a root issued it",
-    ),
     Entry("successor-lacks-names", Kind.ADVICE, "A new certificate lacks names that the old one had"),
     Entry(
         "successor-names-not-compared",
