@@ -17,7 +17,7 @@ A less usable certificate is refused, unless the pair in use cannot stay. A cert
 is a problem. A missing chain or root is a defect only in the cases above. One acceptance ends both the refusal and the
 problem. reorders.py says when another certificate is ordered.
 
-operations/certification.py applies this to a key that stays, and rotation/replacement_rows.py to all that is at
+operations/renewal_comparison.py applies this to a key that stays, and rotation/replacement_rows.py to all that is at
 ``*.next``.
 """
 
@@ -229,8 +229,7 @@ def _compare_trust(new: Candidate, in_use: IssuedCertificate, roots: TrustedRoot
     if _is_under(roots.certificates, new_ders):
         return
 
-    had_chain = not all(root_certificates.is_root(der) for der in old_ders[1:])
-    if had_chain and len(new_ders) == 1 and not _needs_no_chain(new):
+    if len(old_ders) > 1 and len(new_ders) == 1 and not _needs_no_chain(new):
         cause = f"{new.path}: the certificate came without a chain, and the old chain has expired or does not verify it"
         remedy = offer("Have the CA's reply include the certificates of its issuers", "correct")
         remedy += ". If a root has issued it, list that in keyops_trusted_roots"

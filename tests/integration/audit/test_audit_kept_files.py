@@ -133,7 +133,10 @@ def test_backups_and_rejected_certificates_are_no_findings_and_hide_none(estate)
     certificate_restore.restore({**item, "passphrase": None}, state_dir)
     reply = existing_keys.issue(estate.scene.folder / "reply", *existing_keys.CA, key=Path(item["key"]))
     refused = {"path": item["certificate"], "content": reply.certificate.read_text(), "serial": "1f"}
-    refused_certificates.store(state_dir, {**refused, "order": "", "problem": "it is a CA certificate"})
+    refused.update(time="", count=0)
+    refused_certificates.store(
+        state_dir, {**refused, "order": "", "problem": "it is a CA certificate", "time": "", "count": 0}
+    )
     assert audit(estate, item, policy=policy) == []
 
     saved = Path(item["certificate"]).rename(estate.scene.folder / "saved.pem")
@@ -193,7 +196,10 @@ def test_a_kept_certificate_is_still_evidence_of_signing(estate, archive, kinds)
     estate.archive([item])
     reply = existing_keys.issue(estate.scene.folder / "reply", *existing_keys.TLS, key=Path(item["key"]))
     refused = {"path": "/mail.pem", "content": reply.certificate.read_text(), "serial": "1f"}
-    refused_certificates.store(f"{estate.host.folder}/state", {**refused, "order": "", "problem": "it allows signing"})
+    refused.update(time="", count=0)
+    refused_certificates.store(
+        f"{estate.host.folder}/state", {**refused, "order": "", "problem": "it allows signing", "time": "", "count": 0}
+    )
 
     assert [kind for kind, _name in audit(estate, item)] == kinds
 

@@ -20,14 +20,13 @@ from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.remedies import Remedy, offer
 from ....module_utils._lifecycle.rotation import rotation_files
 from ..._ansible.managed_host import ManagedHost
-from ..._certificates import due_dates, reorders, replacements
+from ..._certificates import due_dates, listed_roots, reorders, replacements
 from ..._certificates.certificate_plans import CertificatePlan, Reorder
 from ..._certificates.current_certificates import HostCsr
 from ..._certificates.issued import IssuedCertificate
 from ..._certificates.key_facts import Criteria
 from ..._state.ledger import certificate_standing
 from ..._state.ledger.certificate_chains import Leaf
-from ..trust import trust_lists
 
 
 def compare(host: ManagedHost, plan: CertificatePlan) -> CertificatePlan:
@@ -53,7 +52,7 @@ def compare(host: ManagedHost, plan: CertificatePlan) -> CertificatePlan:
         issued_by=plan.reply.issued_by if plan.reply else item["issued_by"],
     )
     in_use = _get_certificate_in_use(plan, csr)
-    roots = trust_lists.read_known_roots(host.read_trusted_roots) if in_use else replacements.TrustedRoots()
+    roots = listed_roots.read_known(host.read_trusted_roots) if in_use else replacements.TrustedRoots()
     defects = replacements.compare(candidate, in_use, roots)
     refusal = replacements.find_refusal(defects, is_ordered=True)
     if refusal is None or _must_be_replaced(host, plan, csr):
@@ -115,7 +114,7 @@ def _is_overdue(plan: CertificatePlan, csr: HostCsr, criteria: Criteria | None) 
 
 def _compute_order(host: ManagedHost, plan: CertificatePlan, csr: HostCsr) -> str:
     """Return a digest of the order and of all else that can end its refusal, so that each remedy works at once."""
-    roots = trust_lists.read_known_roots(host.read_trusted_roots)
+    roots = listed_roots.read_known(host.read_trusted_roots)
     accepted = sorted((entry["id"], entry["place"], entry["key_id"]) for entry in messages.list_accepted())
     terms = [csr.compute_order_digest(plan.item, plan.inspection), roots.certificates, roots.has_remote_cas, accepted]
     return canonical.hash_bytes(json.dumps(terms).encode())

@@ -11,9 +11,8 @@ from dataclasses import replace
 
 from ....module_utils._base.formats import clocks, times
 from ....module_utils._base.remedies import Remedy
-from ..._certificates import replacements
+from ..._certificates import listed_roots, replacements
 from ..._certificates.successor_certificates import Verdict
-from ..trust import trust_lists
 from .rotation_rows import CheckedRow
 
 
@@ -26,7 +25,7 @@ def compare(row: CheckedRow, is_unusable: bool, read_trusted_roots: Callable[[],
     verdict = _get_verdict(row)
     if verdict is None or verdict.candidate is None or verdict.problem:
         return row
-    roots = trust_lists.read_known_roots(read_trusted_roots)
+    roots = listed_roots.read_known(read_trusted_roots)
     defects = replacements.compare(verdict.candidate, verdict.in_use, roots)
     refusal = None
     if not (is_unusable or _must_be_replaced(row, verdict)):

@@ -6,22 +6,20 @@
 
 from __future__ import annotations
 
-import contextlib
 import os
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from ....module_utils._base.errors import FormatError, KeyopsError, OptionError
+from ....module_utils._base.errors import KeyopsError, OptionError
 from ....module_utils._base.formats import x509_loading
-from ....module_utils._base.fs import safe_files
 from ....module_utils._base.remedies import offer
 from ....module_utils._pki.ca import ca_replies, crl_dates, crl_sets, trusted_cas
-from ....module_utils._pki.keys import pem, root_certificates
+from ....module_utils._pki.keys import pem
 from ....module_utils._protocol.key_services import SourcedCrl
 from ..._ansible import controller_paths, named_hosts
 from ..._ansible.ca_inventory import InventoryCa
-from ..._certificates.replacements import TrustedRoots
+from ..._certificates import listed_roots
 
 ROOTS = "keyops_trusted_roots"
 CRLS = "keyops_crls"
@@ -66,26 +64,6 @@ def read(roots: object, crls: object, cas: Sequence[InventoryCa]) -> TrustLists:
     return lists
 
 
-def read_known_roots(read_variable: Callable[[], object]) -> TrustedRoots:
-    """Return the trusted roots that the controller can read without a call to a host.
-
-    A mistake in the variable must not stop a renewal. The trust files and the playbook validate report it.
-    """
-    try:
-        entries = to_list(read_variable() or [])
-    except KeyopsError:
-        return TrustedRoots()
-    roots: list[str] = []
-    has_remote_cas = False
-    for entry in entries:
-        if isinstance(entry, Mapping) and entry.get("host") and not named_hosts.is_controller(entry["host"]):
-            has_remote_cas = True
-            continue
-        with contextlib.suppress(KeyopsError):
-            roots += read_roots(entry.get("certificate") if isinstance(entry, Mapping) else entry)
-    return TrustedRoots(tuple(roots), has_remote_cas)
-
-
 def require_declared_roots(roots: object, cas: Sequence[InventoryCa]) -> None:
     """Raise OptionError if an entry names a CA that is not among ``cas``. No run could supply that root."""
     for index, entry in enumerate(to_list(roots)):
@@ -114,7 +92,7 @@ def add_single_cas(lists: TrustLists, items: Iterable[Mapping[str, Any]], cas: S
             if entry.get("host") or _search_declared(entry, cas):
                 lists.single_names[item["key"]] = _find_declared(entry, cas).name
             else:
-                facts = ca_replies.parse(_read_content(entry["certificate"]), "its content")[0]
+                facts = ca_replies.parse(listed_roots.read_content(entry["certificate"]), "its content")[0]
                 lists.single_certificates[item["key"]] = trusted_cas.encode(x509_loading.load_certificate(facts.der))
         except KeyopsError as error:
             raise type(error)(f"keyops_keys: {item['key']}: crl_ca: {error.cause}", error.remedy) from error
@@ -129,18 +107,7 @@ def _add_root(lists: TrustLists, entry: object, cas: Sequence[InventoryCa]) -> N
     if isinstance(entry, Mapping):
         lists.root_names.append(_find_declared(entry, cas).name)
     else:
-        lists.roots += read_roots(entry)
-
-
-def read_roots(entry: object) -> list[str]:
-    """Return, in PEM, the CA certificates of an entry that is a file or PEM text."""
-    roots = []
-    for facts in ca_replies.parse(_read_content(entry), "its content"):
-        certificate = x509_loading.load_certificate(facts.der)
-        if not facts.is_authority and not root_certificates.is_root(facts.der):
-            raise FormatError(f"{trusted_cas.describe(certificate)} is not a CA")
-        roots.append(trusted_cas.encode(certificate))
-    return roots
+        lists.roots += listed_roots.read_roots(entry)
 
 
 def _find_declared(entry: Mapping[str, object], cas: Sequence[InventoryCa]) -> InventoryCa:
@@ -166,7 +133,7 @@ def _search_declared(entry: Mapping[str, object], cas: Sequence[InventoryCa]) ->
 
 
 def _add_crls(lists: TrustLists, entry: object, source: str) -> None:
-    content = _read_content(entry)
+    content = listed_roots.read_content(entry)
     labels = {block.label for block in pem.split(content)}
     has_crls = crl_sets.LABEL in labels or crl_dates.read_issuer(content) is not None
     if has_crls:
@@ -176,11 +143,3 @@ def _add_crls(lists: TrustLists, entry: object, source: str) -> None:
         for facts in ca_replies.parse(content, "its content"):
             if facts.is_authority:
                 lists.signers.append(trusted_cas.encode(x509_loading.load_certificate(facts.der)))
-
-
-def _read_content(entry: object) -> bytes:
-    if isinstance(entry, str) and pem.looks_like_pem(entry):
-        return pem.normalize_text(entry)
-    if not isinstance(entry, str) or not entry or "\n" in entry or "://" in entry:
-        raise OptionError("it is neither a path nor PEM text")
-    return safe_files.read_file(controller_paths.resolve(entry), crl_sets.MAX_FILE_SIZE, follow_links=True)

@@ -15,6 +15,7 @@ from ....module_utils._base import messages
 from ....module_utils._base.errors import KeyopsError
 from ....module_utils._base.messages import Message
 from ....module_utils._pki.ca import trusted_cas
+from ..._certificates import listed_roots
 from ..._certificates.issuer_kinds import registry
 from ..._certificates.issuer_kinds.issuer import IssuerContext
 from ..._lifecycle.trust import trust_lists
@@ -42,7 +43,7 @@ def _read_listed(run: PeopleRun) -> list[str]:
         if isinstance(entry, Mapping):
             continue
         try:
-            roots += trust_lists.read_roots(entry)
+            roots += listed_roots.read_roots(entry)
         except KeyopsError as error:
             cause = f"{trust_lists.ROOTS}: people's files and pages lack one of its entries: {error.cause}"
             messages.report(Message("people-root-not-read", cause, error.remedy, place=trust_lists.ROOTS))
