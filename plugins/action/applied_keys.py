@@ -31,12 +31,14 @@ from ..plugin_utils._ansible.declared_cas import DeclaredCas
 from ..plugin_utils._ansible.disk_variable import DiskVariable
 from ..plugin_utils._ansible.host_reply import AnyHostReply
 from ..plugin_utils._ansible.lifecycle_action import HostUnreachable, LifecycleAction
+from ..plugin_utils._ansible.step_deadlines import ServiceOverdue
 from ..plugin_utils._certificates import absent_cas
 from ..plugin_utils._custody.disks.disk_guard import DiskVaultGuard
 from ..plugin_utils._items import declarations, unknown_names
 from ..plugin_utils._items.declarations import Declaration
 from ..plugin_utils._lifecycle.batches import timetable
 from ..plugin_utils._lifecycle.declaration import declared_keys
+from ..plugin_utils._lifecycle.provisioning import service_states
 from ..plugin_utils._lifecycle.rotation import actions, rotation_peers
 from ..plugin_utils._lifecycle.rotation.rotation_peers import Peers
 from ..plugin_utils._lifecycle.rotation.rotation_progress import Progress
@@ -209,7 +211,15 @@ class ActionModule(LifecycleAction):
         )
         read_origin = partial(item_origins.read, self._templar, self._variables)
         cas = DeclaredCas(self._templar, self._variables, task.transport == "local", task.lockstep)
-        return applied_keys.Play(peers, self._declared, read_origin, cas, partial(self._find_undeclared_root, task))
+        find_root_error = partial(self._find_undeclared_root, task)
+        return applied_keys.Play(peers, self._declared, read_origin, cas, find_root_error, self._query_service)
+
+    def _query_service(self, name: str) -> TaskResult:
+        """Return a service's state. If that is unknown, the key proceeds, and its notification reports the cause."""
+        try:
+            return self._run_service_module(name, "started", is_query=True)
+        except ServiceOverdue as overdue:
+            return service_states.build_overdue_result(f"did not report its state within {overdue.seconds} seconds")
 
     def _find_undeclared_root(self, task: ControllerTask[Any, Vault | None]) -> ErrorRow | None:
         scope = task.params["trust_scope"]

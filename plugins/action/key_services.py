@@ -58,10 +58,9 @@ class ActionModule(LifecycleAction):
     def _manage(self, name: str, state: str, is_query: bool) -> TaskResult:
         """Run the service manager, and show what it has changed."""
         try:
-            with self._check_mode(is_query), self._wait_for_service(f"the service {name}"):
-                options = {"name": name, "state": state}
-                # Without the fact service_mgr, Ansible would detect the service manager anew for each call.
-                result = self.run_action("ansible.builtin.service", options, self._variables, self._share_facts)
+            if state == service_reloads.RESET:
+                return self._reset_failed_state(name)
+            result = self._run_service_module(name, state, is_query)
         except ServiceOverdue as overdue:
             finding = "did not report its state" if is_query else f"was not {state}"
             return service_states.build_overdue_result(f"{finding} within {overdue.seconds} seconds")
@@ -70,6 +69,13 @@ class ActionModule(LifecycleAction):
             verb = "would be" if self._is_check_mode else "was"
             self._show(escape_controls(f"{self._get_target_host()}: {name} {verb} {state}"))
         return result
+
+    def _reset_failed_state(self, unit: str) -> TaskResult:
+        """Have systemd forget a unit's failure and its recent starts. No module of Ansible does that."""
+        with self._wait_for_service(f"the service {unit}"):
+            options = {"argv": ["systemctl", "reset-failed", "--", unit]}
+            result = self.run_action("ansible.builtin.command", options, self._variables)
+        return {"failed": bool(result.get("failed")), "msg": result.get("stderr") or result.get("msg")}
 
 
 def _run_step(task: ControllerTask[Options], observed: dict[str, Any] | None) -> TaskResult:

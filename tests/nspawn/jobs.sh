@@ -66,6 +66,14 @@ expect_end() {
 # list_processes JOB: prints the processes of the job's user in the job's unit.
 list_processes() { ps -ww -U keyops -o unit:40=,pid=,args= | sed -n "/^keyops-job-$1.service /p"; }
 
+read_serial() { openssl x509 -noout -serial -in "$1"; }
+
+# is_served PORT CERTIFICATE
+is_served() {
+    openssl s_client -connect "127.0.0.1:$1" -CAfile /home/keyops/ca.pem -verify_return_error >/run/scenario/session 2>&1 &&
+        [ "$(read_serial /run/scenario/session)" = "$(read_serial "$2")" ]
+}
+
 # expect_next_run_to_succeed JOB
 expect_next_run_to_succeed() {
     step "the timer's next run succeeds"

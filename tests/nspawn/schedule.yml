@@ -8,7 +8,7 @@
     ansible_pipelining: true
     keyops_schedule_user: keyops
     keyops_schedule_packages: []  # cron is installed
-    keyops_schedule_jobs: "{{ jobs | map('combine', common_options) }}"
+    keyops_schedule_jobs: "{{ jobs | map('combine', common_options, list_merge='prepend') }}"
     common_options:
       inventory: ["{{ playbook_dir }}/inventory.yml"]
       on_calendar: "*:*:0/5"
@@ -23,6 +23,9 @@
         variables:
           keyops_rotate_before: "{{ rotate_before }}"
           keyops_step_timeout: 30
+      - name: proxy
+        playbook: keyops.lifecycle.apply
+        inventory: [/run/scenario/proxy.yml]  # after the common one
       - name: remote
         playbook: "{{ playbook_dir }}/hang.yml"
         variables: {job: remote, target: db}

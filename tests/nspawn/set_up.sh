@@ -24,7 +24,8 @@ printf '[Unit]\nConditionPathExists=/run/scenario/%%N.permit\nStartLimitInterval
 # By default, systemd may delay a timer by a minute.
 mkdir -p /run/systemd/system/keyops-job-.timer.d
 printf '[Timer]\nAccuracySec=100ms\n' >/run/systemd/system/keyops-job-.timer.d/accuracy.conf
-cp database.service /etc/systemd/system
+cp database.service proxy.service /etc/systemd/system
+cp proxy.yml /run/scenario
 systemctl daemon-reload
 
 step "provisioning the database's key over SSH"

@@ -251,6 +251,13 @@ class ModuleRunner(ActionBase):
         result["warnings"] = [_get_warning_text(warning) for warning in result.get("warnings") or ()]
         return result
 
+    def _run_service_module(self, name: str, state: str, is_query: bool) -> TaskResult:
+        """Run ``ansible.builtin.service``, in check mode for a query. Raise ServiceOverdue at its deadline."""
+        with self._check_mode(is_query), self._wait_for_service(f"the service {name}"):
+            options = {"name": name, "state": state}
+            # Without the fact service_mgr, Ansible would detect the service manager anew for each call.
+            return self.run_action("ansible.builtin.service", options, self._variables, self._share_facts)
+
     def _share_facts(self, action: Any) -> None:
         """Let one of Ansible's actions reuse the facts that an earlier one has gathered for this action."""
         execute = private_names.read(action, "_execute_module")

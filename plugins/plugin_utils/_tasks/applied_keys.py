@@ -67,6 +67,7 @@ from .._lifecycle.provisioning import (
     pass_results,
     service_reloads,
     split_addresses,
+    unreloadable_units,
 )
 from .._lifecycle.provisioning.first_pass import Provisioning
 from .._lifecycle.provisioning.provisioning_pass import PassSettings
@@ -76,6 +77,7 @@ from .._lifecycle.rotation import (
     kept_predecessors,
     left_out,
     offline_cas,
+    reload_guard,
     rotation_diffs,
     rotation_items,
     rotation_observations,
@@ -116,6 +118,7 @@ class Play:
         declared: The items of the option ``keys``, if the action has read them.
         read_origin: Without it, the items are not described in the vault.
         cas, find_root_error: See ``upkeep.Context``.
+        query_service: Without it, nothing is known about the services before they are notified.
     """
 
     peers: Peers = field(default_factory=Peers)
@@ -123,6 +126,7 @@ class Play:
     read_origin: Callable[[], Origin] | None = None
     cas: DeclaredCas | None = None
     find_root_error: Callable[[], ErrorRow | None] = lambda: None
+    query_service: unreloadable_units.Query = lambda _name: {}
 
 
 def run(task: _Task, play: Play | None = None) -> TaskResult:
@@ -143,7 +147,7 @@ def run(task: _Task, play: Play | None = None) -> TaskResult:
     _attempt(state, lambda: _observe(state, play.peers))  # 1
     if not state.is_upkeep_due:
         _describe_items(state, play, None)
-        return _renew(task, state, play.peers, None)
+        return _renew(task, state, play, None)
 
     context = upkeep.Context(
         _build_clone_context(task), _build_address_context(task), play.cas, offline, play.find_root_error
@@ -156,7 +160,7 @@ def run(task: _Task, play: Play | None = None) -> TaskResult:
         return _end_without_renewals(task, state, kept, failure)
     if second_look.is_needed(state, kept):
         return _end_before_second_look(task, state, kept, failure)
-    return _renew(task, state, play.peers, kept, failure)
+    return _renew(task, state, play, kept, failure)
 
 
 def _observe(state: RotationState, peers: Peers) -> None:
@@ -225,17 +229,17 @@ def _end_before_second_look(
 
 
 def _renew(
-    task: _Task, state: RotationState, peers: Peers, kept: upkeep.Kept | None, upkeep_failure: Failure | None = None
+    task: _Task, state: RotationState, play: Play, kept: upkeep.Kept | None, upkeep_failure: Failure | None = None
 ) -> TaskResult:
     """Take every step of the renewals that is possible now, and return the result."""
     set_aside = []
     if kept:
         if state.list_open() or kept.touched:
-            _attempt(state, lambda: rotation_survey.renew_crls(state, peers))  # 3
+            _attempt(state, lambda: rotation_survey.renew_crls(state, play.peers))  # 3
         set_aside = second_look.set_aside(state, kept)
     if state.progress.is_first:
         state.progress.leaves_outdated = state.scope.keeps_up and not state.select(*BUSY_STEPS)
-    _attempt(state, lambda: _advance(task, state, peers))
+    _attempt(state, lambda: _advance(task, state, play))
     state.progress.results += [key.build_result_row() for key in set_aside]
 
     rotation_observations.record(state)
@@ -405,8 +409,9 @@ def _stop_refused(task: _Task, items: RotationItems, progress: Progress) -> None
             progress.fail(key, error)
 
 
-def _advance(task: _Task, state: RotationState, peers: Peers) -> None:
+def _advance(task: _Task, state: RotationState, play: Play) -> None:
     """Take every step that is possible after the survey."""
+    peers = play.peers
     if state.progress.is_first:
         offline_cas.skip_absent_keys(state, task.is_offline)
         absent_tokens.skip_current_keys(state)
@@ -424,7 +429,7 @@ def _advance(task: _Task, state: RotationState, peers: Peers) -> None:
     rotation_survey.show_plans(state)
     rotation_predictions.predict_for_new_cas(state)
 
-    _repeat_if_overtaken(state, partial(_execute, state, peers))
+    _repeat_if_overtaken(state, partial(_execute, state, play))
     rotation_results.request_tasks(state)
     ca_passes.end_task(state)
     if state.progress.disks is None:
@@ -526,7 +531,8 @@ def _repeat_if_overtaken(state: RotationState, work: Callable[[bool], None]) -> 
             is_repeated = True
 
 
-def _execute(state: RotationState, peers: Peers, is_repeated: bool = False) -> None:
+def _execute(state: RotationState, play: Play, is_repeated: bool = False) -> None:
+    peers = play.peers
     if is_repeated:
         state.refresh(state.list_open())
     rotation_steps.forget_outdated_notifications(state)
@@ -536,6 +542,7 @@ def _execute(state: RotationState, peers: Peers, is_repeated: bool = False) -> N
     if state.host.check_mode:
         rotation_predictions.stop_failing_keys(state)
     rotation_steps.discard(state)
+    reload_guard.refuse_unreloadable(state, play.query_service)
     supplied_certificates.install(state)
     rotation_preparation.prepare(state)  # 5
     _record_owners(state)
@@ -546,7 +553,7 @@ def _execute(state: RotationState, peers: Peers, is_repeated: bool = False) -> N
     has_finished = rotation_steps.finish(state)
     if (has_ended or has_finished) and state.select(NextStep.PREPARE, NextStep.CERTIFY, NextStep.DISCARD):
         state.partners.clear()
-        _execute(state, peers)  # a key whose earlier rotation is now finished is due again
+        _execute(state, play)  # a key whose earlier rotation is now finished is due again
     supplied_certificates.remove_installed(state)
     rotation_steps.retire(state)  # 7
 

@@ -128,6 +128,7 @@ def _record_attempt(task: _Task, notification: Notification, observed: Mapping[s
     notification["unknown"] = {name: found.message for name, found in before.items() if found.state is State.UNKNOWN}
     notification["unverified"] = [item["key"] for item in _select_items(task, keys) if not item["verify"]]
     service_outcomes.note_parts(notification, request["parts"])
+    service_outcomes.note_unreloadable_units(notification, observed["before"])
     service_outcomes.note_idle_services(notification, before)
     planned = service_outcomes.plan_actions(notification, before)
     actions = earlier_actions.settle(notification, planned, reply.results, observed["before"])
@@ -158,6 +159,9 @@ def _conclude(task: _Task, notification: Notification, observed: Mapping[str, An
         for name in notification["busy"].keys() - notification["unknown"].keys():
             cause = f"the service {name} cannot be notified (it {notification['busy'][name]})"
             messages.report(Message("busy-service", cause))
+        for name in notification["unreloadable"]:
+            cause = f"the service {name} cannot be notified (systemd cannot reload it)"
+            messages.report(Message("reload-would-fail", cause))
         for name in notification["failed_earlier"]:
             cause = f"the last reload or restart of {name} has failed, so its key would be restored"
             messages.report(Message("earlier-reload-failed", cause))

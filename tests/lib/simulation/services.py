@@ -31,7 +31,8 @@ class Service:
         state: systemd's ActiveState.
         fault: ``fails`` if every reload and restart fails, ``ignores`` if a reload succeeds and loads nothing,
             ``exits`` if it fails some time after each restart, ``hangs`` if it does not finish an earlier reload,
-            ``outlasts`` if every reload and restart misses its deadline, and runs until ``finish_job``.
+            ``outlasts`` if every reload and restart misses its deadline, and runs until ``finish_job``,
+            ``rejects`` if its next restart fails so often that it reaches systemd's start limit.
         is_exiting: Whether it is about to fail: after the next query, or when the run is over.
         is_stale: Whether it has ignored its last reload.
         loads: How often it was reloaded or restarted.
@@ -40,6 +41,9 @@ class Service:
         starts: How often it was restarted.
         has_failed_reload: Whether its last reload has failed.
         has_history: Whether the manager reports the last two facts and ``loads``, as systemd does.
+        is_limited: Whether the manager refuses to start it until its failed state is reset.
+        refused_starts: How many starts the manager has refused for that reason.
+        can_reload: Whether its unit has ``ExecReload``.
     """
 
     files: dict[str, list[str]] = field(default_factory=dict)
@@ -54,6 +58,9 @@ class Service:
     starts: int = 0
     has_failed_reload: bool = False
     has_history: bool = False
+    is_limited: bool = False
+    refused_starts: int = 0
+    can_reload: bool = True
 
     def describe(self) -> dict[str, str]:
         """Return the properties of its unit."""
@@ -62,6 +69,10 @@ class Service:
             status["InvocationID"] = str(self.starts)
             status["StateChangeTimestampMonotonic"] = str(self.loads)
             status["ReloadResult"] = "exit-code" if self.has_failed_reload else "success"
+        if self.is_limited or self.fault == "rejects":
+            status["StartLimitBurst"] = "5"
+        if not self.can_reload:
+            status["CanReload"] = "no"
         return status
 
 
@@ -104,9 +115,24 @@ class Manager:
             service.job = state
             self.write(name, service)
             return {"is_late": True}
+        if state == "reloaded" and not service.can_reload:
+            return {"failed": True, "msg": f"Job type reload is not applicable for unit {name}.service"}
+        if service.is_limited:
+            self.write(name, replace(service, refused_starts=service.refused_starts + 1))
+            return {"failed": True, "msg": "Start request repeated too quickly"}
+        if state == "restarted" and service.fault == "rejects":
+            self._stop(service)
+            self.write(name, replace(service, fault="", is_limited=True))
+            return {"failed": True, "msg": f"Job for {name}.service failed"}
         if not self.load(name, is_restart=state != "reloaded"):
             return {"failed": True, "msg": f"Job for {name}.service failed"}
         return {"changed": True, "status": status}
+
+    def reset_failed(self, name: str) -> None:
+        """Do what ``systemctl reset-failed`` does."""
+        service = self.read(name)
+        state = "inactive" if service.state == "failed" else service.state
+        self.write(name, replace(service, state=state, is_limited=False))
 
     def finish_job(self, name: str, succeeds: bool) -> None:
         """End the action that has missed its deadline, if there is one."""
@@ -139,6 +165,7 @@ class Manager:
         """Reload or restart a service, and return whether that has succeeded. Only a failed restart stops it."""
         service = self.read(name)
         service.loads += 1
+        service.is_limited = False  # an operator who starts it knows of the limit
         is_restart |= service.state != "active"
         chains = {key_name: load_chain(*paths) for key_name, paths in service.files.items()}
         has_succeeded = all(chains.values()) and service.fault != "fails"

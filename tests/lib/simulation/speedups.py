@@ -12,7 +12,6 @@ from collections.abc import Iterator
 from unittest import mock
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import dsse, record
-from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.ca import ca_replies
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.discovery import describe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys import certificate_parts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys.containers import pbes2
@@ -27,7 +26,7 @@ _CACHED_PARSERS = (
     (certificate_reading, "_parse_certificate_or_csr"),
     (certificate_parts, "read"),
     (describe, "_format_distinguished_name"),
-    (ca_replies, "_normalize_name"),
+    (certificate_parts, "normalize_name"),
 )
 
 

@@ -4,18 +4,13 @@
 # shellcheck source=tests/nspawn/jobs.sh
 . ./jobs.sh
 tls=/srv/database/tls
-read_serial() { openssl x509 -noout -serial -in "$1"; }
-is_served() {
-    openssl s_client -connect 127.0.0.1:5432 -CAfile /home/keyops/ca.pem -verify_return_error >/run/scenario/session 2>&1 &&
-        [ "$(read_serial /run/scenario/session)" = "$(read_serial "$1")" ]
-}
 has_database_failed() { [ "$(read_property database ActiveState)" = failed ]; }
 
 step "the database accepts only its first certificate"
 cp $tls.pem /run/scenario/accepted.pem
 old_files="$(sha256sum $tls.{key,pem})"
 systemctl start database
-await "the first certificate" is_served $tls.pem
+await "the first certificate" is_served 5432 $tls.pem
 : >/run/scenario/starts
 
 step "first run: the restart misses its deadline, and no second one is started"
@@ -33,7 +28,7 @@ start_run rotate
 await "the end of rotate" has_ended rotate
 expect "the database's state" "$(read_property database ActiveState)" active
 expect "the key and certificate" "$(sha256sum $tls.{key,pem})" "$old_files"
-await "the old certificate" is_served /run/scenario/accepted.pem
+await "the old certificate" is_served 5432 /run/scenario/accepted.pem
 
 step "both runs have reported a failed key, and not an unreachable host"
 expect_end rotate 2 failed
@@ -46,4 +41,4 @@ step "the database accepts any certificate"
 rm /run/scenario/accepted.pem
 expect_next_run_to_succeed rotate
 [ "$(sha256sum $tls.{key,pem})" != "$old_files" ] || fail "the key was not rotated"
-await "the new certificate" is_served $tls.pem
+await "the new certificate" is_served 5432 $tls.pem

@@ -12,8 +12,8 @@ A notification has one or two rounds. In the second, the services are notified o
   does not pass the action on is reported as not notified, unless ``verify`` decides.
 - If a reload or restart fails, a service does not come back, or ``verify`` fails, the previous key and certificate are
   restored, but never a banned key or a revoked or expired certificate.
-- An unknown service, a unit that does not finish reloading, and a failure in the user's own tasks say nothing about
-  the key. It stays, and remains pending.
+- An unknown service, a unit that cannot reload or does not finish reloading, and a failure in the user's own tasks
+  say nothing about the key. It stays, and remains pending.
 - So it does while an action that has missed its deadline may still be running. earlier_actions.py finds its outcome.
 """
 
@@ -35,7 +35,7 @@ from ..._state.ledger import certificate_standing, standing
 from ..._state.ledger.certificate_chains import Leaf
 from ..._state.ledger.certificate_standing import RevocationCause
 from ..._state.vault.contract import Vault
-from . import service_states
+from . import service_states, unreloadable_units
 from .service_states import Observation, ServiceResult, State
 
 #: In seconds, the pauses between the queries of a unit that is reloading.
@@ -66,6 +66,8 @@ class Notification(TypedDict):
     parts: dict[str, list[str]]
     #: By service name, why the service manager cannot report its state.
     unknown: dict[str, str]
+    #: The running units that are to be reloaded in this round, although systemd cannot do that. They get no action.
+    unreloadable: list[str]
     #: By service name, why it gets no action in this round: an earlier one is running, or its query is overdue.
     busy: dict[str, str]
     #: By service name, the keys with which an earlier action has failed. It gets no action in this round either.
@@ -191,6 +193,7 @@ def start(rows: list[Row]) -> Notification:
         expected={},
         parts={},
         unknown={},
+        unreloadable=[],
         busy={},
         failed_earlier={},
         succeeded_earlier=[],
@@ -275,13 +278,22 @@ def note_unready_keys(notification: Notification, rows: list[Row]) -> None:
             _note_not_notified(notification, row, list_services([row]), "the key has no matching certificate")
 
 
+def note_unreloadable_units(notification: Notification, results: Mapping[str, ServiceResult]) -> None:
+    """Record the units that the pending keys would reload in vain."""
+    rows = notification["pending"]
+    restarted = {name for row in rows for name in row["restart"]}
+    notification["unreloadable"] = unreloadable_units.select(list_services(rows), restarted, results.__getitem__)
+
+
 def note_idle_services(notification: Notification, before: Mapping[str, Observation]) -> None:
     """Record the services of the pending keys for which no action is planned."""
     reasons = {State.UNKNOWN: "it is unknown", State.FAILED: "it had failed before"}
     notified = {action["name"] for action in plan_actions(notification, before)}
     for row in notification["pending"]:
         for name in list_services([row]):
-            if name not in notified:
+            if name in notification["unreloadable"]:
+                _note_not_notified(notification, row, [name], "systemd cannot reload it")
+            elif name not in notified:
                 _note_not_notified(notification, row, [name], reasons.get(before[name].state, "it is stopped"))
 
 
@@ -309,7 +321,7 @@ def plan_actions(notification: Notification, before: Mapping[str, Observation]) 
 
     actions = []
     for name in list_services(notification["pending"]):
-        if name in expected and name not in notification["unknown"]:
+        if name in expected and name not in notification["unknown"] and name not in notification["unreloadable"]:
             can_reload = before[name].state in (State.RUNNING, State.RELOADING) and name not in restarted
             actions.append(Action(name=name, state="reloaded" if can_reload else "restarted"))
 
@@ -345,6 +357,12 @@ def evaluate(row: Row, notification: Notification, outcome: Round) -> Verdict:
     faults = _find_faults(row["key"], units, notification, outcome)  # 2
 
     texts = _describe_faults(units.unknown, faults)  # 3
+    remedy = _offer_installation() if units.unknown else remedies.NONE
+    unreloadable = [name for name in row["reload"] if name in notification["unreloadable"]]
+    if unreloadable:
+        restart = unreloadable_units.offer_restart(row["key"], unreloadable)
+        texts.append(f"systemd cannot reload {', '.join(unreloadable)}, which has not read the new files. {restart}")
+        remedy += restart
     if outcome.task_failure:
         texts.append(outcome.task_failure)
     is_undecided = bool(units.late) and not texts
@@ -359,9 +377,9 @@ def evaluate(row: Row, notification: Notification, outcome: Round) -> Verdict:
         blames_key=blames_key,
         is_down=is_down or not all(outcome.is_up(name) for name in units.undecided),
         is_stopped=bool(list_services([row])) and not units.expected,
-        verifies=not (units.unknown or units.late or faults.skipped or blames_key),
+        verifies=not (units.unknown or units.late or unreloadable or faults.skipped or blames_key),
         is_undecided=is_undecided,
-        remedy=_offer_installation() if units.unknown else remedies.NONE,
+        remedy=remedy,
     )
 
 

@@ -11,6 +11,9 @@ key_services evaluates them.
   notified once it has finished, or not at all.
 - A unit may be active as soon as its process exists, and exit when it reads the key. Where no ``verify`` would reveal
   that, the services are queried again after the settling time.
+- systemd's start limit counts automatic and manual starts, and then refuses both. A unit's failed state, and with it
+  that count, is therefore reset before each restart. Otherwise a unit that has rejected its new key would stay down
+  with the restored one, and a unit that several runs restart in quick succession would seem to reject a good key.
 - The parts of a unit without a process (service_states.py) are observed too.
 - A call that misses its deadline is left running. The units that it may affect get no other action.
 - All services of a host share each pause, and check mode has none.
@@ -28,12 +31,14 @@ from ..._ansible import joined_results
 from . import service_outcomes, service_states
 
 #: Runs ``ansible.builtin.service`` with a name and a state; in check mode if the third argument is true.
+#: For the state ``RESET``, which that module lacks, it runs ``systemctl reset-failed``.
 Manager = Callable[[str, str, bool], TaskResult]
 #: Runs key_services with this value of ``observed``. A key's problem is returned, not raised.
 RunStep = Callable[[dict[str, Any]], TaskResult]
 #: By service name.
 _Results = dict[str, service_states.ServiceResult]
 
+RESET = "reset"
 _MAX_SETTLING_TIME = 3600
 
 
@@ -58,9 +63,9 @@ def reload(
     if check_mode:
         replies = {name: manager(name, state, False) for name, state in requested.items()}
     else:
-        replies = _notify(manager, requested, before)
-        unverified = service_outcomes.list_unverified_services(result["notification"])
         parts = service_outcomes.list_expected_parts(result["notification"], requested)
+        replies = _notify(manager, requested, parts, before)
+        unverified = service_outcomes.list_unverified_services(result["notification"])
         overdue = service_states.read_overdue(replies)
         undecided = service_outcomes.list_expected_parts(result["notification"], overdue)
         _await_restarts(manager, [part for part in parts if part not in undecided])
@@ -84,10 +89,10 @@ def reload(
     return joined_results.join(earlier, {**result, "observed": observed})
 
 
-def _notify(manager: Manager, requested: Mapping[str, str], before: _Results) -> _Results:
+def _notify(manager: Manager, requested: Mapping[str, str], parts: Collection[str], before: _Results) -> _Results:
     """Reload or restart each service as soon as it is not reloading, and return the replies.
 
-    The reply for a unit that was never notified shows it as reloading.
+    The reply for a unit that was never notified shows it as reloading. ``parts`` are those that must be running.
     """
     replies: _Results = {}
     found = {name: before[name] for name in requested}
@@ -98,6 +103,8 @@ def _notify(manager: Manager, requested: Mapping[str, str], before: _Results) ->
                 replies[name] = service_states.build_overdue_result(f"must wait for {blocker}")
             elif service_states.is_reloading(query):
                 replies[name] = {"status": query["status"]}
+            elif requested[name] == "restarted":
+                replies[name] = _restart(manager, name, parts, before)
             else:
                 replies[name] = manager(name, requested[name], False)
         # This includes a unit that has begun to reload since the query.
@@ -107,6 +114,25 @@ def _notify(manager: Manager, requested: Mapping[str, str], before: _Results) ->
         sleep(pause)
         found = _query(manager, reloading)
     return replies
+
+
+def _restart(manager: Manager, name: str, parts: Collection[str], before: _Results) -> service_states.ServiceResult:
+    """Reset the start limit of a unit and of the parts that it restarts, restart it, and return the reply.
+
+    A part that is not in ``parts`` had failed for another reason, and keeps that state. A failed reset matters only if
+    the restart fails too.
+    """
+    reached = service_states.list_reached_units(name, "restarted", before)
+    units = [name, *(unit for unit in reached[1:] if unit in parts)]
+    resets = {unit: manager(unit, RESET, False) for unit in units if service_states.has_start_limit(before[unit])}
+    reply = manager(name, "restarted", False)
+
+    reset_failures = {**service_states.read_failures(resets), **service_states.read_overdue(resets)}
+    restart_failure = service_states.read_failures({name: reply}).get(name)
+    if not (restart_failure and reset_failures):
+        return reply
+    notes = [f"systemctl reset-failed {unit} had failed: {message}" for unit, message in reset_failures.items()]
+    return {**reply, "msg": "; ".join([*notes, restart_failure])}
 
 
 def _find_overlapping(name: str, overdue: Iterable[str], before: _Results) -> str | None:

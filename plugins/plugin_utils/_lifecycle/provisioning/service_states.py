@@ -30,6 +30,7 @@ _PROPERTIES = (
     "NRestarts",
     "PropagatesReloadTo",
     "ReloadResult",
+    "StartLimitBurst",
     "StateChangeTimestampMonotonic",
     "SubState",
     "Type",
@@ -135,6 +136,16 @@ def has_failed(result: ServiceResult) -> bool:
 def has_failed_reload(result: ServiceResult) -> bool:
     """Return whether systemd reports that the unit's last reload since its start has failed."""
     return _get_property(result, "ReloadResult") not in ("", "success")
+
+
+def has_start_limit(result: ServiceResult) -> bool:
+    """Return whether systemd refuses to start the unit after too many starts. By default, it does."""
+    return _get_property(result, "StartLimitBurst") not in ("", "0")
+
+
+def refuses_reload(result: ServiceResult) -> bool:
+    """Return whether the unit is running, and systemd refuses every reload of it, as it does without ``ExecReload``."""
+    return is_running(result) and not _accepts(result, "reloaded")
 
 
 def is_in_transition(result: ServiceResult) -> bool:

@@ -40,6 +40,19 @@ ENTRIES: tuple[Entry, ...] = (
     ),
     Entry("unknown-service", Kind.ADVICE, "In check mode: the service manager does not know a service"),
     Entry(
+        "unit-cannot-reload",
+        Kind.REFUSAL,
+        "A key is not renewed or replaced, because its `reload` names a running unit that systemd cannot reload",
+        "Move the unit from `reload` to `restart`",
+        is_acceptable=False,
+    ),
+    Entry(
+        "reload-would-fail",
+        Kind.ADVICE,
+        "In check mode: a service cannot be notified, because systemd cannot reload it",
+        "Move the unit from reload to restart",
+    ),
+    Entry(
         "busy-service",
         Kind.ADVICE,
         "In check mode: a service cannot be notified, because an earlier action is still running",

@@ -294,6 +294,15 @@ def _manage_service(call: Call) -> dict:
     return result
 
 
+def _run_command(call: Call) -> dict:
+    """Reset a unit's failed state. Any other command succeeds without an effect."""
+    arguments = call.options.get("argv", [])
+    if arguments[:2] == ["systemctl", "reset-failed"]:
+        call.connect()
+        services.Manager(call.variables["simulated_services"]).reset_failed(arguments[-1])
+    return {"rc": 0}
+
+
 def _gather_facts(call: Call) -> dict:
     call.connect()
     python = {"executable": sys.executable, "version": {"major": 3, "minor": 11}}
@@ -302,6 +311,7 @@ def _gather_facts(call: Call) -> dict:
 
 _BUILTIN: dict[str, Callable[[Call], dict]] = {
     "assert": _assert,
+    "command": _run_command,
     "debug": lambda call: {"msg": call.options["msg"]},
     "fail": lambda call: {"failed": True, "msg": call.options["msg"]},
     "file": _create_directory,
@@ -315,5 +325,4 @@ _BUILTIN: dict[str, Callable[[Call], dict]] = {
     # The role prepare: the libraries are already installed.
     "setup": _gather_facts,
     "package": lambda _call: {},
-    "command": lambda _call: {"rc": 0},
 }

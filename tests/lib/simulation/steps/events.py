@@ -9,6 +9,7 @@ from __future__ import annotations
 from dataclasses import replace
 from pathlib import Path
 
+from simulation.checks.transition import require
 from simulation.choices import Choices, NotApplicable
 from simulation.hosts import RESTARTED_SERVICES
 from simulation.player.runs import Run
@@ -69,6 +70,24 @@ def renew_with_hung_service(simulation: Simulation, choices: Choices) -> None:
     simulation.run(Run(second_playbook, limit=host.name))
     host.manager.finish_job(name, succeeds=ending == "succeeds")
     simulation.run(Run("rotate", limit=host.name))
+
+
+@step("routine", weight=1)
+def renew_at_start_limit(simulation: Simulation, choices: Choices) -> None:
+    """Rotate a key that its service rejects until systemd refuses to start it. No run may be refused for that."""
+    host = choices.one("host", simulation.world.hosts)
+    running = [name for name in host.manager.list_names() if host.manager.read(name).state == "active"]
+    name = choices.one("service", [name for name in running if name in RESTARTED_SERVICES])
+    service = host.manager.read(name)
+    paths = [files[0] for files in service.files.values()]
+    key_ids = [key.key_id for key in map(simulation.state.find_key, paths) if key]
+    if not key_ids:
+        raise NotApplicable
+
+    host.set_service_fault(name, "rejects")
+    simulation.run(Run("rotate", {"keyops_rotate_key_ids": key_ids}, limit=host.name))
+    host.set_service_fault(name, service.fault)
+    require(not host.manager.read(name).refused_starts, "3: start limit", f"{name} on {host.name} was not reset")
 
 
 @step("outages", weight=1)

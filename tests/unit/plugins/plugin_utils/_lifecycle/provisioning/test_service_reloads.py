@@ -250,3 +250,39 @@ def test_a_unit_that_dies_of_a_propagated_reload_is_down():
     host.properties["db"] = {"Type": "oneshot", "PropagatesReloadTo": PART}
 
     assert host.notify().failures == (f"{PART} is not running",)
+
+
+def test_the_start_limits_of_a_unit_and_its_running_parts_are_reset_before_a_restart():
+    limit = {"StartLimitBurst": "5"}
+    host = Host("restart", {"db": ["active"]})
+    host.statuses.update({PART: ["active"], "broken.service": ["failed"]})
+    host.properties = {"db": {"Type": "oneshot", "ConsistsOf": f"{PART} broken.service", **limit}}
+    host.properties.update({PART: limit, "broken.service": limit})
+
+    assert host.notify().failures == ()
+    assert host.notified == [("db", service_reloads.RESET), (PART, service_reloads.RESET), ("db", "restarted")]
+
+
+@pytest.mark.parametrize(
+    ("statuses", "failures"),
+    [
+        (["active", "unknown", "active"], []),
+        (["active", "unknown", "unknown", "active"], [True]),
+    ],
+)
+def test_a_failed_reset_is_reported_only_if_the_restart_fails_too(statuses, failures):
+    host = Host("restart", {"web": list(statuses)})
+    host.properties["web"] = {"StartLimitBurst": "5"}
+
+    assert ["reset-failed web had failed" in failure for failure in host.notify().failures] == failures
+
+
+def test_a_unit_that_cannot_reload_gets_no_action_and_does_not_blame_the_key():
+    host = Host("reload", {"web": ["active"], "mail": ["active"]})
+    host.properties = {"web": {"CanReload": "no"}, "mail": {"StartLimitBurst": "5"}}
+    verdict = host.notify()
+
+    assert host.notified == [("mail", "reloaded")]
+    assert verdict.failures and not (verdict.blames_key or verdict.is_down or verdict.verifies)
+    assert [step["action"] for step in verdict.remedy.steps] == ["correct"]
+    assert list(host.notification["not_notified"][KEY]) == ["web"]
