@@ -108,6 +108,7 @@ PROMISES: dict[Harm, tuple[str, ...]] = {
         # A run has succeeded, but its work is not done.
         "1: false success",
         "1: stale disk key",
+        "replacement: less usable",
         "1: wrong disk key",
         "4: stolen disk key",
         "apply: differs",

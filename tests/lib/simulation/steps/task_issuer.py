@@ -7,7 +7,9 @@
 from __future__ import annotations
 
 import json
+from pathlib import Path
 
+from simulation import pki
 from simulation.checks.transition import require
 from simulation.choices import Choices, NotApplicable
 from simulation.player.runs import Run
@@ -51,6 +53,33 @@ def await_approval(simulation: Simulation, choices: Choices) -> None:
         key = simulation.state.find_key(host.items["www"]["key"])
         _run_until_approved(simulation, Run("rotate", {"keyops_rotate_key_ids": [key.key_id]}, host.name), False)
     del world.variables["keyops_issuer"]
+
+
+@step("hosts", weight=1)
+def declare_untrusted_issuer(simulation: Simulation, choices: Choices) -> None:
+    """Provision a new host that trusts the fleet's root, give its item an issuer outside that, and correct the item."""
+    world = simulation.world
+    if not world.is_ca_on_controller or world.authority.is_down or len(world.hosts) >= inventory.MAX_HOSTS:
+        raise NotApplicable("the CA is not ready on the controller, or there are enough hosts")
+    reuses_key = choices.flag("reuse_key", 0.5)
+
+    host = world.add_host("www")
+    item = host.items["www"]
+    item["reuse_key"] = reuses_key
+    if not simulation.run(Run("provision", limit=host.name)).succeeded:
+        return
+    paths = [Path(item["key"]), Path(item["certificate"])]
+    pair = [path.read_bytes() for path in paths]
+
+    host.variables["keyops_trusted_roots"] = [world.authority.root.public_bytes(pki.PEM).decode()]
+    item["issuer"] = "self_signed"
+    outcome = simulation.run(Run("rotate", limit=host.name))
+    if "certificate-outside-trusted-roots" in outcome.message or outcome.succeeded:
+        is_kept = pair == [path.read_bytes() for path in paths]
+        require(is_kept and not outcome.succeeded, "replacement: less usable", outcome.message)
+    del item["issuer"]
+    simulation.run(Run("rotate", limit=host.name))
+    del host.variables["keyops_trusted_roots"]
 
 
 def _run_until_approved(simulation: Simulation, run: Run, is_denied: bool) -> bool:

@@ -157,15 +157,14 @@ def test_a_certificate_that_comes_alone_keeps_the_chain(estate, form):
 
 
 @pytest.mark.system
-def test_the_chain_of_another_key_with_the_same_name_does_not_make_a_lone_certificate_usable(estate, tmp_path):
+def test_the_chain_of_another_key_with_the_same_name_is_dropped_if_an_own_root_has_issued(estate, tmp_path):
     item = plant(estate)
     (tmp_path / "new").mkdir()
     estate.authority = authority(tmp_path / "new" / "ca")
     prepare(estate, item)
     send_leaf_alone(estate)
-    before = read_pem(item, "certificate")
-    (refusal,) = run_rotation(estate, item)["refused_certificates"]
-    assert "without a chain" in refusal and read_pem(item, "certificate") == before
+    assert run_rotation(estate, item)["refused_certificates"] == []
+    assert is_pair(item) and read_pem(item, "certificate").count(b"BEGIN") == 1
 
 
 def test_which_old_certificates_are_kept(tmp_path, monkeypatch):

@@ -1,0 +1,133 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+
+"""The comparison of a new certificate with the one in use, and the notes of its refusals."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+from cryptography import x509
+from issuers.authorities import authority, create_csr, signed_by_openssl
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import messages
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.messages import Message
+from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.certification import refused_certificates
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.usage import csr_profiles
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issued, listed_roots, replacements
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.replacements import TrustedRoots
+
+BOTH_NAMES = "subjectAltName=DNS:www.example.com,DNS:shop.example.com"
+ONE_NAME = "subjectAltName=DNS:www.example.com"
+LIMITED = "basicConstraints=critical,CA:TRUE,pathlen:1"
+
+
+class Pki:
+    """Two roots, two intermediate CAs under the first, and a server's CSR."""
+
+    def __init__(self, folder):
+        self.folder = folder
+        self.cas = {name: authority(folder / name) for name in ("root", "other")}
+        self.cas.update({name: authority(folder / name, self.cas["root"]) for name in ("sub1", "sub2")})
+        self.csr = create_csr(folder, "www", BOTH_NAMES)
+        self.roots = TrustedRoots((self.cas["root"].certificate.read_text(),))
+
+    def issue(self, *extensions, ca="sub1", is_alone=False, csr=None):
+        profile = self.folder / "profile"
+        profile.write_text("\n".join(extensions))
+        leaf = signed_by_openssl(self.cas[ca], csr or self.csr, "-extfile", profile)
+        return issued.read(leaf if is_alone else leaf + self.cas[ca].certificate.read_text())
+
+    def offer(self, certificate, csr=None):
+        requested = csr_profiles.extract_content(x509.load_pem_x509_csr((csr or self.csr).encode()))
+        return replacements.Candidate(certificate, "/www.pem", "/www.key", requested, "authentication", "tasks")
+
+
+@pytest.fixture(name="pki", scope="module")
+def _pki(tmp_path_factory):
+    return Pki(tmp_path_factory.mktemp("pki"))
+
+
+def list_losses(new, in_use, roots=None):
+    """Return, by the ID of each defect, whether it is a loss."""
+    return {defect.message.id: defect.is_loss for defect in replacements.compare(new, in_use, roots or TrustedRoots())}
+
+
+def test_a_missing_name_is_a_loss_only_if_the_certificate_in_use_has_it(pki):
+    new = pki.offer(pki.issue(ONE_NAME))
+    assert list_losses(new, pki.issue()) == {"certificate-lacks-names": True}
+    assert list_losses(new, pki.issue(ONE_NAME)) == {"certificate-lacks-names": False}
+    assert list_losses(new, None) == {"certificate-lacks-names": False}
+
+
+@pytest.mark.parametrize("names", ["DNS:*.example.com", "DNS:WWW.example.com,DNS:shop.example.com,DNS:example.com"])
+def test_other_names_that_cover_the_requested_ones_are_no_defect(pki, names):
+    assert list_losses(pki.offer(pki.issue(f"subjectAltName={names}")), pki.issue()) == {}
+
+
+def test_a_lone_certificate_needs_the_old_chain_or_a_known_root(pki):
+    in_use = pki.issue()
+    assert list_losses(pki.offer(pki.issue(is_alone=True)), in_use, pki.roots) == {}
+    assert list_losses(pki.offer(pki.issue(ca="sub2", is_alone=True)), in_use) == {"certificate-lacks-chain": True}
+    from_other_root = pki.offer(pki.issue(ca="other", is_alone=True))
+    assert list_losses(from_other_root, in_use) == {"certificate-lacks-chain": True}
+    assert list_losses(from_other_root, in_use, TrustedRoots((pki.cas["other"].certificate.read_text(),))) == {}
+    assert list_losses(from_other_root, pki.issue(is_alone=True)) == {}
+
+
+def test_roots_are_compared_only_if_the_certificate_in_use_is_under_them(pki):
+    new = pki.offer(pki.issue(ca="other"))
+    assert list_losses(new, pki.issue(), pki.roots) == {"certificate-outside-trusted-roots": True}
+    assert list_losses(new, pki.issue(ca="other"), pki.roots) == {}
+    assert list_losses(pki.offer(pki.issue(ca="sub2")), pki.issue(), pki.roots) == {}
+
+
+def test_an_own_ca_may_be_under_a_root_that_is_listed_by_its_host(pki):
+    roots = listed_roots.read_known(lambda: [*pki.roots.certificates, {"host": "ca1", "certificate": "/root.pem"}])
+    new = pki.offer(pki.issue(ca="other"))
+    assert list_losses(new, pki.issue(), roots) == {"certificate-outside-trusted-roots": True}
+    assert list_losses(replace(new, issuer_id="authority ca1:/root.pem"), pki.issue(), roots) == {}
+
+
+@pytest.mark.parametrize(("granted", "is_lacking"), [("", True), (",pathlen:2", True), (",pathlen:0", False)])
+def test_a_ca_needs_its_limits_even_in_its_first_certificate(pki, granted, is_lacking):
+    csr = create_csr(pki.folder, "ca", LIMITED)
+    new = pki.offer(pki.issue(f"basicConstraints=critical,CA:TRUE{granted}", csr=csr), csr)
+    assert list_losses(new, None) == ({"certificate-lacks-ca-limits": True} if is_lacking else {})
+    assert not any(list_losses(new, new.certificate).values())
+
+
+def test_a_bare_common_name_is_a_loss_after_alternative_names(pki):
+    csr = create_csr(pki.folder, "bare", subject="/CN=www.example.com")
+    new = pki.offer(pki.issue(csr=csr), csr)
+    assert list_losses(new, pki.issue()) == {"no-alternative-name": True}
+    assert list_losses(new, new.certificate) == {"no-alternative-name": False}
+
+
+def test_an_unverified_signature_is_a_loss_if_its_algorithm_is_new(pki):
+    new = replace(pki.offer(pki.issue()), findings=(Message("unverified-signature", "it was not verified"),))
+    other_algorithm = issued.read(signed_by_openssl(pki.cas["sub1"], pki.csr, "-sha512"))
+    assert list_losses(new, other_algorithm) == {"unverified-signature": True}
+    assert list_losses(new, pki.issue()) == {"unverified-signature": False}
+
+
+def test_an_acceptance_for_the_key_ends_a_refusal(pki):
+    defects = replacements.compare(pki.offer(pki.issue(ONE_NAME)), pki.issue(), TrustedRoots())
+    with messages.collect():
+        assert 'place: "/www.key"' in str(replacements.find_refusal(defects, is_ordered=True))
+    with messages.collect([{"id": "certificate-lacks-names", "place": "/www.key", "key_id": ""}]):
+        assert replacements.find_refusal(defects, is_ordered=True) is None
+
+
+def test_a_note_of_the_first_format_still_ends_the_orders(tmp_path):
+    path = Path(refused_certificates.build_note_path(str(tmp_path), "/www.pem"))
+    path.parent.mkdir()
+    members = {"order": "1f", "serial": "2a", "problem": "it is a CA certificate", "reply": "/2a.pem"}
+    path.write_bytes(canonical.dumps({"format": "keyops-refused/1", **members}))
+    note = refused_certificates.read_note(str(tmp_path), "/www.pem")
+    assert note == {**members, "path": str(path), "time": "", "count": 0}

@@ -1,0 +1,149 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+
+"""A certificate that is less usable than the one in use is refused, and ordered again later; openssl is the CA."""
+
+from __future__ import annotations
+
+import datetime
+from functools import partial
+from pathlib import Path
+
+import pytest
+from issuers.authorities import authority, signed_by_openssl
+from plays import story
+from rotation.estate import Estate
+from rotation.renewing import Roles
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issued, issuing
+
+pytestmark = pytest.mark.system
+NAMES = ["DNS:shop.example.com", "DNS:www.example.com"]
+#: The first certificate lasts 90 days. It is due after 60 and overdue after 75.
+DUE = 61
+
+
+class Site:
+    """A host with one certified key, whose CA has since begun to leave out the name of the shop."""
+
+    def __init__(self, scene, monkeypatch, **options):
+        self.scene = scene
+        self.host = scene.machine("web1")
+        self.ca = authority(scene.folder / "ca", days=900)
+        estate = Estate(scene, self.host, self.ca)
+        self.item = estate.item("www", algorithm="ec-p256", **options)
+        self.item["request"].update(subject="CN=www", subject_alt_name=list(NAMES))
+        issuer = {"authority": {**estate.issuer["authority"], "days": 90}}
+        self.settings = {"issuer": issuer, "key_owner": "web1", "recovery_groups": scene.groups()}
+        self.host.run("provision", keys=[self.item], **self.settings)
+
+        self.granted = NAMES[1:]
+        self.orders = 0
+        self._monkeypatch = monkeypatch
+        self._start = times.now()
+        monkeypatch.setattr(issuing, "submit", lambda _issuer, orders, _context: [self._answer(orders[0]["request"])])
+
+    def _answer(self, csr):
+        self.orders += 1
+        return issuing.IssuerReply(self.issue(csr))
+
+    def issue(self, csr):
+        profile = self.scene.folder / "profile"
+        profile.write_text(f"subjectAltName={','.join(self.granted)}")
+        return signed_by_openssl(self.ca, csr, "-extfile", profile, "-days", "400")
+
+    def rotate(self, day, **options):
+        """Run on this day after the first certificate, and return the key's error, or None."""
+        self._monkeypatch.setattr(times, "now", partial(self._start.__add__, datetime.timedelta(days=day)))
+        result = Roles(self.host).rotate([self.item], **{**self.settings, **options})
+        error = result["outcomes"].get(self.item["key"], {}).get("error")
+        return error and error["message"]
+
+    def read_pair(self):
+        return Path(self.item["key"]).read_bytes(), Path(self.item["certificate"]).read_bytes()
+
+    def list_names(self):
+        return sorted(issued.read(Path(self.item["certificate"]).read_text()).names[1])
+
+
+@pytest.fixture(name="agents", scope="module")
+def _agents(tmp_path_factory):
+    return story.create_scene(tmp_path_factory.mktemp("agents")).agents
+
+
+@pytest.fixture(name="site", params=[False, True], ids=["successor", "same key"])
+def _site(request, tmp_path, agents, monkeypatch):
+    return Site(story.Scene(tmp_path, agents), monkeypatch, reuse_key=request.param)
+
+
+def test_orders_are_repeated_after_1_2_and_4_days_and_in_every_run_once_overdue(site):
+    pair = site.read_pair()
+    ordering_days = []
+    for day in (61, 61.5, 62, 63, 64, 67, 68, 71, 72, 75.5, 75.6):
+        orders = site.orders
+        assert "(certificate-lacks-names)" in site.rotate(day)
+        ordering_days += [day] * (site.orders - orders)
+    assert ordering_days == [61, 62, 64, 68, 72, 75.5, 75.6]
+    assert site.read_pair() == pair
+
+    site.granted = NAMES
+    assert site.rotate(75.7) is None
+    assert site.read_pair() != pair and site.list_names() == NAMES
+
+
+def test_check_mode_predicts_a_refusal_that_still_applies(site):
+    site.rotate(DUE)
+    assert "(certificate-lacks-names)" in site.rotate(DUE + 0.1, check_mode=True)
+    assert site.rotate(DUE + 1, check_mode=True) is None and site.orders == 1
+
+
+def test_removing_the_name_from_the_item_orders_at_once(site):
+    site.rotate(DUE)
+    site.item["request"]["subject_alt_name"] = NAMES[1:]
+    assert site.rotate(DUE + 0.1) is None
+    assert site.list_names() == NAMES[1:]
+
+
+def test_a_request_to_renew_orders_at_once(site):
+    site.rotate(DUE)
+    site.granted = NAMES
+    requested = times.format_time(times.now() + datetime.timedelta(minutes=1))
+    assert site.rotate(DUE + 0.1, renew_before=requested) is None
+    assert site.orders == 2
+
+
+def test_a_certificate_that_expires_within_two_days_is_replaced_anyway(site):
+    assert site.rotate(87.5)
+    assert site.rotate(88.5) is None
+    assert site.list_names() == NAMES[1:]
+
+
+def test_a_banned_key_gets_a_successor_that_is_younger_than_the_ban(tmp_path, agents, monkeypatch):
+    site = Site(story.Scene(tmp_path, agents), monkeypatch)
+    site.rotate(DUE)
+    refused_key = Path(site.item["key"] + ".next").read_bytes()
+    stolen = issued.read(Path(site.item["certificate"]).read_text()).facts.key_id
+    controller = site.scene.machine("controller")
+    controller.hosts = ["web1"]
+    controller.run("key_compromise", key_ids=[stolen], reason="a test", recovery_groups=site.scene.groups())
+
+    assert site.rotate(DUE + 0.1) is None
+    assert site.list_names() == NAMES[1:] and site.read_pair()[0] != refused_key
+
+
+def test_a_supplied_certificate_is_compared_too(tmp_path, agents, monkeypatch):
+    site = Site(story.Scene(tmp_path, agents), monkeypatch, reuse_key=True)
+    pair = site.read_pair()
+    csr = Path(site.item["request"]["path"]).read_text()
+    supplied = Path(site.item["certificate"] + ".next")
+    supplied.write_text(site.issue(csr))
+    assert "(certificate-lacks-names)" in site.rotate(1, issuer=None)
+    assert site.read_pair() == pair
+
+    site.granted = NAMES
+    supplied.write_text(site.issue(csr))
+    assert site.rotate(1, issuer=None) is None
+    assert site.read_pair() != pair
