@@ -99,6 +99,13 @@ options:
             description: For how many seconds the check is repeated until it succeeds.
             type: int
             default: 30
+      search:
+        description: >-
+          Without O(keys[].verify), whether the host searches the TCP sockets of the notified services for the old
+          certificate. The roles set it for the key of a TLS server, unless its item has C(verify=false).
+        type: bool
+        default: false
+        version_added: 2.0.0
       format:
         description: >-
           V(age) for an age identity file. Services are notified when its first identity changes.

@@ -214,6 +214,8 @@ outcomes:
     - C(outcome) is V(rotated), V(renewed), V(waiting) (for the operator to supply a certificate), V(delivered),
       V(overtaken) (by another run) or V(failed). C(key_id) is the ID of the new key, and C(error) has the C(class) and
       C(message) of a failure.
+    - It is V(unconfirmed) if a service may still use the old key or certificate, and V(unobserved) if an earlier run
+      has switched the key, and its services are still stopped.
     - If the switch of a key on a shared HSM waits, C(outcome) is V(waiting) or V(failed), and C(waits_for) lists the
       hosts that are not ready.
   returned: if the task has examined the keys for renewal

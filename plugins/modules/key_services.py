@@ -77,9 +77,14 @@ results:
       type: bool
       returned: always
     pending:
-      description: Whether the services must be notified.
+      description: Whether the services must be notified, or O(keys[].verify) has not passed for the installed certificate.
       type: bool
       returned: always
+    only_check:
+      description: Whether the key is pending only for that check, so that its services need no reload or restart.
+      type: bool
+      returned: always
+      version_added: 2.0.0
     version:
       description: >-
         Digest of the key ID and the certificates. V(null) while they are not in a state that services can load.

@@ -435,6 +435,7 @@ SERVED_KEYS: ArgumentSpec = {
                     "timeout": {"type": "int", "default": 30},
                 },
             },
+            "search": {"type": "bool", "default": False},
             "usage": {"type": "str", "choices": USAGES},
             "request": {"type": "path"},
             "rotation_dir": {"type": "path"},

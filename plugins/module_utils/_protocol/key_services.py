@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import Any, TypedDict
 
-from .common import ErrorRow, ExistingKeyItem, StateDirOptions
+from .common import ErrorRow, ExistingKeyItem, MessageRow, StateDirOptions
 from .step import Step
 
 
@@ -43,6 +43,7 @@ class KeyItem(ExistingKeyItem):
     reload: list[str]
     restart: list[str]
     verify: VerifyOption | None
+    search: bool
     usage: str | None
     request: str | None
     rotation_dir: str | None
@@ -71,6 +72,8 @@ class Row(TypedDict):
     version: str | None
     changed: bool
     pending: bool
+    #: Whether it is pending only because ``verify`` has not passed yet. Its services get no reload or restart.
+    only_check: bool
     #: Why the key's files could not be read or written.
     error: ErrorRow | None
 
@@ -101,7 +104,7 @@ class AttemptRequest(TypedDict):
     failed: list[str]
     #: By service name, the units that run its processes if it has none itself.
     parts: dict[str, list[str]]
-    #: By key reference, the version of which the services are about to be notified.
+    #: By key reference, the version of which the services are about to be notified; none if they are only checked.
     versions: dict[str, str]
     #: By unit, the value for ``ActionRecord``, where the service manager provides one.
     stamps: dict[str, str]
@@ -123,6 +126,18 @@ class AttemptRow(TypedDict):
 AttemptReply = dict[str, list[str]]
 
 
+class Unit(TypedDict):
+    """A running unit after the notification. What the service manager does not report is empty or 0."""
+
+    name: str
+    control_group: str
+    main_pid: int
+    #: Changes with each start of the unit.
+    instance: str
+    #: Whether this notification has restarted it.
+    is_restarted: bool
+
+
 class Confirmation(TypedDict):
     """What to do for one key after its services were notified."""
 
@@ -136,6 +151,10 @@ class Confirmation(TypedDict):
     succeeded: bool
     #: By unit, the actions whose outcome is left to a later notification.
     open_actions: dict[str, ActionRecord]
+    #: The units to search for the old certificate; none if the key has no search.
+    units: list[Unit]
+    #: Whether the key that they had before is banned.
+    was_stolen: bool
 
 
 class Previous(TypedDict):
@@ -155,7 +174,11 @@ class ConfirmationRow(TypedDict):
     is_same_version: bool
     #: Why ``verify`` has failed.
     problem: str | None
-    #: After a failure, what the host could restore; or else why it cannot.
+    #: Whether the services were seen with the installed certificate.
+    is_seen: bool
+    #: Why they may still use the old key or certificate, although nothing has failed.
+    doubt: MessageRow | None
+    #: After a failure, or if the services are stopped, what the host could restore; or else why it cannot.
     previous: Previous | None
     obstacle: str | None
 

@@ -77,6 +77,9 @@ def _record_attempt(task: _Task, state_dir: str) -> FlowResult[protocol.AttemptR
         for name in awaited.intersection([*item["reload"], *item["restart"]]):
             units += [name, *request["parts"].get(name, ())]
         expected[key] = sorted(awaited.intersection(units))
+        if key not in request["versions"]:
+            rows.append(protocol.AttemptRow(key=key, awaited=[], commanded=[], actions={}))
+            continue
         # A service stays in the note although the item no longer names it, since that may be a typing error.
         running = tuple(sorted({*expected[key], *(notes[key].running or ())}))
         actions = _plan_records(notes[key], request["versions"][key], expected[key], request["stamps"])

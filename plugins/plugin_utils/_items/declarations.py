@@ -206,6 +206,15 @@ class Declaration:
         return self.is_for_tls and self.has_services and not self.written.get("verify")
 
     @property
+    def is_searched(self) -> bool:
+        """Whether this is a TLS server's key, whose services are searched for the old certificate after a change."""
+        purposes = self.request.get("extended_key_usage") or ["serverAuth"]
+        if not isinstance(purposes, (list, tuple)):
+            purposes = str(purposes).split(",")
+        is_for_server = "serverAuth" in purposes or EXTENDED_KEY_USAGES["serverAuth"] in purposes
+        return is_for_server and self.is_unchecked and self.written.get("verify") is not False
+
+    @property
     def has_trust_files(self) -> bool:
         """Whether the key is to exist, and has ``ca_file`` or ``crl_file``."""
         return bool(self.written.get("ca_file") or self.written.get("crl_file")) and not self.is_absent

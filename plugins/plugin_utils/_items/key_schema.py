@@ -312,9 +312,10 @@ class DeclaredKey(TypedDict, total=False):
         Option("The services to restart after the key or its certificate has changed.", ["key_services"], "services"),
     ]
     verify: Annotated[
-        dict[str, Any],
+        Union[dict[str, Any], bool],
         Option(
-            "How the host checks that the services use a new key: by `port` or by `command`.",
+            "How the host checks that the services use a new key: by `port` or by `command`. "
+            "`false` turns off the search for the old certificate.",
             ["key_services"],
             "services",
         ),

@@ -285,6 +285,13 @@ def _read_awaited_requests(task: ControllerTask[protocol.Options], hosts: Iterab
     return awaited
 
 
+def _read_doubts(task: ControllerTask[protocol.Options], host: str) -> list[Message]:
+    """Return why a host's services may still use a stolen key that was replaced."""
+    result = (task.params["found"] or {}).get(host)
+    doubts = result.get("doubts") if isinstance(result, Mapping) else None
+    return [Message.load(row) for row in doubts.values()] if isinstance(doubts, Mapping) else []
+
+
 def _run_departure(
     task: ControllerTask[protocol.Options], owner: str, owned: Sequence[OwnedItem], members: Members
 ) -> TaskResult:
@@ -705,6 +712,8 @@ def _list_for_hosts(
     steps += compromise_steps.list_for_approvals(awaited)
     failed = [name for name in _read_failures(task, copies) if name not in awaited]
     steps += compromise_steps.list_for_failures(failed)
+    for host in copies:
+        steps += compromise_steps.list_for_services(host, _read_doubts(task, host))
     steps += compromise_steps.list_for_unreadable_keys(copies)
     if any(host_copies.needing_library for host_copies in copies.values()):
         algorithms = None if unknown else _collect_algorithms(task, survey, key_ids, copies)

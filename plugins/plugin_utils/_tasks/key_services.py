@@ -25,6 +25,7 @@ from ...module_utils._base.messages import Message
 from ...module_utils._base.remedies import Remedy, offer
 from ...module_utils._protocol import key_services as protocol
 from ...module_utils._protocol.common import TaskResult
+from .._ansible import task_messages
 from .._ansible.controller_task import ControllerTask
 from .._ansible.failures import Failure
 from .._ansible.host_reply import HostReply, KeysFailed, explain_malformed_reply
@@ -34,7 +35,7 @@ from .._certificates import observed_certificates
 from .._lifecycle.provisioning import earlier_actions, service_outcomes, service_states
 from .._lifecycle.provisioning.service_outcomes import Notification, Verdict, add_error
 from .._lifecycle.provisioning.service_states import State
-from .._state.ledger import host_claims
+from .._state.ledger import host_claims, standing
 from .._state.ledger.entries import observed_keys
 from .._state.vault.contract import Vault
 from .._state.vault.open import EmptyVault
@@ -65,7 +66,7 @@ def run(task: _Task) -> TaskResult:
 
     result["notification"] = notification
     result["services"] = service_outcomes.list_services(notification["pending"])
-    result["switched"] = [row for row in notification["pending"] if row["old_key_id"]]
+    result["switched"] = [row for row in service_outcomes.list_notified(notification) if row["old_key_id"]]
     if notification["errors"]:
         raise KeysFailed({**result, **Failure.of_keys(notification["errors"]).build_result()})
     return result
@@ -111,7 +112,7 @@ def _record_attempt(task: _Task, notification: Notification, observed: Mapping[s
         running=[name for name, found in before.items() if found.state in running_states],
         failed=[name for name, found in before.items() if found.state is State.FAILED],
         parts={name: service_states.list_parts(name, observed["before"]) for name in services},
-        versions={row["key"]: row["version"] or "" for row in notification["pending"]},
+        versions={row["key"]: row["version"] or "" for row in service_outcomes.list_notified(notification)},
         stamps=earlier_actions.list_stamps(observed["before"]),
     )
     keys = {row["key"] for row in notification["pending"]}
@@ -131,12 +132,15 @@ def _record_attempt(task: _Task, notification: Notification, observed: Mapping[s
     service_outcomes.note_unreloadable_units(notification, observed["before"])
     service_outcomes.note_idle_services(notification, before)
     planned = service_outcomes.plan_actions(notification, before)
-    actions = earlier_actions.settle(notification, planned, reply.results, observed["before"])
+    restarts = [action for action in planned if action["state"] == "restarted"]
+    notification["restarted"] = service_outcomes.list_reached_units(restarts, observed["before"])
+    attempts = [row for row in reply.results if row["key"] in request["versions"]]
+    actions = earlier_actions.settle(notification, planned, attempts, observed["before"])
     notified = {action["name"] for action in planned}
     reached = service_outcomes.list_reached_units(planned, observed["before"])
     service_outcomes.note_unreached_parts(notification, reached)
     for name in request["failed"]:
-        if name not in notified:
+        if name not in notified and service_outcomes.list_notified(notification):
             messages.report(
                 Message("failed-service-not-started", f"{name} had failed before its key changed, and is not started")
             )
@@ -171,6 +175,9 @@ def _conclude(task: _Task, notification: Notification, observed: Mapping[str, An
     notification["slow"] += [*notification["busy"], *finished_round.overdue, *finished_round.unanswered]
     verdicts = {}
     confirmations = {}
+    searched = {row["key"]: _list_searched_units(task, notification, row["key"], observed) for row in rows}
+    replaced = [row for row in rows if searched[row["key"]] and row["old_key_id"] not in (None, row["key_id"])]
+    stolen = standing.find_banned(task.vault, [str(row["old_key_id"]) for row in replaced]) if replaced else ()
     for row in rows:
         service_outcomes.note_skipped_services(notification, row, finished_round)
         verdict = service_outcomes.evaluate(row, notification, finished_round)
@@ -181,6 +188,8 @@ def _conclude(task: _Task, notification: Notification, observed: Mapping[str, An
             is_stopped=verdict.is_stopped,
             succeeded=not verdict.failures,
             open_actions=earlier_actions.list_open(notification, row["key"], row["version"] or "", finished_round),
+            units=searched[row["key"]],
+            was_stolen=row["old_key_id"] in stolen,
         )
     reply = _confirm(task, notification, confirmations, verdicts)
     with explain_malformed_reply("its services"):
@@ -209,6 +218,20 @@ def _conclude(task: _Task, notification: Notification, observed: Mapping[str, An
     notified = [outcome["key"] for outcome in reply.results if outcome["is_same_version"]]
     _record_observations(task, notification, notified, to_restore)
     return {"changed": bool(to_restore), "results": rows}
+
+
+def _list_searched_units(
+    task: _Task, notification: Notification, key: str, observed: Mapping[str, Any]
+) -> list[protocol.Unit]:
+    """Return the running units that the host must search for a key's old certificate."""
+    (item,) = _select_items(task, [key])
+    if item["verify"] or not item["search"] or key in notification["restored"]:
+        return []
+    names = [name for name in notification["expected"].get(key, ()) if not notification["parts"].get(name)]
+    return [
+        service_states.describe_unit(name, observed["after"].get(name, {}), name in notification["restarted"])
+        for name in names
+    ]
 
 
 def _confirm(
@@ -266,7 +289,8 @@ def _record_observations(
     task: _Task, notification: Notification, notified: Collection[str], previous: Mapping[str, protocol.Previous]
 ) -> None:
     """Record for the status which keys the services have loaded and which were restored."""
-    loaded = {*notification["confirmed"], *notification["recovered"]}
+    unseen = {item["key"] for item in task.params["keys"] if item["verify"]}.difference(notification["seen"])
+    loaded = {*notification["confirmed"], *notification["recovered"]} - unseen
 
     def change(keys: observed_keys.ObservedKeys) -> None:
         for key in previous.keys() & notification["restored"]:
@@ -292,7 +316,16 @@ def _record_outcome(
         failures.append(f"verify failed: {outcome['problem']}")
     notification["down"] |= verdict.is_down
 
+    if outcome["doubt"] and not failures:
+        (doubt,) = task_messages.read_from_host([outcome["doubt"]])
+        notification["doubts"][key] = doubt.dump()
+        messages.report(doubt)
+        return None
     if not failures:
+        if outcome["is_seen"]:
+            notification["seen"].append(key)
+        if outcome["previous"] and not service_outcomes.find_restore_obstacle(outcome["previous"], task.vault):
+            notification["stopped"].append(key)
         notification["recovered" if was_restored else "confirmed"].append(key)
         if was_restored:
             recovery = "The services work with them now; the failure was before the restore"

@@ -62,7 +62,7 @@ class Clock:
         with (
             mock.patch.object(times, "now", self.read),
             mock.patch.object(rotation_files, "read_modification_time", self._read_modification_time),
-            mock.patch.object(served_certificates, "_schedule_attempts", lambda _timeout: [600]),
+            mock.patch.object(served_certificates, "schedule_attempts", lambda _timeout: [600]),
             mock.patch.object(service_reloads, "sleep", lambda _seconds: None),
         ):
             yield

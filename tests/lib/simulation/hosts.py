@@ -214,6 +214,8 @@ class Host:
         elif name == "www":
             served = self.manager.get_served_path(name)
             item["verify"] = {"command": ["sh", "-c", f'cmp -s "$KEYOPS_CERTIFICATE" {served}'], "timeout": 1}
+        if "reload" in item:  # a simulated service has no socket, so no search could confirm its reload in an incident
+            item.setdefault("verify", False)
         self.declare(name, item)
         return item
 

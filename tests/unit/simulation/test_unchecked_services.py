@@ -2,8 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The summary and the status name the TLS keys whose services are notified without ``verify``."""
+"""What runs, the summary and the status do about services that were not seen with their key's certificate."""
 
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -33,9 +34,108 @@ def test_a_reload_without_verify_is_reported_as_not_checked(simulation):
     unchecked = drill.read_status_file(world)["certificates"]["unchecked"]
     assert [Path(row["key"]).stem for row in unchecked] == ["api"]
 
-    key_id = unchecked[0]["key_id"]
-    assert key_id in status.screen and "rotate with -e keyops_renew_before=" in status.screen
+    assert "add verify" in status.screen
 
     host.items["api"]["verify"] = {"command": ["false"], "timeout": 1}
     assert "Without verify" not in simulation.run(Run("status")).screen
-    assert "verify failed" in simulation.run(Run("rotate", {"keyops_rotate_key_ids": [key_id]})).message
+
+
+def _provision(simulation, *names):
+    host = simulation.world.add_host(*names)
+    assert simulation.run(Run("provision")).succeeded
+    simulation.settle()
+    return host
+
+
+def _list_old_keys(item):
+    key = Path(item["key"])
+    return [path for path in key.parent.glob(f"{key.name}.*") if b"PRIVATE KEY" in path.read_bytes()]
+
+
+def test_adding_verify_checks_the_certificate_in_use_without_a_reload(simulation, tmp_path):
+    host = _provision(simulation, "api")
+    item = host.items["api"]
+    loads = host.manager.read(item["reload"][0]).loads
+    item["verify"] = {"command": ["test", "-e", str(tmp_path / "works")], "timeout": 1}
+
+    for _run in range(2):
+        outcome = simulation.run(Run("apply"))
+        assert not outcome.succeeded and "certificate-not-served" in outcome.screen
+    assert "Not verified" in simulation.run(Run("status")).screen
+
+    (tmp_path / "works").touch()
+    assert simulation.run(Run("apply")).succeeded
+    (tmp_path / "works").unlink()
+    assert simulation.run(Run("apply")).succeeded
+    assert "Not verified" not in simulation.run(Run("status")).screen
+    assert host.manager.read(item["reload"][0]).loads == loads
+
+
+def test_a_first_certificate_that_is_not_served_is_a_problem_after_a_day(simulation):
+    host = _provision(simulation, "www")
+    item = host.add_item("new")
+    item["verify"] = {"command": ["false"], "timeout": 1}
+    for _run in range(2):
+        outcome = simulation.run(Run("apply"))
+        assert outcome.succeeded and "not served yet" in outcome.screen
+
+    simulation.world.clock.advance(days=1)
+
+    outcome = simulation.run(Run("apply"))
+    assert not outcome.succeeded and "certificate-not-served" in outcome.screen
+
+
+def test_a_stopped_service_keeps_its_old_key_and_is_still_renewed(simulation):
+    host = _provision(simulation, "api")
+    item = host.items["api"]
+    (name,) = item["reload"]
+    host.manager.write(name, replace(host.manager.read(name), state="inactive"))
+    host.manager.get_served_path("api").unlink()
+
+    for days, is_renewed in ((70, True), (1, False), (70, True)):
+        certificate = Path(item["certificate"]).read_bytes()
+        simulation.world.clock.advance(days=days)
+        outcome = simulation.run(Run("apply"))
+        assert outcome.succeeded and "the old key stays" in outcome.screen
+        assert len(_list_old_keys(item)) == 1
+        assert (Path(item["certificate"]).read_bytes() != certificate) == is_renewed
+
+    host.manager.load(name, is_restart=True)
+    assert simulation.run(Run("apply")).succeeded
+    assert not _list_old_keys(item)
+
+
+@pytest.mark.parametrize("remedy", ["restart", "verify: false"])
+def test_a_reload_alone_does_not_close_an_incident(simulation, remedy):
+    host = _provision(simulation, "api")
+    item = host.items["api"]
+    (name,) = item["reload"]
+    host.manager.write(name, replace(host.manager.read(name), has_history=True))
+    del item["verify"]
+    simulation.run(Run("status"))
+    (row,) = drill.read_status_file(simulation.world)["certificates"]["unchecked"]
+    compromise = Run("compromise", {"keyops_compromised_keys": [row["key_id"]], "keyops_reason": "stolen"})
+
+    for _run in range(2):
+        outcome = simulation.run(compromise)
+        assert not outcome.succeeded and "was only reloaded" in outcome.message
+
+    if remedy == "restart":
+        host.manager.load(name, is_restart=True)
+    else:
+        item["verify"] = False
+    assert simulation.run(compromise).succeeded
+    assert not _list_old_keys(item)
+
+
+def test_the_summary_names_a_key_whose_pending_reload_is_completed(simulation):
+    host = _provision(simulation, "www")
+    item = host.add_item("new")
+    item["reload"] = ["ngnix"]
+    assert not simulation.run(Run("apply")).succeeded
+
+    item["reload"] = host.items["www"]["reload"]
+    outcome = simulation.run(Run("apply"))
+
+    assert outcome.succeeded and "No key was changed" not in outcome.screen
+    assert any(item["key"] in line and "put into service" in line for line in outcome.screen.splitlines())

@@ -36,9 +36,9 @@ def find_problem(verify: VerifyOption, leaf: bytes | None, environment: Mapping[
     # Not at the top: importing ssl is slow.
     from . import tls_probe
 
-    server_name = verify["server_name"] or _choose_server_name(tls_probe.list_dns_names(leaf))
+    server_name = verify["server_name"] or choose_server_name(tls_probe.list_dns_names(leaf))
     problem = None
-    for seconds in _schedule_attempts(verify["timeout"]):
+    for seconds in schedule_attempts(verify["timeout"]):
         problem = tls_probe.find_problem(
             verify["address"], verify["port"], server_name, leaf, seconds, verify["starttls"]
         )
@@ -61,7 +61,7 @@ def _find_command_problem(command: Sequence[str], environment: Mapping[str, str]
     from . import command_probe
 
     problem = None
-    for seconds in _schedule_attempts(timeout):
+    for seconds in schedule_attempts(timeout):
         try:
             status, output = command_probe.run(command, environment, seconds)
         except OSError as error:
@@ -74,7 +74,7 @@ def _find_command_problem(command: Sequence[str], environment: Mapping[str, str]
     return problem
 
 
-def _schedule_attempts(timeout: int) -> Iterator[float]:
+def schedule_attempts(timeout: int) -> Iterator[float]:
     """Yield the seconds that remain for each attempt, with a growing pause between attempts."""
     deadline = time.monotonic() + timeout
     yield timeout
@@ -85,7 +85,7 @@ def _schedule_attempts(timeout: int) -> Iterator[float]:
         pause = min(2 * pause, _LONGEST_PAUSE)
 
 
-def _choose_server_name(dns_names: Sequence[str]) -> str | None:
+def choose_server_name(dns_names: Sequence[str]) -> str | None:
     """Return the first exact one of a certificate's DNS names, or else a name that its first wildcard matches."""
     wildcard_matches = [name.replace("*", "keyops-verify", 1) for name in dns_names]
     for name in [*dns_names, *wildcard_matches]:

@@ -97,6 +97,22 @@ def is_listening(address: str | None, port: int) -> bool:
     return False
 
 
+def list_served(address: str, port: int, server_name: str | None, leaf: bytes, protocol: str | None) -> list[bytes]:
+    """Return the DER certificates that a port presents at once; none if it completes no handshake.
+
+    If it prefers another type of key than that of ``leaf``, it is also asked for that type.
+    """
+    served: list[bytes] = []
+    with contextlib.suppress(OSError, FormatError):  # the caller does not know whether the port speaks TLS
+        own_suites = _choose_cipher_suites(leaf)
+        for suites in (_ANY_KEY, own_suites):
+            with _connect(address, port, _MIN_SECONDS) as connection:
+                served.append(_fetch_certificate(connection, server_name, suites, _MIN_SECONDS, protocol))
+            if _choose_cipher_suites(served[-1]) == own_suites:
+                break
+    return served
+
+
 class _ConnectionFailed(OSError):
     """No TCP connection was established."""
 

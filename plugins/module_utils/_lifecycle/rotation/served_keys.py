@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
+from ..._base.formats import canonical
 from ..._base.locations.location import KeyLocation
 from ..._base.messages import Message
 from ..._pki.keys import reference
@@ -43,6 +44,11 @@ class ServedKey:
     def ders(self) -> list[bytes]:
         """The key's certificate and its chain."""
         return [certificate.der for certificate in self.certificate.certificates] if self.certificate else []
+
+    @property
+    def identity(self) -> str:
+        """What a service is seen to serve: the digest of the key's certificate, or without one, the key's ID."""
+        return canonical.hash_bytes(self.ders[0]) if self.ders else self.key_id
 
 
 def read(item: KeyItem, state_dir: str) -> ServedKey:

@@ -11,17 +11,24 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from ..._base.errors import FormatError, StateError
-from ..._base.formats import canonical
+from ..._base.formats import canonical, times
 from ..._base.fs import safe_files
 from ..._protocol.key_services import ActionRecord
 from . import state_files
 
-_FORMAT = "keyops-served/3"
+_FORMAT = "keyops-served/4"
+_FORMAT_WITHOUT_SIGHTING = "keyops-served/3"
 _FORMAT_WITHOUT_ACTIONS = "keyops-served/2"
 _FIRST_FORMAT = "keyops-served/1"
 _FIRST_FIELDS = {"key": str, "key_id": str, "version": str}
 _FIELDS = {**_FIRST_FIELDS, "pending": bool, "running": list}
 _ACTION_FIELDS = {"version": str, "stamp": str, "is_overdue": bool}
+_SIGHTING_FIELDS = {"seen": str, "finding": str, "first_installed": str, "instances": dict}
+
+#: The values of ``finding``: ``verify`` has passed, or the search has found the installed or an old certificate.
+VERIFIED = "verified"
+FOUND = "found"
+OUTDATED = "outdated"
 
 
 @dataclass(frozen=True)
@@ -35,6 +42,10 @@ class ServedNote:
         running: The services that were running when they were notified, and have not been observed since. It is None
             for a pending note of the format ``keyops-served/1``, which lacks them.
         actions: By unit, the reloads and restarts whose outcome no run has seen.
+        seen: The digest of the certificate that they were last seen to serve; for a key without one, its ID.
+        finding: How it was seen; empty if none was.
+        first_installed: When they were notified of the key's first certificate, until ``verify`` has passed.
+        instances: By unit, the instance that was running when a reload was left unconfirmed.
     """
 
     key_id: str
@@ -42,6 +53,14 @@ class ServedNote:
     pending: bool = False
     running: tuple[str, ...] | None = ()
     actions: Mapping[str, ActionRecord] = field(default_factory=dict)
+    seen: str = ""
+    finding: str = ""
+    first_installed: str = ""
+    instances: Mapping[str, str] = field(default_factory=dict)
+
+    def has_verified(self, identity: str) -> bool:
+        """Return whether ``verify`` has passed for this value of ``ServedKey.identity``."""
+        return self.finding == VERIFIED and self.seen == identity
 
     def remove_stamps(self) -> ServedNote:
         """Return a note whose actions can no longer count as successful, because they may have read outdated files."""
@@ -94,15 +113,21 @@ def _parse(content: bytes) -> ServedNote:
 
     if isinstance(value, dict) and value.get("format") == _FORMAT_WITHOUT_ACTIONS:
         stored = canonical.load_object(content, _FORMAT_WITHOUT_ACTIONS, _FIELDS)
+    elif isinstance(value, dict) and value.get("format") == _FORMAT_WITHOUT_SIGHTING:
+        stored = canonical.load_object(content, _FORMAT_WITHOUT_SIGHTING, {**_FIELDS, "actions": dict})
     else:
-        stored = canonical.load_object(content, _FORMAT, {**_FIELDS, "actions": dict})
+        stored = canonical.load_object(content, _FORMAT, {**_FIELDS, "actions": dict, **_SIGHTING_FIELDS})
+        if stored["first_installed"]:
+            times.parse(stored["first_installed"])
     if not all(isinstance(name, str) for name in stored["running"]):
         raise FormatError("running is not a list of names")
     actions = stored.get("actions", {})
     for action in actions.values():
         if not isinstance(action, dict) or {name: type(member) for name, member in action.items()} != _ACTION_FIELDS:
             raise FormatError("an action is malformed")
-    return ServedNote(stored["key_id"], stored["version"], stored["pending"], tuple(stored["running"]), actions)
+    sighting = {name: stored[name] for name in _SIGHTING_FIELDS if name in stored}
+    running = tuple(stored["running"])
+    return ServedNote(stored["key_id"], stored["version"], stored["pending"], running, actions, **sighting)
 
 
 def write(state_dir: str, location: str, note: ServedNote) -> None:
@@ -127,6 +152,10 @@ def _write_file(state_dir: str, location: str, note: ServedNote) -> None:
         "pending": note.pending,
         "running": list(note.running or ()),
         "actions": dict(note.actions),
+        "seen": note.seen,
+        "finding": note.finding,
+        "first_installed": note.first_installed,
+        "instances": dict(note.instances),
     }
     path = _build_path(state_dir, location)
     safe_files.create_private_directory(os.path.dirname(path))

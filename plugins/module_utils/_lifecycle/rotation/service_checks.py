@@ -5,23 +5,30 @@
 
 Only a signing key is restored, since data may already be encrypted to a new decryption key, and only if its store has a
 way back. The controller decides the rest, because it knows the bans and revocations (service_outcomes.py).
+
+- ``verify`` decides, if the item has it. A failure after a notification may restore the previous key. A failure without
+  a notification, or for a first certificate, restores nothing, and the check is repeated in every run.
+- Otherwise a TLS server is searched for the old certificate (served_search.py). If that is served, or if a stolen key
+  may be, the key stays pending, and nothing is restored.
 """
 
 from __future__ import annotations
 
+import datetime
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import replace
+from dataclasses import dataclass, replace
 
 from ..._base import messages, remedies
 from ..._base.algorithms import SIGNING
 from ..._base.errors import KeyopsError, StateError
+from ..._base.formats import canonical, times
 from ..._base.locations.location import KeyLocation, build_successor_name
 from ..._base.messages import Message
 from ..._base.playbook_names import ROTATE
-from ..._base.remedies import Remedy
+from ..._base.remedies import Remedy, offer
 from ..._pki.keys import pem
-from ..._protocol.key_services import Confirmation, ConfirmationRow, KeyItem, Previous
+from ..._protocol.key_services import Confirmation, ConfirmationRow, KeyItem, Previous, VerifyOption
 from ..certification import certificate_restore, served_certificates, uninstalled_certificates
 from . import key_restore, rotation_files, rotation_lock, served_keys, served_notes
 from .served_keys import ServedKey
@@ -32,9 +39,27 @@ from .store import RestoringStore
 _MAX_THREADS = 32
 #: In seconds. A service may not be configured for its first certificate yet, so that check only warns, and is short.
 _FIRST_TIMEOUT = 5
+#: For how long it only warns.
+_FIRST_GRACE = datetime.timedelta(days=1)
 
 #: Opens the store of a key that can be restored.
 StoreOpener = Callable[[KeyItem], RestoringStore]
+
+
+@dataclass(frozen=True)
+class _Check:
+    """The outcome of observing one key's services.
+
+    Attributes:
+        seen, finding: As in ``ServedNote``; empty if nothing was seen.
+        problem: Why ``verify`` has failed after a notification.
+        doubt: Why they may still use the old key or certificate.
+    """
+
+    seen: str = ""
+    finding: str = ""
+    problem: str | None = None
+    doubt: Message | None = None
 
 
 def confirm(
@@ -43,69 +68,167 @@ def confirm(
     open_store: StoreOpener,
     state_dir: str,
 ) -> list[ConfirmationRow]:
-    """Verify the services of the notified keys, and record the versions that they have loaded."""
+    """Observe the services of the pending keys, and record what they have loaded and were seen to serve."""
 
-    def confirm_one(item: KeyItem) -> ConfirmationRow:
-        return _verify(served_keys.read(item, state_dir), confirmations[item["key"]], state_dir)
+    def check_one(item: KeyItem) -> _Check:
+        return _check(served_keys.read(item, state_dir), confirmations[item["key"]], state_dir)
 
     with ThreadPoolExecutor(_MAX_THREADS) as pool:
-        rows = list(pool.map(confirm_one, items))
+        checks = list(pool.map(check_one, items))
 
     with rotation_lock.hold(state_dir, check_mode=False):
-        for item, row in zip(items, rows):
-            _conclude(served_keys.read(item, state_dir), confirmations[item["key"]], row, open_store, state_dir)
-    return rows
+        return [
+            _conclude(served_keys.read(item, state_dir), confirmations[item["key"]], check, open_store, state_dir)
+            for item, check in zip(items, checks)
+        ]
 
 
-def _verify(key: ServedKey, confirmation: Confirmation, state_dir: str) -> ConfirmationRow:
-    """Run a key's option ``verify``, if the controller asks for that, and return the key's row."""
-    item = key.item
-    row = ConfirmationRow(key=item["key"], is_same_version=True, problem=None, previous=None, obstacle=None)
-    verify = item["verify"]
-    if not verify or not confirmation["verify"] or key.version != confirmation["version"]:
-        return row
+def _check(key: ServedKey, confirmation: Confirmation, state_dir: str) -> _Check:
+    """Observe a key's services, if the controller asks for that."""
+    if not confirmation["verify"] or key.version != confirmation["version"]:
+        return _Check()
+    note = _read_note(key, state_dir)
+    if key.item["verify"]:
+        return _verify(key, key.item["verify"], note, confirmation["is_stopped"])
+    has_changed = bool(note.key_id) and (note.key_id, note.version) != (key.key_id, key.version)
+    if confirmation["units"] and key.ders and has_changed:
+        return _search(key, note, confirmation)
+    return _Check()
 
+
+def _read_note(key: ServedKey, state_dir: str) -> ServedNote:
+    return served_notes.read(state_dir, key.item["key"]) or ServedNote("", "", pending=True)
+
+
+def _find_first_installation(key: ServedKey, note: ServedNote) -> str:
+    """Return when the key got its first certificate; empty if that was replaced, or has passed ``verify``."""
+    if not note.key_id:
+        return times.format_time(times.now())
+    return note.first_installed if note.version == key.version else ""
+
+
+def _verify(key: ServedKey, verify: VerifyOption, note: ServedNote, is_stopped: bool) -> _Check:
+    """Run a key's option ``verify``."""
+    location = key.item["key"]
     # A stopped service cannot be observed. If its port answers, however, another process may still use the old key.
-    if confirmation["is_stopped"]:
+    if is_stopped:
         if verify["port"] is None:
-            cause = f"{item['key']}: its services are stopped, so verify.command was not run"
-            messages.report(Message("stopped-service-not-verified", cause, place=item["key"]))
-            return row
+            cause = f"{location}: its services are stopped, so verify.command was not run"
+            messages.report(Message("stopped-service-not-verified", cause, place=location))
+            return _Check()
         if not served_certificates.is_listening(verify["address"], verify["port"]):
-            return row
+            return _Check()
 
-    note = served_notes.read(state_dir, item["key"])
-    is_first = note is None or not note.key_id
-    if is_first:
+    first_installed = _find_first_installation(key, note)
+    if first_installed:
         verify = {**verify, "timeout": min(verify["timeout"], _FIRST_TIMEOUT)}
-    environment = {"KEYOPS_KEY": item["key"].partition("?")[0], "KEYOPS_CERTIFICATE": item["certificate"] or ""}
+    environment = {"KEYOPS_KEY": location.partition("?")[0], "KEYOPS_CERTIFICATE": key.item["certificate"] or ""}
     problem = served_certificates.find_problem(verify, key.ders[0] if key.ders else None, environment)
-    if problem and confirmation["is_stopped"]:
+    if problem is None:
+        return _Check(key.identity, served_notes.VERIFIED)
+    if is_stopped:
         problem += "; the services in reload and restart are stopped, so name the service that uses this port"
-    if problem and is_first:
-        cause = f"{item['key']}: its first certificate is not served yet ({problem})"
-        messages.report(Message("first-certificate-not-served", cause, place=item["key"]))
+
+    if first_installed and times.now() - times.parse(first_installed) < _FIRST_GRACE:
+        cause = f"{location}: its first certificate is not served yet ({problem})"
+        messages.report(Message("first-certificate-not-served", cause, place=location))
+    elif first_installed or not note.pending:
+        cause = f"{location}: its certificate is not served ({problem})"
+        remedy = offer(
+            "Configure the service to use it and reload that, or correct verify", "repair_service", key=location
+        )
+        messages.report(Message("certificate-not-served", cause, remedy, place=location))
     else:
-        row["problem"] = problem
-    return row
+        return _Check(problem=problem)
+    return _Check()
+
+
+def _search(key: ServedKey, note: ServedNote, confirmation: Confirmation) -> _Check:
+    """Search the services of a TLS server key without ``verify`` for the old certificate."""
+    # Not at the top: importing ssl is slow.
+    from . import served_search
+
+    location = key.item["key"]
+    sighting = served_search.search(confirmation["units"], key.ders[0], note.key_id)
+    if sighting and sighting.certificate == key.ders[0]:
+        return _Check(key.identity, served_notes.FOUND)
+
+    only_reloaded = []
+    for unit in confirmation["units"]:
+        has_started_since = bool(unit["instance"]) and note.instances.get(unit["name"]) not in (
+            None,
+            "",
+            unit["instance"],
+        )
+        if not (unit["is_restarted"] or has_started_since):
+            only_reloaded.append(unit["name"])
+    names = " and ".join(only_reloaded or [unit["name"] for unit in confirmation["units"]])
+    alternative = ". Or give the item verify, or verify: false if the service cannot be checked"
+
+    if sighting:
+        endpoint = sighting.endpoint
+        cause = f"{location}: {names} still serves the old certificate on {endpoint.address} port {endpoint.port}"
+        repair = offer(
+            "Fix what the service's log reports, or restart it, and run this again", "repair_service", key=location
+        )
+        doubt = Message("old-certificate-served", cause, repair, place=location)
+        return _Check(canonical.hash_bytes(sighting.certificate), served_notes.OUTDATED, doubt=doubt)
+    if only_reloaded and (note.finding == served_notes.OUTDATED or confirmation["was_stolen"]):
+        former = "a stolen key" if confirmation["was_stolen"] else "the old certificate"
+        cause = f"{location}: {names} was only reloaded, and nothing shows that it has stopped serving {former}"
+        text = "Name the service in the item's restart instead of reload, and run this again"
+        if all(unit["instance"] for unit in confirmation["units"]):
+            text = "Restart the service, and run this again"
+        remedy = offer(text, "repair_service", key=location) + alternative
+        return _Check(doubt=Message("reload-not-confirmed", cause, remedy, place=location))
+    return _Check()
 
 
 def _conclude(
-    key: ServedKey, confirmation: Confirmation, row: ConfirmationRow, open_store: StoreOpener, state_dir: str
-) -> None:
-    """Record that the services have the key, or add to its row what could be restored."""
-    if key.version != confirmation["version"]:
-        row["is_same_version"] = False
-    elif confirmation["succeeded"] and not row["problem"]:
-        served_notes.write(state_dir, key.item["key"], ServedNote(key.key_id, key.version))
+    key: ServedKey, confirmation: Confirmation, check: _Check, open_store: StoreOpener, state_dir: str
+) -> ConfirmationRow:
+    """Record what the services have, and return the key's row. It has what could be restored, if that may be needed."""
+    row = ConfirmationRow(
+        key=key.item["key"],
+        is_same_version=key.version == confirmation["version"],
+        problem=check.problem,
+        is_seen=check.seen == key.identity,
+        doubt=check.doubt.dump() if check.doubt else None,
+        previous=None,
+        obstacle=None,
+    )
+    if not row["is_same_version"]:
+        return row
+
+    has_failed = bool(check.problem) or not confirmation["succeeded"]
+    old_note = _read_note(key, state_dir)
+    if has_failed:
+        note = replace(old_note, actions=confirmation["open_actions"])
+    elif check.doubt:
+        instances = {unit["name"]: unit["instance"] for unit in confirmation["units"]}
+        note = replace(old_note, running=(), actions={}, instances=instances)
+        note = replace(note, seen=check.seen, finding=check.finding) if check.seen else note
     else:
-        note = served_notes.read(state_dir, key.item["key"])
-        if note and note.actions != confirmation["open_actions"]:
-            served_notes.write(state_dir, key.item["key"], replace(note, actions=confirmation["open_actions"]))
+        note = _build_loaded_note(key, old_note, check)
+    if note != old_note:
+        served_notes.write(state_dir, key.item["key"], note)
+
+    if has_failed or (confirmation["is_stopped"] and key.switch and not row["is_seen"]):
         try:
             row["previous"] = _find_previous(key, open_store, state_dir)
         except KeyopsError as error:
             row["obstacle"] = str(error)
+    return row
+
+
+def _build_loaded_note(key: ServedKey, old_note: ServedNote, check: _Check) -> ServedNote:
+    """Return the note of a key whose services need no further notification."""
+    note = ServedNote(key.key_id, key.version)
+    if check.seen:
+        return replace(note, seen=check.seen, finding=check.finding)
+    if old_note.seen == key.identity:
+        return replace(note, seen=old_note.seen, finding=old_note.finding)
+    return replace(note, first_installed=_find_first_installation(key, old_note)) if key.item["verify"] else note
 
 
 def _find_previous(key: ServedKey, open_store: StoreOpener, state_dir: str) -> Previous:

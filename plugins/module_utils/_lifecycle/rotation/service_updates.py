@@ -10,6 +10,8 @@
    with it, so a run that is killed or whose reload fails leaves the work to the next one.
 4. A key that is seen for the first time is pending only if this collection installed its certificate or has just
    switched it, or the task lists it as changed. Adopting a host restarts nothing.
+5. A key with ``verify`` also stays pending until that has passed for the installed certificate. If its services have
+   been notified, they are only checked.
 
 This is the only step of key_services that applied_keys runs, so its payload omits the others.
 """
@@ -91,7 +93,8 @@ def _update_key(key: ServedKey, task: _Task, state_dir: str, diff: list[Diff]) -
     row["old_key_id"] = note.key_id or None
     row["version"] = key.version or None
     row["changed"] = bool(copies)
-    row["pending"] = note.pending and bool(key.version)
+    row["only_check"] = bool(key.item["verify"]) and not (note.pending or note.has_verified(key.identity))  # 5
+    row["pending"] = row["only_check"] or (note.pending and bool(key.version))
     return row, note == old_note
 
 
@@ -115,7 +118,7 @@ def _plan_note(
     if old_note:
         is_outdated = old_note.pending or old_note.version != key.version or has_new_copies
         if not (is_outdated or is_listed_as_changed):
-            return loaded
+            return replace(old_note, key_id=key.key_id, running=(), actions={})
         note = replace(old_note, key_id=key.switch.old_key_id if key.switch else old_note.key_id, pending=True)
         return note.remove_stamps() if has_new_copies else note
 
@@ -141,6 +144,7 @@ def _build_row(item: protocol.KeyItem) -> protocol.Row:
         "version": None,
         "changed": False,
         "pending": False,
+        "only_check": False,
         "error": None,
     }
 

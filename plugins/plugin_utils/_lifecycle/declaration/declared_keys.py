@@ -297,8 +297,13 @@ def _build_module_item(item: Declaration, module: str, consumed: set[str], defau
         options.update(_derive_generation_options(item))
         if item.usage == "certificate_signing" and "place" not in item.options:  # a successor has certified nothing yet
             options["certificate_authority"] = True
-    elif module == "key_services" and "path" in item.request:
-        options["request"] = item.request["path"]
+    elif module == "key_services":
+        if "path" in item.request:
+            options["request"] = item.request["path"]
+        if options.get("verify") is False:
+            del options["verify"]
+        elif item.is_searched:
+            options["search"] = True
     elif module == "key_rotation":
         options.update(_derive_rotation_options(item))
         if issuer is not None:

@@ -28,7 +28,7 @@ from ....module_utils._base.errors import CertificateRefused, ServiceError
 from ....module_utils._base.formats import times
 from ....module_utils._base.messages import Message
 from ....module_utils._base.remedies import Remedy, offer
-from ....module_utils._protocol.common import ErrorRow
+from ....module_utils._protocol.common import ErrorRow, MessageRow
 from ....module_utils._protocol.key_services import ActionRecord, Previous, Row
 from ..._certificates import issued
 from ..._state.ledger import certificate_standing, standing
@@ -88,6 +88,14 @@ class Notification(TypedDict):
     not_notified: dict[str, dict[str, str]]
     #: The keys with which the services were observed, without a restore.
     confirmed: list[str]
+    #: Those of them whose services were seen with the installed certificate.
+    seen: list[str]
+    #: Those of them whose services are stopped, and whose old key could be restored.
+    stopped: list[str]
+    #: By key reference, why its services may still use the old key or certificate, although nothing has failed.
+    doubts: dict[str, MessageRow]
+    #: The units that the present round restarts.
+    restarted: list[str]
     #: The keys whose previous version was restored.
     restored: list[str]
     #: The restored keys with which the services work again.
@@ -204,6 +212,10 @@ def start(rows: list[Row]) -> Notification:
         unverified=[],
         not_notified={},
         confirmed=[],
+        seen=[],
+        stopped=[],
+        doubts={},
+        restarted=[],
         restored=[],
         recovered=[],
         errors={row["key"]: row["error"] for row in rows if row["error"]},
@@ -217,6 +229,11 @@ def list_services(rows: list[Row]) -> list[str]:
     for row in rows:
         names += [*row["reload"], *row["restart"]]
     return list(dict.fromkeys(names))
+
+
+def list_notified(notification: Notification) -> list[Row]:
+    """Return the keys of the present round whose services are notified, and not only checked."""
+    return [row for row in notification["pending"] if not row["only_check"]]
 
 
 def list_unverified_services(notification: Notification) -> list[str]:
@@ -289,7 +306,7 @@ def note_idle_services(notification: Notification, before: Mapping[str, Observat
     """Record the services of the pending keys for which no action is planned."""
     reasons = {State.UNKNOWN: "it is unknown", State.FAILED: "it had failed before"}
     notified = {action["name"] for action in plan_actions(notification, before)}
-    for row in notification["pending"]:
+    for row in list_notified(notification):
         for name in list_services([row]):
             if name in notification["unreloadable"]:
                 _note_not_notified(notification, row, [name], "systemd cannot reload it")
@@ -315,12 +332,12 @@ def plan_actions(notification: Notification, before: Mapping[str, Observation]) 
     """Return one action for each service that must be running afterwards, and for each such part that is down."""
     expected = set()
     restarted = set()
-    for row in notification["pending"]:
+    for row in list_notified(notification):
         expected.update(notification["expected"][row["key"]])
         restarted.update(row["restart"])
 
     actions = []
-    for name in list_services(notification["pending"]):
+    for name in list_services(list_notified(notification)):
         if name in expected and name not in notification["unknown"] and name not in notification["unreloadable"]:
             can_reload = before[name].state in (State.RUNNING, State.RELOADING) and name not in restarted
             actions.append(Action(name=name, state="reloaded" if can_reload else "restarted"))

@@ -17,6 +17,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from ....module_utils._base.formats.names import escape_controls
+from ....module_utils._protocol.key_services import Unit
 
 ServiceResult = Mapping[str, Any]
 _MAX_MESSAGE_LENGTH = 400
@@ -24,9 +25,11 @@ _PROPERTIES = (
     "ActiveState",
     "CanReload",
     "ConsistsOf",
+    "ControlGroup",
     "Id",
     "InvocationID",
     "Job",
+    "MainPID",
     "NRestarts",
     "PropagatesReloadTo",
     "ReloadResult",
@@ -180,6 +183,19 @@ def has_process(result: ServiceResult) -> bool:
     if _get_property(result, "Id").endswith((".target", ".socket")):
         return False
     return _get_property(result, "Type") != "oneshot" and _get_property(result, "SubState") != "exited"
+
+
+def describe_unit(name: str, result: ServiceResult, is_restarted: bool) -> Unit:
+    """Return what the host needs to find a running unit's processes, and to notice a later restart."""
+    pid = _get_property(result, "MainPID")
+    main_pid = int(pid) if pid.isdecimal() else 0
+    return Unit(
+        name=name,
+        control_group=_get_property(result, "ControlGroup"),
+        main_pid=main_pid,
+        instance=_get_property(result, "InvocationID") or str(main_pid or ""),
+        is_restarted=is_restarted,
+    )
 
 
 def list_direct_parts(result: ServiceResult) -> list[str]:

@@ -76,7 +76,8 @@ class KeyProgress:
     """What this run has done with one key.
 
     Attributes:
-        outcome: ``rotated``, ``renewed``, ``waiting``, ``delivered`` or ``overtaken``; empty for none of these.
+        outcome: ``rotated``, ``renewed``, ``waiting``, ``delivered``, ``overtaken``, ``unconfirmed`` or
+            ``unobserved``; empty for none of these.
         key_id: The ID of the key that this run has activated, and not replaced with the old one again.
         is_stopped: No further step is taken for the key.
         is_replaced: This run has given the key a successor or a certificate, and gives it no other.
@@ -86,6 +87,7 @@ class KeyProgress:
         held: The request for its next certificate, if the CA holds it for approval or has denied it.
         awaited_request: The reference of that request, if the key has failed only because it cannot wait for it.
         is_confirmed: Its services have been observed with the key in use.
+        has_stopped_services: That is only because they are stopped, and may yet need the old key.
         is_served: The role services has been asked to bring the key's present files into service.
         served_key_id: The ID of the key that was in use then.
         is_shown: Its plan has been printed.
@@ -105,6 +107,7 @@ class KeyProgress:
     held: HeldRow | None = None
     awaited_request: str = ""
     is_confirmed: bool = False
+    has_stopped_services: bool = False
     is_served: bool = False
     served_key_id: str | None = None
     is_shown: bool = False
@@ -261,6 +264,10 @@ def _apply_notification(
                 progress.of(key).key_id = None
         elif key in notification["confirmed"]:
             progress.of(key).is_confirmed = True
+            progress.of(key).has_stopped_services = key in notification["stopped"]
+        elif key in notification["doubts"]:
+            progress.of(key).outcome = "unconfirmed"
+            progress.of(key).is_stopped = True
 
     # A key that could not be restored may have failed only because of one that was.
     recovered_services: set[str] = set()

@@ -185,7 +185,8 @@ def _list_expiry_times(progress: Progress) -> dict[str, str | None]:
     """Return when the keys' certificates expire. A new one counts only once no service can still have the old one."""
     expiry_times = {row["key"]: row["not_after"] for row in progress.results}
     for key, not_after in progress.expires.items():
-        if not progress.of(key).error and key not in progress.requests.served:
+        is_in_doubt = progress.of(key).error or progress.of(key).outcome == "unconfirmed"
+        if not is_in_doubt and key not in progress.requests.served:
             expiry_times[key] = not_after
     return expiry_times
 

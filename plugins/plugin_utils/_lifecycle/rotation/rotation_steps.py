@@ -10,8 +10,10 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
+from ....module_utils._base import messages
 from ....module_utils._base.errors import KeyopsError, RotationRefused
 from ....module_utils._base.locations.location import KeyLocation
+from ....module_utils._base.messages import Message
 from ....module_utils._base.remedies import offer
 from ....module_utils._lifecycle.key_access import removal_reasons
 from ....module_utils._lifecycle.key_access.removal_evidence import RemovalEvidence
@@ -123,7 +125,9 @@ def finish(state: RotationState) -> bool:
     for planned in state.select(NextStep.FINISH):
         key = planned.key
         has_no_audience = key in state.switched and not state.needs_notification(key)
-        if has_no_audience or state.progress.of(key).is_confirmed:
+        if state.progress.of(key).has_stopped_services and not planned.plan.reasons:
+            _keep_old_key(state, key)
+        elif has_no_audience or state.progress.of(key).is_confirmed:
             keys.append(key)
     if not keys or state.host.check_mode:
         return False
@@ -131,6 +135,7 @@ def finish(state: RotationState) -> bool:
     for row in _run_rotation(state, keys, switching.finish):
         progress = state.progress.of(row["key"])
         progress.is_confirmed = False
+        progress.has_stopped_services = False
         progress.is_served = False
         state.switched.discard(row["key"])
         if row["changed"]:
@@ -139,6 +144,15 @@ def finish(state: RotationState) -> bool:
             if row["key_id"] not in state.progress.fresh_key_ids:
                 _allow_another_successor(state, row["key"])
     return True
+
+
+def _keep_old_key(state: RotationState, key: str) -> None:
+    """Leave a switch unfinished, so that the old key can be restored if a stopped service rejects the new one."""
+    progress = state.progress.of(key)
+    progress.is_stopped = True
+    progress.outcome = "rotated" if progress.is_replaced else "unobserved"
+    cause = f"{key}: its services are stopped, so the old key stays until they have run with the new one"
+    messages.report(Message("stopped-service-keeps-old-key", cause, place=key))
 
 
 def _allow_another_successor(state: RotationState, key: str) -> None:

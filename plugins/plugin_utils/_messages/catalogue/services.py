@@ -18,7 +18,32 @@ ENTRIES: tuple[Entry, ...] = (
         "first-certificate-not-served",
         Kind.ADVICE,
         "A key's first certificate is not served yet",
-        "Configure the service to use it, or correct verify: a renewal fails if this check does",
+        "Configure the service to use it, or correct verify: from a day later, runs fail until this check passes",
+    ),
+    Entry(
+        "certificate-not-served",
+        Kind.PROBLEM,
+        "`verify` fails for the certificate in use, or for a first certificate that is more than a day old",
+        "Configure the service to use it and reload that, or correct verify",
+    ),
+    Entry(
+        "old-certificate-served",
+        Kind.PROBLEM,
+        "A service still serves the old certificate after its reload or restart",
+        "Fix what the service's log reports, or restart it, and run this again",
+        is_acceptable=False,
+    ),
+    Entry(
+        "reload-not-confirmed",
+        Kind.PROBLEM,
+        "A service that had a stolen key, or was seen with the old certificate, was only reloaded and not checked",
+        "Restart the service, and run this again. Or give the item verify, or verify: false",
+        is_acceptable=False,
+    ),
+    Entry(
+        "stopped-service-keeps-old-key",
+        Kind.ADVICE,
+        "An old key stays, because its services are stopped and have not run with the new key",
     ),
     Entry(
         "stopped-service-not-verified",

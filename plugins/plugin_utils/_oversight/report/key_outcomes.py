@@ -131,6 +131,7 @@ def read_outcomes(variables: Variables, steps: Sequence[str], failure: Failure |
     outcomes += _read_unreadable_lists(variables, steps, outcomes)
     outcomes += _read_host_failure(failure, outcomes)
     outcomes += _read_trust_files(variables, steps)
+    outcomes += _read_notified_keys(variables, steps, outcomes)
     outcomes += _read_unchecked_services(variables, steps)
     outcomes += _read_services(variables, steps)
     return outcomes
@@ -242,6 +243,20 @@ def _read_trust_files(variables: Variables, steps: Sequence[str]) -> Iterator[Ke
     for report in _list_service_reports(variables, steps):
         for path in report.get("trust_files", ()):
             yield KeyOutcome(Subject(path), "updated", is_about_file=True)
+
+
+def _read_notified_keys(variables: Variables, steps: Sequence[str], known: Sequence[KeyOutcome]) -> list[KeyOutcome]:
+    """Return the keys whose reload is in doubt, and those for which the run has only completed a pending reload."""
+    is_explained = any(outcome.is_about_file for outcome in known)  # a new CRL is no change of a key
+    reported = {outcome.subject.location for outcome in known}
+    outcomes = {}
+    for report in _list_service_reports(variables, steps):
+        for key in report.get("_loaded", ()):
+            if not (is_explained or key in reported):
+                outcomes[key] = KeyOutcome(Subject(key), "put into service")
+        for key in report.get("_doubts", ()):
+            outcomes[key] = KeyOutcome(Subject(key), "NOT confirmed in service", True)
+    return list(outcomes.values())
 
 
 def _read_unchecked_services(variables: Variables, steps: Sequence[str]) -> Iterator[KeyOutcome]:
@@ -414,7 +429,7 @@ def _read_rotated_key(
         yield KeyOutcome(found, "NOT renewed (see the warning)")
     elif error and outcome["key_id"]:
         yield _describe_error(in_use, "switched, but NOT confirmed in service", error)
-    elif outcome.get("outcome") != "delivered":
+    elif outcome.get("outcome") not in ("delivered", "unconfirmed", "unobserved"):
         problem = _describe_unrotated(state, outcome)
         is_pending = bool(_describe_pending(outcome.get("held")))
         if problem:

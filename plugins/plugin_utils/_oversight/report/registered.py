@@ -25,7 +25,7 @@ from ....module_utils._protocol import (
     lost_key_info,
     recovery_request,
 )
-from ....module_utils._protocol.common import ErrorRow
+from ....module_utils._protocol.common import ErrorRow, MessageRow
 from ..._ansible.failures import FailureValues
 from ..._lifecycle.provisioning.pass_results import ArchivedValues, GeneratedValues
 from ..._lifecycle.provisioning.service_outcomes import Action
@@ -43,6 +43,10 @@ class ServicesReport(TypedDict, total=False):
     trust_files: list[str]
     #: The reloads and restarts for TLS keys without ``verify``.
     _unchecked: dict[str, list[Action]]
+    #: The keys whose services were reloaded or restarted successfully.
+    _loaded: list[str]
+    #: Why the services of a key may still use the old key or certificate.
+    _doubts: dict[str, MessageRow]
     #: The names of the services that have missed a deadline, or were still busy with an earlier action.
     _slow: list[str]
 

@@ -37,7 +37,6 @@ from ....module_utils._protocol.archive_status import (
 from ..._custody.approvals import mailbox
 from ..._custody.recoverability.explanations import explain_deposit, format_key_count
 from ..._state.ledger import agent_standing
-from ..._state.ledger.commands import format_renewal_options
 from ..._state.ledger.held_request import UNWANTED
 from . import certificate_states, unlisted_hosts, volume_states
 
@@ -183,8 +182,7 @@ def _format_unchecked(rows: Sequence[InstalledRow]) -> list[str]:
     return [
         f"{len(rows)} TLS key(s): what their services serve is not checked",
         *_truncate(keys),
-        "Adding verify checks nothing until the next renewal. To check a key now, add verify, and then",
-        f"run rotate with {format_renewal_options('KEY')}",
+        "To check a key, add verify to its item, and run apply",
     ]
 
 

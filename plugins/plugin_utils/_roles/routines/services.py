@@ -25,6 +25,7 @@ from ..errands.errand import Answer
 from .run import Run
 
 if TYPE_CHECKING:
+    from ....module_utils._protocol.common import MessageRow
     from ..._lifecycle.provisioning.service_outcomes import Action, Notification
     from ..._lifecycle.trust.members import PlannedVisit
     from ..._oversight.report.registered import ServicesReport
@@ -81,6 +82,8 @@ class Services:
         self._trust = TrustUpdate()
         self._written: list[str] = []
         self._unchecked: dict[str, list[Action]] = {}
+        self._loaded: list[str] = []
+        self._doubts: dict[str, MessageRow] = {}
         self._slow: set[str] = set()
 
     def notify(
@@ -121,7 +124,7 @@ class Services:
         self.failure = result.failure
         self._notification = result.values["notification"] if result.is_complete else None
         if self._notification:
-            self._note_unchecked(first_round, self._notification["confirmed"])
+            self._note_outcomes(first_round, self._notification)
             self._slow.update(self._notification["slow"])
         if self._notification and self._notification["down"]:
             self.is_down = True
@@ -172,17 +175,25 @@ class Services:
         }
         if self._unchecked:
             report["_unchecked"] = self._unchecked
+        if self._loaded:
+            report["_loaded"] = self._loaded
+        if self._doubts:
+            report["_doubts"] = self._doubts
         if self._slow:
             report["_slow"] = sorted(self._slow)
         return report
 
-    def _note_unchecked(self, first_round: calls.ServiceValues, confirmed: Sequence[str]) -> None:
-        """Record the successful reloads and restarts whose effect no ``verify`` has checked."""
+    def _note_outcomes(self, first_round: calls.ServiceValues, notification: Notification) -> None:
+        """Record the successful reloads and restarts, and those whose effect is unchecked or in doubt."""
+        self._doubts.update(notification["doubts"])
+        confirmed = set(notification["confirmed"]).difference(notification["seen"])
         unchecked = {item.key for item in self._declared if item.key in confirmed and item.is_unchecked}
         taken = [*first_round.get("actions", ()), *first_round["notification"]["succeeded_earlier"]]
         for row in first_round["notification"]["pending"]:
             names = service_outcomes.list_services([row])
             actions = [action for action in taken if action["name"] in names]
+            if actions and row["key"] in notification["confirmed"] and not row["only_check"]:
+                self._loaded.append(row["key"])
             if row["key"] in unchecked and actions:
                 self._unchecked[row["key"]] = actions
             else:  # a rotation may notify the services of a key again

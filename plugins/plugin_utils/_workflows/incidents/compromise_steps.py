@@ -12,6 +12,7 @@ from dataclasses import replace
 from ....module_utils._base.algorithms import is_post_quantum
 from ....module_utils._base.formats.names import join_first
 from ....module_utils._base.locations.location import KeyLocation
+from ....module_utils._base.messages import Message
 from ....module_utils._base.remedies import Remedy, offer, offer_each
 from ..._oversight.host_survey.survey import IdentifiedKey, NotSearched, UnreadableKey
 from ..._state.ledger.key_managers import Manager
@@ -146,6 +147,13 @@ def list_for_approvals(awaited: Mapping[str, Mapping[str, str]]) -> Iterator[Obl
         for key, reference in references.items():
             text = f"Have the CA approve request {reference} for the replacement of {host}:{key}, and run this again."
             yield Obligation(Kind.FINISH_REPLACEMENT, host, location=key, remedy=offer(text, "repeat"))
+
+
+def list_for_services(host: str, doubts: Iterable[Message]) -> Iterator[Obligation]:
+    """Yield an obligation for each replaced key whose services may still use the stolen one."""
+    for doubt in doubts:
+        cause = f"{host}:{doubt.cause}"
+        yield Obligation(Kind.FINISH_REPLACEMENT, host, location=doubt.place, cause=cause, remedy=doubt.remedy + ".")
 
 
 def list_for_failures(hosts: Collection[str]) -> Iterator[Obligation]:

@@ -22,6 +22,7 @@ def describe(variables: Mapping[str, Any]) -> dict[str, object]:
     """Return the members that are passed to key_compromise together with a host's search.
 
     ``awaited_requests`` has the CA's reference by key, if all keys that have failed only wait for an approval.
+    ``doubts`` has a message for each key whose services may still use the stolen one.
     """
     members = {"failure": read(variables)}
     rotation = variables.get("keyops_rotation") or {}
@@ -29,6 +30,8 @@ def describe(variables: Mapping[str, Any]) -> dict[str, object]:
     references = {key: outcome.get("awaited_request") for key, outcome in outcomes.items() if outcome["error"]}
     if references and all(references.values()):
         members["awaited_requests"] = references
+    if doubts := (rotation.get("services") or {}).get("_doubts"):
+        members["doubts"] = doubts
     return members
 
 

@@ -59,7 +59,7 @@ def list_serving_keys(host: Host) -> list[str]:
     """Return the names of the keys of running services, except where nothing reveals that a reload was ignored."""
     names = []
     for name, service in host.list_services().items():
-        is_hidden = service.is_stale and "verify" not in host.items[name]
+        is_hidden = service.is_stale and not host.items[name].get("verify")
         if service.state == "active" and not is_hidden:
             names.append(name)
     return names

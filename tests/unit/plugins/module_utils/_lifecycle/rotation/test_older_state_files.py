@@ -9,6 +9,8 @@ from __future__ import annotations
 import json
 from pathlib import Path
 
+import pytest
+
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.rotation import replaced_keys, served_notes
 
@@ -16,14 +18,17 @@ KEY = "/etc/shop/tls.key"
 KEY_ID = "a" * 64
 
 
-def test_served_note_without_the_member_actions_is_read(tmp_path: Path) -> None:
+@pytest.mark.parametrize(("version", "omitted"), [(3, []), (2, ["actions"])])
+def test_served_note_of_an_earlier_format_is_read(tmp_path: Path, version: int, omitted: list[str]) -> None:
     note = served_notes.ServedNote(KEY_ID, "b" * 64, pending=True, running=("nginx",))
     served_notes.write(str(tmp_path), KEY, note)
     (path,) = tmp_path.glob("served/*.json")
     stored = json.loads(path.read_bytes())
-    assert (stored["format"], stored.pop("actions")) == ("keyops-served/3", {})
+    assert stored["format"] == "keyops-served/4"
+    for name in ("seen", "finding", "first_installed", "instances", *omitted):
+        del stored[name]
 
-    path.write_bytes(canonical.dumps({**stored, "format": "keyops-served/2"}))
+    path.write_bytes(canonical.dumps({**stored, "format": f"keyops-served/{version}"}))
 
     assert served_notes.read(str(tmp_path), KEY) == note
 

@@ -11,7 +11,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._lifecycle.provis
 
 
 def evaluate(active_state, failures):
-    row = {"key": "/www.key", "reload": ["nginx"], "restart": [], "pending": True, "error": None}
+    row = {"key": "/www.key", "reload": ["nginx"], "restart": [], "pending": True, "only_check": False, "error": None}
     notification = service_outcomes.start([row])
     notification["expected"] = {"/www.key": ["nginx"], "/mail.key": ["postfix"]}
     after = service_states.read_states({"nginx": {"changed": False, "status": {"ActiveState": active_state}}})
@@ -36,7 +36,7 @@ def test_a_failed_reload_concerns_only_the_keys_of_that_service(service, is_blam
 
 @pytest.mark.parametrize("verbs", [("reload", "restart"), ("restart", "reload")])
 def test_a_service_is_restarted_if_any_of_its_keys_needs_that(verbs):
-    common = {"reload": [], "restart": [], "pending": True, "error": None}
+    common = {"reload": [], "restart": [], "pending": True, "only_check": False, "error": None}
     notification = service_outcomes.start([{**common, "key": verb, verb: ["nginx"]} for verb in verbs])
     notification["expected"] = {verb: ["nginx"] for verb in verbs}
     before = service_states.read_states({"nginx": {"changed": False}})
@@ -46,7 +46,14 @@ def test_a_service_is_restarted_if_any_of_its_keys_needs_that(verbs):
 
 @pytest.mark.parametrize(("failures", "is_undecided"), [({}, True), ({"postfix": "exit status 1"}, False)])
 def test_a_missed_deadline_leaves_the_outcome_open_unless_another_service_has_failed(failures, is_undecided):
-    row = {"key": "/www.key", "reload": ["postfix"], "restart": ["nginx"], "pending": True, "error": None}
+    row = {
+        "key": "/www.key",
+        "reload": ["postfix"],
+        "restart": ["nginx"],
+        "pending": True,
+        "only_check": False,
+        "error": None,
+    }
     notification = service_outcomes.start([row])
     notification["expected"] = {"/www.key": ["nginx", "postfix"]}
     after = service_states.read_states({"nginx": {"changed": True}, "postfix": {"changed": False}})

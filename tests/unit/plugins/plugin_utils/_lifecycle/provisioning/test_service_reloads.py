@@ -32,6 +32,7 @@ class Host:
             "restart": [],
             action: list(statuses),
             "pending": True,
+            "only_check": False,
             "error": None,
             "version": "1",
         }
