@@ -77,7 +77,7 @@ results:
       type: bool
       returned: always
     pending:
-      description: Whether the services must be notified, or O(keys[].verify) has not passed for the installed certificate.
+      description: Whether the services must be notified, or O(keys[].verify) has yet to pass.
       type: bool
       returned: always
     only_check:

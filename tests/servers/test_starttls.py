@@ -4,6 +4,8 @@
 
 """The option verify.starttls against Debian 12's Postfix, Dovecot and PostgreSQL (``make starttls``).
 
+Also the search for an old certificate, which replaces ``verify``, against nginx, haproxy and PostgreSQL.
+
 The packages are unpacked into a temporary directory, and never installed. Each server is a child of the test, with its
 own configuration, directories and loopback port.
 """
@@ -26,10 +28,15 @@ from pathlib import Path
 import pytest
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.certification import served_certificates
+from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.rotation import (
+    served_keys,
+    served_notes,
+    service_checks,
+)
 
 pytestmark = pytest.mark.needs("root")
 
-PACKAGES = ["postfix", "dovecot-core", "dovecot-imapd", "postgresql-15"]
+PACKAGES = ["postfix", "dovecot-core", "dovecot-imapd", "postgresql-15", "nginx", "haproxy"]
 LIBRARIES = ["usr/lib/postfix", "usr/lib/dovecot", "usr/lib/x86_64-linux-gnu"]
 #: Every Debian system has this user. The servers refuse to work as root.
 USER = "daemon"
@@ -176,10 +183,41 @@ ssl_cert_file = '{site.home}/tls.pem'
 SERVERS = {"smtp": configure_postfix, "imap": configure_dovecot, "postgres": configure_postgres}
 
 
+def configure_nginx(site: Site, _has_tls: bool, more: str = "") -> list[str]:
+    kinds = ("client_body", "proxy", "fastcgi", "uwsgi", "scgi")
+    (site.home / "nginx.conf").write_text(f"""
+daemon off; user {USER}; pid {site.home}/pid; events {{}}
+http {{
+  access_log off; {" ".join(f"{kind}_temp_path {site.home}/temporary;" for kind in kinds)}
+  server {{
+    listen 127.0.0.2:{site.port} ssl; ssl_certificate {site.home}/tls.pem; ssl_certificate_key {site.home}/tls.key;
+  }}
+  {more}
+}}
+""")
+    return [f"{site.tree}/usr/sbin/nginx", "-e", f"{site.home}/log", "-c", f"{site.home}/nginx.conf"]
+
+
+def configure_haproxy(site: Site, _has_tls: bool) -> list[str]:
+    (site.home / "tls.pem.key").symlink_to("tls.key")
+    (site.home / "haproxy.cfg").write_text(f"""
+global
+  maxconn 20
+frontend www
+  mode http
+  timeout client 5s
+  bind 127.0.0.1:{site.port} ssl crt {site.home}/tls.pem
+""")
+    return [f"{site.tree}/usr/sbin/haproxy", "-W", "-f", f"{site.home}/haproxy.cfg"]
+
+
+WEB_SERVERS = {"nginx": configure_nginx, "haproxy": configure_haproxy}
+
+
 @contextmanager
 def serve(site: Site, protocol: str, has_tls: bool) -> Iterator[subprocess.Popen]:
     """Run a server in a session of its own, because Postfix signals its whole process group when it exits."""
-    command = SERVERS[protocol](site, has_tls)
+    command = {**SERVERS, **WEB_SERVERS}[protocol](site, has_tls)
     (site.home / "log").touch()
     with subprocess.Popen(command, cwd=site.home, env=site.environment, start_new_session=True) as process:
         try:
@@ -215,3 +253,64 @@ def test_a_server_without_tls_is_reported(site, protocol, reason) -> None:
     leaf = site.replace_certificate()
     with serve(site, protocol, has_tls=False):
         assert reason in site.find_problem(protocol, leaf, timeout=8)
+
+
+class Renewal:
+    """The renewal of a key without ``verify`` whose server runs, as far as the host takes part in it."""
+
+    def __init__(self, site: Site, server: str, process: subprocess.Popen, leaf: bytes) -> None:
+        verify = {"address": "127.0.0.2" if server == "nginx" else "127.0.0.1", "port": site.port, "timeout": 30}
+        verify.update(server_name=None, command=None, starttls="postgres" if server == "postgres" else None)
+        assert served_certificates.find_problem(verify, leaf, {}) is None
+        self._process = process
+        self._signal = signal.SIGUSR2 if server == "haproxy" else signal.SIGHUP
+        self._state_dir = str(site.home / "state")
+        files = {"key": str(site.home / "tls.key"), "certificate": str(site.home / "tls.pem")}
+        self._item = {**files, "passphrase": None, "usage": None, "verify": None}
+        old = served_keys.read(self._item, self._state_dir)
+        note = served_notes.ServedNote(old.key_id, old.version, pending=True)
+        served_notes.write(self._state_dir, files["key"], note)
+        site.replace_certificate()
+
+    def reload(self) -> dict:
+        """Reload the server, and return the key's row of the step ``confirm``."""
+        self._process.send_signal(self._signal)
+        unit = {"name": "web", "control_group": "", "main_pid": self._process.pid, "instance": "1"}
+        confirmation = {"verify": True, "is_stopped": False, "succeeded": True, "open_actions": {}, "was_stolen": False}
+        confirmation["units"] = [{**unit, "is_restarted": False}]
+        confirmation["version"] = served_keys.read(self._item, self._state_dir).version
+        (row,) = service_checks.confirm([self._item], {self._item["key"]: confirmation}, None, self._state_dir)
+        return row
+
+    @property
+    def is_pending(self) -> bool:
+        return served_notes.read(self._state_dir, self._item["key"]).pending
+
+
+@pytest.mark.parametrize("server", ["nginx", "haproxy", "postgres"])
+def test_a_good_renewal_without_verify_passes_in_silence(site, server) -> None:
+    leaf = site.replace_certificate()
+    with serve(site, server, has_tls=True) as process:
+        renewal = Renewal(site, server, process, leaf)
+
+        row = renewal.reload()
+
+        assert (row["problem"], row["doubt"], row["is_seen"], renewal.is_pending) == (None, None, True, False)
+
+
+def test_nginx_with_its_old_configuration_fails_and_no_other_socket_is_contacted(site) -> None:
+    leaf = site.replace_certificate()
+    with serve(site, "nginx", has_tls=True) as process, socket.create_server(("127.0.0.1", site.port)) as other:
+        renewal = Renewal(site, "nginx", process, leaf)
+        configure_nginx(site, True, f"server {{ listen 127.0.0.1:{site.port}; }}")  # the other service has that
+
+        row = renewal.reload()
+
+        assert row["doubt"]["id"] == "old-certificate-served" and renewal.is_pending
+        assert (row["problem"], row["previous"]) == (None, None)
+
+        configure_nginx(site, True)
+        assert renewal.reload()["is_seen"] and not renewal.is_pending
+        other.setblocking(False)
+        with pytest.raises(BlockingIOError):
+            other.accept()

@@ -713,7 +713,7 @@ def _list_for_hosts(
     failed = [name for name in _read_failures(task, copies) if name not in awaited]
     steps += compromise_steps.list_for_failures(failed)
     for host in copies:
-        steps += compromise_steps.list_for_services(host, _read_doubts(task, host))
+        steps = compromise_steps.add_for_services(steps, host, _read_doubts(task, host))
     steps += compromise_steps.list_for_unreadable_keys(copies)
     if any(host_copies.needing_library for host_copies in copies.values()):
         algorithms = None if unknown else _collect_algorithms(task, survey, key_ids, copies)

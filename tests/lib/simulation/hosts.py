@@ -214,9 +214,9 @@ class Host:
         elif name == "www":
             served = self.manager.get_served_path(name)
             item["verify"] = {"command": ["sh", "-c", f'cmp -s "$KEYOPS_CERTIFICATE" {served}'], "timeout": 1}
+        self.declare(name, item)
         if "reload" in item:  # a simulated service has no socket, so no search could confirm its reload in an incident
             item.setdefault("verify", False)
-        self.declare(name, item)
         return item
 
     def _put_on_token(self, name: str, item: dict) -> None:

@@ -149,11 +149,20 @@ def list_for_approvals(awaited: Mapping[str, Mapping[str, str]]) -> Iterator[Obl
             yield Obligation(Kind.FINISH_REPLACEMENT, host, location=key, remedy=offer(text, "repeat"))
 
 
-def list_for_services(host: str, doubts: Iterable[Message]) -> Iterator[Obligation]:
-    """Yield an obligation for each replaced key whose services may still use the stolen one."""
+def add_for_services(steps: list[Obligation], host: str, doubts: Iterable[Message]) -> list[Obligation]:
+    """Return the steps, and one for each replaced key of a host whose services may still use the stolen one.
+
+    That step replaces the removal of the key's predecessor, which the next run does once the doubt has ended.
+    """
     for doubt in doubts:
+        location = KeyLocation.parse(doubt.place)
+        removals = [step for step in steps if step.kind is Kind.REMOVE_COPY and step.host == host]
+        covered = [step for step in removals if step.location == location.locate_predecessor(step.key_id)]
+        steps = [step for step in steps if step not in covered]
         cause = f"{host}:{doubt.cause}"
-        yield Obligation(Kind.FINISH_REPLACEMENT, host, location=doubt.place, cause=cause, remedy=doubt.remedy + ".")
+        remedy = doubt.remedy + "."
+        steps.append(Obligation(Kind.FINISH_REPLACEMENT, host, location=doubt.place, cause=cause, remedy=remedy))
+    return steps
 
 
 def list_for_failures(hosts: Collection[str]) -> Iterator[Obligation]:

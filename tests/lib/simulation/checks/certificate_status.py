@@ -179,12 +179,18 @@ def _check_host(step: Transition, host: Host, rows: dict[str, dict]) -> Iterator
         end = min(certificate.not_valid_after_utc for certificate in chain)
         require(row and row["key_id"] == pki.compute_key_id(chain[0].public_key()), _PROMISE, detail)
         require(row["expires"] == end.strftime(_TIME_FORMAT), _PROMISE, detail)
-        require(not row["unverified"] or _awaits_rotate(step, item), _PROMISE, detail)
+        require(not row["unverified"] or _awaits_rotate(step, item) or _is_unobservable(host, item), _PROMISE, detail)
         if step.run.includes("rotate") and f"{item['key']}.next" not in step.after.files:
             require(row["state"] not in ("rolled_back", "revoked"), "3: unresolved", detail)
         is_usable = end > step.world.clock.now() and chain[0].serial_number not in step.ledger.told.revocations
         require(is_usable or row["state"] not in ("valid", "due"), _PROMISE, detail)
         yield f"3: the status has a certificate that is {row['state']}"
+
+
+def _is_unobservable(host: Host, item: dict) -> bool:
+    """Return whether a key's service is stopped or not configured for it yet, so that no run can see it served."""
+    serving = [host.items.get(name) for name, service in host.list_services().items() if service.state == "active"]
+    return bool(item.keys() & {"reload", "restart", "verify"}) and item not in serving
 
 
 def _awaits_rotate(step: Transition, item: dict) -> bool:

@@ -590,7 +590,8 @@ def test_a_service_that_was_stopped_stays_stopped_and_its_key_is_rotated(site):
     result = site.replace(item)
     assert list_outcomes(result) == {"www": "rotated"} and service.actions == []
     assert result["not_notified"] == {item["key"]: {"web": "it is stopped"}}
-    assert ["verify.command was not run" in warning for warning in site.roles.warnings] == [True]
+    unverified, kept = site.roles.warnings
+    assert "verify.command was not run" in unverified and "the old key stays" in kept
 
 
 @pytest.mark.system
@@ -628,6 +629,7 @@ def test_a_failing_verify_command_restores_the_key(site, tmp_path):
 )
 def test_what_must_not_come_back_is_not_restored_and_stays_pending(site, advance, situation, reason):
     item = site.item("www", reload=["web"], usage="key_agreement" if situation == "decrypts" else "authentication")
+    item["verify"] = False
     service = site.start(item)
     order = {"key_ids": [read_id(item)]}
     site.reject_new(item)
@@ -688,6 +690,7 @@ def test_no_successor_is_generated_for_an_item_with_a_mistake(site):
 
 def test_an_unrelated_mistake_does_not_keep_a_stolen_key_in_use(site):
     stolen, damaged, mistyped = (site.item(name, reload=["web"]) for name in ("stolen", "damaged", "mistyped"))
+    stolen["verify"] = False
     site.start(stolen, damaged, mistyped)
     site.ban(stolen)
     Path(damaged["key"]).write_text("damaged")
