@@ -79,7 +79,8 @@ def verify(certificate, root, crl):
 @pytest.mark.parametrize("start", [start_file_ca, start_engine])
 def test_a_second_run_finishes_the_host_that_was_down(fleet, start, tmp_path):
     with start(tmp_path) as (variables, root, read_crl):
-        variables.update(keyops_keys=[describe_key(NAME)], keyops_strict=True, keyops_audit_paths=["/etc/nginx"])
+        item = {**describe_key(NAME), "verify": False}  # it is deployed before nginx uses it; the test checks itself
+        variables.update(keyops_keys=[item], keyops_strict=True, keyops_audit_paths=["/etc/nginx"])
         fleet.write_inventory(variables, {host: {} for host in HOSTS})
         for host in HOSTS:
             fleet.shell(host, "rm -rf /etc/nginx/tls /etc/nginx/sites-enabled/tls /var/lib/keyops")

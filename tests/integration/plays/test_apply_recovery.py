@@ -59,6 +59,7 @@ class Team:
             "mode": "0640",
             "request": {"path": f"{self.project.keys}/{{{{ site }}}}/data.csr", "subject": "CN={{ site }}"},
             "reload": "{{ site }}",
+            "verify": False,  # no process stands behind this service
             **options,
         }
         tls = {"key": f"{self.project.keys}/{{{{ site }}}}/tls.key", "purpose": "tls_server", "names": ["example.com"]}

@@ -297,7 +297,7 @@ def note_unready_keys(notification: Notification, rows: list[Row]) -> None:
 
 def note_unreloadable_units(notification: Notification, results: Mapping[str, ServiceResult]) -> None:
     """Record the units that the pending keys would reload in vain."""
-    rows = notification["pending"]
+    rows = list_notified(notification)
     restarted = {name for row in rows for name in row["restart"]}
     notification["unreloadable"] = unreloadable_units.select(list_services(rows), restarted, results.__getitem__)
 
