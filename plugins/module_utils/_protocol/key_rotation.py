@@ -136,7 +136,10 @@ class InspectionRow(CurrentCertificate):
     needs_archive: bool
     #: Why a switch would be refused or fail, with the remedy, as far as that does not depend on the successor.
     obstacle: str | None
-    #: The steps that the obstacle offers.
+    #: Without an obstacle, why the successor is less usable than the key in use, and the text of the remedy.
+    loss: str | None
+    loss_remedy: str | None
+    #: The steps that the obstacle or the loss offers.
     remedies: list[dict[str, str]]
     #: The obstacle is permanent: its store can give no other key this location.
     has_fixed_name: bool

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 from ...module_utils._base import remedies
 from ...module_utils._base.errors import KeyopsError
 from ...module_utils._base.formats import clocks
+from ...module_utils._base.messages import Message
 from ...module_utils._base.remedies import Remedy
 from .._state.ledger.archive_defects import ArchiveDefect
 from .._state.ledger.certificate_standing import RevocationCause
@@ -170,6 +171,7 @@ class HostFacts:
         has_other_certificate: The certificate is another key's, and not because a switch was interrupted.
         obstacle: Why the host would refuse to switch this key, with the remedy.
         obstacle_remedy: The steps that ``obstacle`` offers.
+        loss_refusal: The refusal of a successor that would be less usable than this key.
         has_fixed_name: The obstacle is permanent: the store can give no other key this location.
         is_staged: A new key waits in ``rotation_dir`` for its first certificate.
         has_receipt: The host has a receipt for an archive of the key.
@@ -190,6 +192,7 @@ class HostFacts:
     has_other_certificate: bool = False
     obstacle: str | None = None
     obstacle_remedy: Remedy = remedies.NONE
+    loss_refusal: Message | None = None
     has_fixed_name: bool = False
     supplied: SuppliedCertificate | None = None
     #: The key is itself an old one, because its store uses a key that the collection cannot read.

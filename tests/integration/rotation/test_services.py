@@ -290,14 +290,14 @@ def test_a_new_keystore(estate, name, kind):
 
 
 @pytest.mark.parametrize(("name", "is_combined"), [("app.JKS", False), ("app.p12", False), ("app.jceks", True)])
-def test_a_new_pem_file_under_a_keystores_name_gets_a_warning(estate, name, is_combined):
+def test_a_new_pem_file_under_a_keystores_name_is_refused(estate, name, is_combined):
     path = estate.host.folder / name
     item = {"key": str(path), "usage": "authentication", "algorithm": "ec-p256"}
     if is_combined:
         item["certificate"] = str(path)
-    (warning,) = estate.host.run("private_key", keys=[item])["warnings"]
-    assert "the new file is PEM, which Java cannot open" in warning
-    assert b"BEGIN PRIVATE KEY" in path.read_bytes()
+    with pytest.raises(OptionError, match="would be PEM, which Java cannot open"):
+        estate.host.run("private_key", keys=[item])
+    assert not path.exists()
 
 
 def test_a_decryption_key_is_not_created_in_a_keystore(estate):

@@ -190,7 +190,7 @@ def test_names_that_the_token_would_refuse_start_nothing(site: DeviceSite) -> No
 
 
 @on(devices.tpm)
-def test_rsa_key_without_pss_gets_a_warning_whose_remedy_works(site: DeviceSite) -> None:
+def test_rsa_key_without_pss_is_a_problem_whose_remedy_works(site: DeviceSite) -> None:
     site.item.update(usage="authentication", algorithm="rsa-2048")
     assert "TLS 1.3" in read_messages(site.succeed("provision"))
     assert "TLS 1.3" not in read_messages(site.succeed("provision"))
@@ -200,6 +200,15 @@ def test_rsa_key_without_pss_gets_a_warning_whose_remedy_works(site: DeviceSite)
     assert site.provision() != key_id
     site.succeed("provision", keys=[{**site.item, "state": "absent"}])
     assert not site.hsm.seen()
+
+
+@on(devices.tpm)
+def test_rsa_key_without_pss_does_not_replace_a_key_that_does_tls(site: DeviceSite) -> None:
+    site.item.update(usage="authentication", algorithm="ec-p256")
+    key_id = site.provision()
+    site.item["algorithm"] = "rsa-2048"
+    assert "is not replaced, because the token cannot make RSA-PSS" in read_messages(site.run("rotate", {}))
+    assert site.read_certified_id() == key_id
 
 
 def test_token_that_wraps_without_copying_archives_and_recovers(tmp_path: Path) -> None:

@@ -43,6 +43,19 @@ def test_first_provision_writes_both_files(fleet):
     assert "crl_file.pem: updated" in screen and "No key was changed" not in screen
 
 
+def test_the_crl_of_the_own_issuer_comes_first(fleet):
+    fleet.run("provision")
+    member = fleet.members[0]
+    path = Path(member["crl_file"])
+    first, second = (f"-----BEGIN{block}" for block in path.read_text().split("-----BEGIN")[1:])
+    path.write_text(second + first)
+
+    fleet.run("provision", limit="web1")
+
+    issuer = openssl("x509", "-in", member["certificate"], "-noout", "-issuer")
+    assert openssl("crl", "-in", path, "-noout", "-issuer") == issuer
+
+
 def test_an_undeclared_root_stops_only_the_first_keys_of_members(fleet, tmp_path):
     other = fleet.declare("web1", "other", "tls_client", build_issuer(fleet.issuing, "ca1"))
     roots = [{"host": "safe", "certificate": "/etc/ca/undeclared.pem"}]

@@ -15,6 +15,7 @@ import errno
 import os
 import stat
 import struct
+import tempfile
 
 from .. import messages
 from ..messages import Message
@@ -88,6 +89,28 @@ def copy_attributes(source: int, target: int, mode: int) -> None:
         os.setxattr(target, name, value)
 
 
+def find_copy_obstacle(source_path: str, target_path: str, may_change_target: bool) -> str | None:
+    """Return why ``copy_attributes`` cannot give a file the attributes of another that it lacks, or None.
+
+    Neither file is changed. The attributes are tried on an empty file without a name, in the target's directory.
+    """
+    attribute = "they cannot be read"
+    try:
+        desired = _read_attributes(source_path)
+        existing = _read_attributes(target_path)
+        for attribute, value in desired.items():
+            # The entries of an ACL also depend on the file's mode.
+            if existing.get(attribute) == value or (attribute == _POSIX_ACL and attribute in existing):
+                continue
+            if not may_change_target:
+                return f"{attribute}: {target_path} has another owner, or several hard links"
+            with tempfile.TemporaryFile(dir=os.path.dirname(target_path)) as trial:
+                os.setxattr(trial.fileno(), attribute, value)
+    except OSError as error:
+        return f"{attribute}: {error.strerror}"
+    return None
+
+
 def _prepare_copy(source: int, target: int, mode: int) -> dict[str, bytes]:
     """Remove the target's ACL if the source has none, and return the attributes that the target lacks."""
     existing = _read_attributes(target)
@@ -103,8 +126,8 @@ def _prepare_copy(source: int, target: int, mode: int) -> dict[str, bytes]:
     return changes
 
 
-def _read_attributes(file: int) -> dict[str, bytes]:
-    """Return an open file's ACLs and its user, trusted and security attributes, except those derived from content."""
+def _read_attributes(file: int | str) -> dict[str, bytes]:
+    """Return a file's ACLs and its user, trusted and security attributes, except those derived from content."""
     if not hasattr(os, "listxattr"):
         return {}
     try:

@@ -76,6 +76,8 @@ def _build_row(
     switch_times = [replacement.on_controller for replacement in replacements.values()]
 
     obstacle = switch_obstacles.find(store, rotation, current) if current and not switch else None
+    loss = store.find_loss(rotation, current) if current and not switch and not obstacle else None
+    hindrance = obstacle or loss
     return {
         "archived": predecessors.read_sealed_key_digest(current.facts, state_dir) if current else None,
         "key": item["key"],
@@ -102,7 +104,9 @@ def _build_row(
         "next_archived": next_receipt.sealed_key if next_receipt else None,
         "needs_archive": needs_archive(rotation),
         "obstacle": str(obstacle) if obstacle else None,
-        "remedies": remedies.list_steps([obstacle.remedy if obstacle else remedies.NONE, rotation.problem_remedy]),
+        "loss": loss.cause if loss else None,
+        "loss_remedy": loss.remedy.text if loss else None,
+        "remedies": remedies.list_steps([hindrance.remedy if hindrance else remedies.NONE, rotation.problem_remedy]),
         "has_fixed_name": current is not None and store.has_fixed_name(rotation),
         "is_lost_at_switch": unkept is not None,
         "is_ca": unkept is not None and predecessors.inspect_removal(unkept, item, state_dir).is_ca,

@@ -114,10 +114,14 @@ def switch(store: RotatingStore, rotation: Rotation, state_dir: str) -> Row:
             return _build_unchanged_row(rotation)
         location = rotation.pending_switch.key if rotation.pending_switch else rotation.location
         pending = PendingSwitch(location, rotation.successor.facts.key_id, rotation.current.facts.key_id)
+        loss = store.find_loss(rotation, rotation.current)
         _prepare_successor(store, rotation, rotation.current, rotation.successor)  # 1
         _record_switch(store, rotation, pending, state_dir)  # 2
         switch_files.preserve_public_files(item, pending.old_key_id)  # 3
         store.activate_successor(rotation, pending)  # 4
+        if loss:
+            cause = f"{rotation.location} had to be replaced, although {loss.cause}"
+            messages.report(Message("less-usable-key-in-use", cause, place=rotation.location, key_id=pending.key_id))
     elif _has_lost_files(store, rotation, pending):
         return _end_in_store(store, rotation, pending)
     elif pending == rotation.agreed_switch:

@@ -61,6 +61,14 @@ class StoredKey:
 
 
 @dataclass(frozen=True)
+class Loss:
+    """Why a successor is less usable than the key in use. ``cause`` is a clause that can follow "because"."""
+
+    cause: str
+    remedy: Remedy
+
+
+@dataclass(frozen=True)
 class Rotation:
     """One item of ``keys`` and its keys, as they were when the call began.
 
@@ -190,6 +198,13 @@ class RotatingStore(Protocol):
 
     def find_successor_problem(self, rotation: Rotation, successor: StoredKey) -> OptionError | None:
         """Return why the successor must wait, or None. Unlike a failed check, that does not stop other keys."""
+        return None
+
+    def find_loss(self, rotation: Rotation, current: StoredKey) -> Loss | None:
+        """Return why the successor, which may not exist yet, is less usable than the key in use; or None.
+
+        Unlike an obstacle, a loss leaves the switch possible. The controller asks for it if the key cannot stay.
+        """
         return None
 
     def check_successor(self, rotation: Rotation, successor: StoredKey) -> None:

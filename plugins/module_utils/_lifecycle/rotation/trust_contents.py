@@ -34,6 +34,8 @@ class Content:
         former: The entries that stay if a valid certificate depends on them.
         problems: Why some entries are not up to date, each with its remedy.
         is_ordered: Whether the order of the entries matters.
+        own_issuers: The key identifiers of the CAs that have issued the member's own certificates. An entry of such a
+            CA comes first, because etcd and Node read only the first CRL of a file.
     """
 
     present: Sequence[Entry]
@@ -42,6 +44,7 @@ class Content:
     former: Sequence[Entry] = ()
     problems: Sequence[StateError] = field(default_factory=list)
     is_ordered: bool = False
+    own_issuers: Collection[str] = ()
 
     def list_kept(self, needed: Collection[str]) -> list[Entry]:
         """Return the former entries of the CAs with these key identifiers."""
@@ -51,8 +54,8 @@ class Content:
         """Return all entries of the file. Their order does not depend on which CAs have answered."""
         entries = [*self.current, *self.awaited, *self.list_kept(needed)]
         if not self.is_ordered and {entry.text for entry in entries} == {entry.text for entry in self.present}:
-            return list(self.present)
-        return entries
+            entries = list(self.present)
+        return sorted(entries, key=lambda entry: entry.ca_id not in self.own_issuers)
 
 
 def plan_roots(request: TrustRequest, present_roots: Sequence[x509.Certificate], has_gap: bool) -> Content:

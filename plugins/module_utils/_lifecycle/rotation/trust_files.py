@@ -14,6 +14,7 @@
 from __future__ import annotations
 
 import contextlib
+import dataclasses
 import datetime
 import os
 from collections.abc import Callable, Iterator, Sequence
@@ -30,7 +31,7 @@ from ..._base.playbook_names import PROVISION, ROTATE
 from ..._base.remedies import Remedy, offer
 from ..._pki.ca import crl_sets, shared_issuer_names, trust_entries, trusted_cas
 from ..._pki.ca.trust_entries import Entry
-from ..._pki.keys import pem
+from ..._pki.keys import certificate_parts, pem
 from ..._protocol import key_services as protocol
 from ..._protocol.common import Diff, ErrorRow
 from ..certification import certificate_copies
@@ -213,7 +214,9 @@ class _Update:
             chain.extend(map(x509_loading.load_certificate, key.ders[1:]))
         replaced = [key.key_id for key in file.keys if key.key_id and key.item["key"] in self._request["replaced_keys"]]
         planned = trust_contents.plan_crls(self._request, crls, own_chains, replaced, gap, kept_roots)
-        return _Plan(file, old, gap, planned)
+        issuers = [certificate_parts.read_key_identifiers(key.ders[0])[1] for key in file.keys if key.ders]
+        own_issuers = {identifier.hex() for identifier in issuers if identifier}
+        return _Plan(file, old, gap, dataclasses.replace(planned, own_issuers=own_issuers))
 
     def _update_file(self, plan: _Plan) -> None:
         file = plan.file

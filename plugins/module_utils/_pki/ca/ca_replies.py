@@ -201,9 +201,11 @@ def _build_candidate(facts: CertificateFacts) -> _Candidate:
 def hash_names(certificate: bytes) -> tuple[str, str]:
     """Return 16 digits that identify the subject of a DER certificate, and 16 for its issuer. Raise FormatError."""
     issuer, _validity, subject = certificate_parts.read(certificate, tolerant=True).fields[2:5]
-    return canonical.hash_bytes(certificate_parts.normalize_name(subject))[:16], canonical.hash_bytes(
-        certificate_parts.normalize_name(issuer)
-    )[:16]
+    return _hash_name(subject), _hash_name(issuer)
+
+
+def _hash_name(name: der.Element) -> str:
+    return canonical.hash_bytes(certificate_parts.normalize_name(name))[:16]
 
 
 def _find_issuer(path: Sequence[_Candidate], candidates: Sequence[_Candidate]) -> _Candidate | None:

@@ -104,7 +104,9 @@ class FileStorage(GeneratingStore):
 
         if differences and spec.regenerate != "full_idempotence":
             # Another program's key is accepted if archiving or its certificate confirms the declared usage.
-            objection = None if existing.is_archivable else _find_certificate_objection(spec, existing)
+            # OpenSSH's format, which a rotation keeps, confirms that the key authenticates.
+            is_for_ssh = existing.facts.container == "openssh" and spec.usage == "authentication"
+            objection = None if existing.is_archivable or is_for_ssh else _find_certificate_objection(spec, existing)
             if objection:
                 differences.append(objection)
                 if existing.archive_refusal:
@@ -139,8 +141,13 @@ class FileStorage(GeneratingStore):
         if _is_created_as(decision, key_file_formats.KEYSTORE_SUFFIXES + _UNSUPPORTED_SUFFIXES) and not _is_keystore(
             decision
         ):
-            cause = f"{spec.key}: the new file is PEM, which Java cannot open"
-            messages.report(Message("pem-named-like-keystore", cause, place=spec.key))
+            cause = f"{spec.key}: it is named like a keystore, but would be PEM, which Java cannot open"
+            remedy = offer(
+                "For a PKCS#12 keystore, end the name in .p12 or .jks, and give the same path as certificate. For PEM, "
+                "end it in .key",
+                "correct",
+            )
+            messages.refuse(Message("pem-named-like-keystore", cause, remedy, place=spec.key), OptionError)
         if decision.action == "keep":
             return
         if decision.action in ("create", "replace"):

@@ -5,6 +5,7 @@
 
 Only PKCS#8 can hold the usage mark. A TLS key can do without it, because its declared usage and its certificate show
 that it only signs (_pki/usage/encryption_evidence.py). So only a TLS key keeps a traditional format: PKCS#1 or SEC1.
+ssh_keys.py has the rules for OpenSSH's format.
 """
 
 from __future__ import annotations
@@ -22,6 +23,7 @@ from ..._pki.keys import pem
 from ..._pki.usage import usages
 from ..._pki.usage.key_evidence import CertificateFacts
 from ..._protocol.key_rotation import KeyItem
+from . import ssh_keys
 
 try:
     from cryptography.hazmat.primitives import serialization
@@ -44,12 +46,10 @@ def convert_successor(
     old = _read(item["key"])
     new = _read(next_path)
     content = new.content
-    if current.container == "openssh" and successor.container != "openssh":
-        cause = (
-            f"{item['key']}: the old key was in OpenSSH's format, and the new key is in PKCS#8, which OpenSSH may not "
-            "load if it is Ed25519. A .pub file is not updated"
-        )
-        messages.report(Message("lost-openssh-format", cause, place=item["key"]))
+    if ssh_keys.needs_openssh_format(item, current, successor.algorithm):
+        if successor.container != "openssh" and not ssh_keys.find_format_obstacle(item, successor.algorithm):
+            _rewrite(new, ssh_keys.encode(content, item["passphrase"]))
+        return
     if current.container == "traditional" and successor.container != "traditional":
         reason = find_reason_for_pkcs8(item, successor, leaf)
         if reason is None and key_file.is_encrypted(old.content) != key_file.is_encrypted(content):

@@ -17,7 +17,7 @@ from ..._lifecycle.rotation import rotation_files
 from ..._lifecycle.rotation.key_restore import get_next_path, get_old_path
 from ..._lifecycle.rotation.rotation_files import PendingSwitch
 from ..._lifecycle.rotation.store import RestoreItem, RestoringStore
-from . import key_formats
+from . import key_formats, ssh_keys
 
 
 class FileRestore(RestoringStore):
@@ -49,7 +49,10 @@ class FileRestore(RestoringStore):
         rotation_files.create_hard_link(switch.key, get_next_path(item, "key"))
 
     def restore_predecessor(self, item: RestoreItem, switch: PendingSwitch) -> None:
-        """Rename the old key over the new one."""
+        """Rename the old key over the new one. Its ``.pub`` file comes first: after a kill, the switch resets that."""
+        previous = read_facts(get_old_path(item, "key", switch), item["passphrase"])
+        if previous:
+            ssh_keys.update_public_file(switch.key, previous)
         rotation_files.move(get_old_path(item, "key", switch), switch.key)
 
     def complete_restore(self, item: RestoreItem) -> None:

@@ -14,7 +14,7 @@ from dataclasses import replace
 
 from ..._base import messages
 from ..._base.errors import FileError, KeyUnreadable, OptionError, WrongPassphrase
-from ..._base.fs import safe_files
+from ..._base.fs import extended_attributes, safe_files
 from ..._base.locations.batches import StoreContext
 from ..._base.locations.location import KeyLocation, build_predecessor_name, build_successor_name
 from ..._base.messages import Message
@@ -32,11 +32,11 @@ from ..._lifecycle.key_access.key_files import (
 )
 from ..._lifecycle.rotation import replaced_keys, rotation_certificates, rotation_files, switch_files
 from ..._lifecycle.rotation.rotation_files import PendingSwitch
-from ..._lifecycle.rotation.store import RotatingStore, Rotation, StoredKey
+from ..._lifecycle.rotation.store import Loss, RotatingStore, Rotation, StoredKey
 from ..._pki.keys import file as key_file
 from ..._pki.keys import reference
 from ..._protocol.key_rotation import KeyItem
-from . import rotation_obstacles
+from . import rotation_obstacles, ssh_keys
 
 
 class FileRotation(RotatingStore):
@@ -79,7 +79,8 @@ class FileRotation(RotatingStore):
         """Return whether another program generated the key: it has no usage mark, and no rotation removed that."""
         if current.facts.bound_usage is not None:
             return False
-        return current.facts.container != "traditional" or not replaced_keys.read(self._state_dir, current.location)
+        is_unmarkable = current.facts.container in ("traditional", "openssh")
+        return not (is_unmarkable and replaced_keys.read(self._state_dir, current.location))
 
     def list_predecessors(self, rotation: Rotation) -> list[StoredKey]:
         """Return the files whose names end in the first digits of their own key ID, and report similar files."""
@@ -119,6 +120,13 @@ class FileRotation(RotatingStore):
         """Check that the file can be replaced without losing its access, its links or a certificate."""
         rotation_obstacles.check_key_file(rotation.item, current.facts.key_id)
 
+    def find_loss(self, rotation: Rotation, current: StoredKey) -> Loss | None:
+        """Compare what SSH needs of the two keys, and their extended attributes."""
+        item = rotation.item
+        algorithm = (rotation.successor or current).facts.algorithm
+        loss = ssh_keys.find_loss(item, current.facts, item["algorithm"] or algorithm)
+        return loss or _find_attribute_loss(rotation)
+
     def check_successor(self, rotation: Rotation, successor: StoredKey) -> None:
         """Check that the successor is valid, and that this process may set its attributes."""
         self.validate_rotated_key(rotation, successor)
@@ -139,7 +147,8 @@ class FileRotation(RotatingStore):
 
         file, mode, owner, group = _choose_attributes(rotation)
         if safe_files.needs_attribute_change(file, mode, owner, group) or switch_files.may_change_attributes(file):
-            safe_files.set_attributes(file, mode, owner, group, extended_attributes_from=rotation.location)
+            source = None if _find_attribute_loss(rotation) else rotation.location  # the switch reports that loss
+            safe_files.set_attributes(file, mode, owner, group, extended_attributes_from=source)
 
     def activate_successor(self, rotation: Rotation, switch: PendingSwitch) -> None:
         """Link the old key to its predecessor's name, and rename the successor over it."""
@@ -149,9 +158,12 @@ class FileRotation(RotatingStore):
         rotation_files.move(rotation.successor_location, rotation.location)
 
     def complete_activation(self, rotation: Rotation, switch: PendingSwitch) -> None:
-        """Remove the second name that an interrupted restore has given the key in use."""
+        """Remove the second name that an interrupted restore has given the key in use, and update ``.pub``."""
         if rotation_files.is_same_file(rotation.successor_location, rotation.location):
             rotation_files.move(rotation.successor_location, rotation.location)
+        for key in (rotation.current, rotation.successor):
+            if key and key.facts.key_id == switch.key_id:
+                ssh_keys.update_public_file(rotation.location, key.facts)
 
     def remove_predecessor(self, rotation: Rotation, key: StoredKey, permit: key_removal.Permit) -> None:
         """Delete the file, or raise FileError if it has another key by now."""
@@ -192,21 +204,34 @@ def _has_other_protection(path: str, item: KeyItem, is_keystore: bool) -> bool:
         return True
 
 
+def _find_attribute_loss(rotation: Rotation) -> Loss | None:
+    """Return why an existing successor cannot get the ACL, the SELinux label or another attribute of the key in use."""
+    successor = safe_files.read_existing(rotation.successor_location, MAX_KEY_FILE_SIZE) if rotation.successor else None
+    if successor is None:
+        return None
+    may_change = switch_files.may_change_attributes(successor)
+    reason = extended_attributes.find_copy_obstacle(rotation.location, successor.path, may_change)
+    if reason is None:
+        return None
+    remedy = offer("Run as root (become), or remove that attribute from the key in use if nothing needs it", "correct")
+    return Loss(f"the new key cannot get the ACL, SELinux label or other attribute of the old one ({reason})", remedy)
+
+
 def _mark_ssh_keys(keys: list[StoredKey], item: KeyItem, old_files: rotation_files.PredecessorFiles) -> list[StoredKey]:
-    """Return an item's predecessors, with a reason to keep each RSA key if the item is for SSH."""
-    rsa_ids = {key.facts.key_id for key in keys if key.facts.algorithm.startswith("rsa-")}
-    if not rsa_ids or not _is_for_ssh(item, old_files):
+    """Return an item's predecessors, with a reason to keep each RSA or Ed25519 key if the item is for SSH."""
+    age_ids = {key.facts.key_id for key in keys if key.facts.algorithm.startswith(("rsa-", "ed25519"))}
+    if not age_ids or not _is_for_ssh(item, old_files):
         return keys
-    reason = "it is an RSA key for SSH, to which age may have encrypted data"
-    return [replace(key, reason_to_keep=reason) if key.facts.key_id in rsa_ids else key for key in keys]
+    reason = "it is an SSH key, to which age may have encrypted data"
+    return [replace(key, reason_to_keep=reason) if key.facts.key_id in age_ids else key for key in keys]
 
 
 def _is_for_ssh(item: KeyItem, old_files: rotation_files.PredecessorFiles) -> bool:
-    """Return whether a key file has an SSH public key file for RSA, or a predecessor in OpenSSH format.
+    """Return whether a key file has an SSH public key file, or a predecessor in OpenSSH format.
 
-    A key's own format is not enough: its successors are in PKCS#8, which ssh and age read too.
+    A key's own format is not enough: ssh and age read PKCS#8 too.
     """
-    if _file_contains(f"{item['key']}.pub", b"ssh-rsa "):
+    if ssh_keys.has_public_file(item["key"]):
         return True
     candidates = old_files.list_candidates(item)
     return any(_file_contains(path, b"BEGIN OPENSSH PRIVATE KEY") for path, _base_path in candidates)

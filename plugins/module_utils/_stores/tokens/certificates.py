@@ -26,7 +26,7 @@ from ..._base.errors import FormatError, TokenError
 from ..._base.formats import times, x509_loading
 from ..._base.locations.location import build_predecessor_name, build_successor_name
 from ..._base.messages import Message
-from ..._base.remedies import Remedy
+from ..._base.remedies import Remedy, offer
 from ..._custody.sealing.agent_certificate import get_validity_time
 from ..._lifecycle.certification import installed_certificates
 from ..._lifecycle.certification.store import WantedCertificate
@@ -105,7 +105,7 @@ def keep_current(token: OpenToken, key: TokenObject, wanted: WantedCertificate, 
         cause = (
             f"the certificate of the key {key.label!r} on the token {token.facts.label!r} is outdated ({error.cause})"
         )
-        remedy = error.remedy or Remedy("replace it with the token's own tools")
+        remedy = error.remedy or offer("replace or delete it with the token's own tools", "correct")
         messages.report(Message("outdated-certificate-on-token", cause, remedy, key_id=key.key_id or ""))
         return False
     return True

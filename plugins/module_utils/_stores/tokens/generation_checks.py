@@ -14,7 +14,7 @@ from ..._base.errors import KeyExists, NotArchivedRefused, NotWrappable, OptionE
 from ..._base.locations.location import KeyLocation
 from ..._base.messages import Message
 from ..._base.playbook_names import ROTATE
-from ..._base.remedies import Remedy, offer
+from ..._base.remedies import offer
 from ..._lifecycle.generation.store import ExistingKey, KeySpec, PlannedAction
 from ..._lifecycle.key_access.open_tokens import OpenToken, key_in_errors
 from ..._pki.keys import token_key_match
@@ -106,14 +106,22 @@ def check_can_archive(token: OpenToken, spec: KeySpec) -> None:
 
 
 def report_missing_pss(token: OpenToken, spec: KeySpec, key: ExistingKey) -> None:
-    """Report a new RSA key that may be meant for TLS, if its token refuses RSA-PSS."""
-    private = get_pair(key).private
-    if private.key_type != "RSA" or spec.usage not in ("authentication", "signature"):
+    """Report a new RSA key if its token refuses RSA-PSS."""
+    if spec.usage not in ("authentication", "signature") or not lacks_pss(token, get_pair(key).private):
         return
-    if deviations.find(token.token).may_refuse_pss and not probe.can_sign_with_pss(private.handle):
-        cause = f"{spec.key}: the token cannot make RSA-PSS signatures with this new key, so TLS 1.3 will fail with it"
-        remedy = Remedy(f"For TLS, set algorithm: ec-p256 and run {ROTATE.playbook}")
+    cause = f"{spec.key}: the token cannot make RSA-PSS signatures with this new key, so TLS 1.3 will fail with it"
+    remedy = offer(f"For TLS, set algorithm: ec-p256 and run {ROTATE.playbook}", "correct")
+    if spec.usage == "authentication":
+        messages.report(Message("tls-key-without-pss", cause, remedy, spec.key, key.facts.key_id))
+    else:
         messages.report(Message("token-key-without-pss", cause, remedy, spec.key, key.facts.key_id))
+
+
+def lacks_pss(token: OpenToken, private: TokenObject) -> bool:
+    """Return whether a private key is an RSA key with which its token refuses the signatures of TLS 1.3."""
+    if private.key_type != "RSA" or not deviations.find(token.token).may_refuse_pss:
+        return False
+    return not probe.can_sign_with_pss(private.handle)
 
 
 def check_label_and_id(token: OpenToken, spec: KeySpec) -> None:

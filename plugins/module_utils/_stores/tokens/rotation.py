@@ -41,13 +41,13 @@ from ..._lifecycle.key_access.open_tokens import OpenToken, OpenTokens, Requeste
 from ..._lifecycle.key_access.removal_evidence import OperatorRequest, ProvenSuccessor, RemovalEvidence
 from ..._lifecycle.rotation import predecessors
 from ..._lifecycle.rotation.rotation_files import PendingSwitch
-from ..._lifecycle.rotation.store import RotatingStore, Rotation, StoredKey
+from ..._lifecycle.rotation.store import Loss, RotatingStore, Rotation, StoredKey
 from ..._pki.keys import token_facts, token_key_match
 from ..._pki.tokens import key_pairs, leftovers, renaming, session
 from ..._pki.tokens.key_pairs import Pair
 from ..._pki.tokens.objects import TokenObject
 from ..._protocol.key_rotation import KeyItem
-from . import certificates, destruction, label_checks, memory_keys, switch_notes
+from . import certificates, destruction, generation_checks, label_checks, memory_keys, switch_notes
 
 _DECRYPTION_ATTRIBUTES = ("decrypt", "unwrap", "derive")
 
@@ -167,6 +167,21 @@ class TokenRotation(RotatingStore):
         if rotation.current is None:
             return None
         return self._find_label_obstacle(rotation, rotation.current)
+
+    def find_loss(self, rotation: Rotation, current: StoredKey) -> Loss | None:
+        """Find a successor that cannot authenticate in TLS 1.3, although the key in use can."""
+        successor = rotation.successor
+        if successor is None or rotation.item["usage"] != "authentication":
+            return None
+        token = self._get_token(rotation)
+        new = self._get_pair(rotation, successor.location, successor.facts.key_id).private
+        if not generation_checks.lacks_pss(token, new):
+            return None
+        if generation_checks.lacks_pss(token, self._get_pair(rotation, current.location, current.facts.key_id).private):
+            return None
+        text = "Set algorithm: ec-p256 in its item"
+        remedy = offer(text, "set_option", key=rotation.item["key"], option="algorithm", value="ec-p256")
+        return Loss("the token cannot make RSA-PSS signatures with the new key, which TLS 1.3 needs", remedy)
 
     def activate_successor(self, rotation: Rotation, switch: PendingSwitch) -> None:
         """Give the successor the label in use, which the old key still has too unless labels are unique."""

@@ -56,6 +56,7 @@ from ..._state.ledger.archive_defects import ArchiveDefect
 from ..._state.ledger.certificate_standing import RevocationCause
 from ..._state.ledger.commands import format_rotation_option
 from ..declaration import unarchivable_keys
+from . import key_losses
 from .actions import REPLACING_STEPS, KeyPlan, NextStep
 
 SHARING_PAGE = "docs/reference/rotation.md, Keys that hosts share"
@@ -93,6 +94,7 @@ def plan_issuance(options: KeyOptions, host: HostFacts, vault: VaultFacts, crite
     )
     reasons = due_reasons.find(key, criteria)
     plan = _choose_step(key, reasons, host, vault, criteria)
+    plan = key_losses.withhold(plan, host, criteria.now)
     if plan.step in REPLACING_STEPS:
         return plan
     unrecoverable = due_reasons.select(reasons, due_reasons.UNRECOVERABLE)

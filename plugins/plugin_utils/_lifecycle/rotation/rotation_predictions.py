@@ -106,6 +106,7 @@ def _describe_successor_in_use(row: CheckedRow) -> CheckedRow:
     switched["other_key_id"] = None
     switched["is_restored"] = False
     switched["obstacle"] = None
+    switched["loss"] = None
     if "verdict" in row:
         verdict = row["verdict"]
         switched["not_before"] = verdict.not_before

@@ -58,6 +58,8 @@ _INSPECTION_NULLABLE = (
     "next_archived",
     "problem",
     "obstacle",
+    "loss",
+    "loss_remedy",
     "issuer_id",
     "asked",
     "leaf",

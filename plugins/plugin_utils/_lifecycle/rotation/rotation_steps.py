@@ -172,7 +172,9 @@ def _run_rotation(
 
     def work(items: Sequence[key_rotation.KeyItem]) -> Outcome[key_rotation.Row]:
         inspection = state.inspections.build_reply(keys) if len(items) == len(keys) else None
-        job = switching.Switching(state.host, items, state.partners, state.criteria.compromised, state.list_revoked())
+        stolen = state.criteria.compromised
+        revoked = state.list_revoked()
+        job = switching.Switching(state.host, items, state.partners, stolen, revoked, has_weighed_losses=True)
         return operation(job, inspection)
 
     state.begin_step(keys)

@@ -22,7 +22,7 @@ from dataclasses import dataclass, field, replace
 from typing import cast
 
 from ....module_utils._base import messages, remedies
-from ....module_utils._base.errors import FrozenRefused, NotArchivedRefused
+from ....module_utils._base.errors import FrozenRefused, NotArchivedRefused, RotationRefused
 from ....module_utils._base.formats import times
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.locations.location import AGE, KeyLocation
@@ -45,7 +45,7 @@ from ..._state.ledger.records import RevisionsByKey
 from ..._state.log import rotation_events
 from ..operations import hsm_sharers
 from ..removal import derived_removals, token_removal
-from . import old_ca_keys, replacement_rows, rotation_diffs, rotation_rows, switch_guard
+from . import key_losses, old_ca_keys, replacement_rows, rotation_diffs, rotation_rows, switch_guard
 from .predecessor_plans import only_signs
 from .rotation_rows import CheckedRow, get_key_ids, get_next_key_id
 
@@ -60,11 +60,13 @@ class Switching(KeyJob[protocol.KeyItem]):
         partners: By key reference, the other hosts that take part in the switch of a shared key.
         stolen: The IDs of the keys that this run bans, which check mode does not note in the vault.
         revoked: The keys whose certificates the caller knows to be revoked, perhaps from their CA's own records.
+        has_weighed_losses: The planner has chosen these switches, so a key with a loss cannot stay (key_losses.py).
     """
 
     partners: Mapping[str, Collection[str]] = field(default_factory=dict)
     stolen: Collection[str] = ()
     revoked: Collection[str] = ()
+    has_weighed_losses: bool = False
 
 
 @dataclass(frozen=True)
@@ -190,6 +192,7 @@ def _switch(job: Switching, reply: _InspectionReply, rows: list[CheckedRow]) -> 
     with host.log.refusals_recorded("rotate", [get_next_key_id(row) for row in ready]):
         revisions = _read_revisions(host, key_ids)
         _require_unshared(job, ready)
+        _refuse_losses(job, ready)
         request = _check_successors(host, rows, revisions)
         request["bans"] = removal_evidence.encode(_check_old_keys(job, rows))
         if host.check_mode or not to_switch:
@@ -241,6 +244,16 @@ def _check_old_keys(job: Switching, rows: Sequence[CheckedRow]) -> list[RemovalE
         if refusal:
             raise refusal
     return bans
+
+
+def _refuse_losses(job: Switching, rows: Sequence[CheckedRow]) -> None:
+    """Raise RotationRefused if a successor is less usable than a key in use that is not banned."""
+    if job.has_weighed_losses:
+        return
+    for row in rows:
+        refusal = key_losses.read_refusal(row)
+        if refusal and not standing.find_banned(job.host.vault, [row["key_id"]]):
+            raise refusal.build_error(RotationRefused)
 
 
 def _require_unshared(job: Switching, rows: Sequence[CheckedRow]) -> None:

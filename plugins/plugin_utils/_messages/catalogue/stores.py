@@ -29,11 +29,23 @@ ENTRIES: tuple[Entry, ...] = (
     ),
     Entry(
         "pem-named-like-keystore",
-        Kind.ADVICE,
-        "A new key file is named like a keystore, but is PEM",
-        "For a PKCS#12 keystore, end the name in .p12 or .jks, give the same path as certificate, and remove this file",
+        Kind.REFUSAL,
+        "A new key file is named like a keystore, but would be PEM",
+        "For a PKCS#12 keystore, end the name in .p12 or .jks, and give the same path as `certificate`",
     ),
-    Entry("lost-openssh-format", Kind.ADVICE, "A key in OpenSSH's format is replaced by one in PKCS#8"),
+    Entry(
+        "less-usable-key-refused",
+        Kind.REFUSAL,
+        "A key is not replaced, because SSH, TLS 1.3 or a service with an ACL or a label could not use the new key",
+        "Correct the cause that the message names, and run again",
+        is_acceptable=False,
+    ),
+    Entry(
+        "less-usable-key-in-use",
+        Kind.PROBLEM,
+        "A key that could not stay is replaced by one that its programs may be unable to use",
+        "Give the new key what it lacks by hand, or correct its item and rotate it again",
+    ),
     Entry("lost-traditional-format", Kind.ADVICE, "A key file changes from a traditional format to PKCS#8"),
     Entry("unreadable-old-key", Kind.ADVICE, "An old key's file cannot be read, so it is neither archived nor removed"),
     Entry(
@@ -63,9 +75,9 @@ ENTRIES: tuple[Entry, ...] = (
     ),
     Entry(
         "outdated-certificate-on-token",
-        Kind.ADVICE,
+        Kind.PROBLEM,
         "A token has refused the renewed certificate of its key",
-        "Replace the certificate with the token's own tools",
+        "Replace or delete the certificate with the token's own tools",
     ),
     Entry(
         "certificate-omitted-from-token",
@@ -84,9 +96,15 @@ ENTRIES: tuple[Entry, ...] = (
         "Rotate it; or remove it and recover it again with this option",
     ),
     Entry(
+        "tls-key-without-pss",
+        Kind.PROBLEM,
+        "A new RSA authentication key on a token cannot sign with RSA-PSS, which TLS 1.3 needs",
+        "Set `algorithm: ec-p256`",
+    ),
+    Entry(
         "token-key-without-pss",
         Kind.ADVICE,
-        "A new RSA key on a token cannot sign with RSA-PSS, which TLS 1.3 needs",
+        "A new RSA signature key on a token cannot sign with RSA-PSS, which TLS 1.3 needs",
         "For TLS, set `algorithm: ec-p256`",
     ),
     Entry(

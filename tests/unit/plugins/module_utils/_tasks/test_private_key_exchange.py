@@ -215,12 +215,12 @@ def test_only_a_new_key_to_split_needs_the_library_for_secret_sharing(host, monk
     assert list_actions(host.run(host.key(), relay=relay)) == ["kept"]
 
 
-def test_kept_keys_and_the_store_both_report(host, reported):
+def test_a_kept_key_is_reported_beside_a_new_one(host, reported):
     host.run(host.key())
 
-    host.run(host.key("b.jks"), host.key(algorithm="ec-p384", regenerate="never"))
+    host.run(host.key("b.key"), host.key(algorithm="ec-p384", regenerate="never"))
 
-    assert {message.id for message in reported} == {"kept-differing-key", "pem-named-like-keystore"}
+    assert {message.id for message in reported} == {"kept-differing-key"}
 
 
 def test_a_missing_key_with_a_receipt_is_lost_and_keeps_the_receipt(host):

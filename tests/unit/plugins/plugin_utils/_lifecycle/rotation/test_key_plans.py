@@ -12,6 +12,7 @@ from dataclasses import replace
 import pytest
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import KeyLost
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.messages import Message
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key_facts import (
     Criteria,
     HostFacts,
@@ -211,6 +212,23 @@ def test_key_with_a_fixed_name_fails_for_any_other_reason(today, criteria):
     refused = plan(facts(has_fixed_name=True, obstacle="Use a new label"), today, **criteria)
     assert refused.step is NextStep.NONE
     assert "Use a new label" in str(refused.problem)
+
+
+LOSS = Message("less-usable-key-refused", "OpenSSH cannot load the new key")
+
+
+def test_key_with_a_less_usable_successor_stays_and_its_due_certificate_is_renewed():
+    host = facts(loss_refusal=LOSS)
+    assert (plan(host, 1).problem, plan(host, 1).withheld) == (None, None)
+    assert (plan(host, 70).step, plan(host, 70).withheld) == (NextStep.CERTIFY, LOSS)
+    named = plan(host, 2, key_ids=["old"])
+    assert named.step is NextStep.NONE
+    assert LOSS.cause in str(named.problem)
+
+
+@pytest.mark.parametrize("today", [2, 70])
+def test_stolen_key_is_replaced_even_by_a_less_usable_successor(today):
+    assert plan(facts(loss_refusal=LOSS), today, compromised=["old"]).step is NextStep.PREPARE
 
 
 def installed_on(number, **changed):

@@ -6,16 +6,24 @@
 
 from __future__ import annotations
 
+import errno
+import os
 from pathlib import Path
 
 import pytest
 from cryptography.hazmat.primitives.asymmetric import ed25519, rsa
-from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat, PublicFormat
+from cryptography.hazmat.primitives.serialization import (
+    Encoding,
+    NoEncryption,
+    PrivateFormat,
+    PublicFormat,
+    load_ssh_private_key,
+)
 from guarded.bench import Bench
 from rotation.removal_site import Site
 
 from ansible_collections.keyops.lifecycle.plugins.filter.retired_keys import retired_keys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import NotArchivedRefused
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import NotArchivedRefused, RotationRefused
 
 
 @pytest.fixture
@@ -50,23 +58,58 @@ def test_an_rsa_ssh_key_and_its_successors_stay_until_they_are_expendable(site):
     assert not _list_old_ids(site)
 
 
-@pytest.mark.system
-@pytest.mark.parametrize("has_public_file", [True, False])
-def test_the_public_key_file_identifies_an_ssh_key_without_predecessors(site, has_public_file):
-    first = _add_ssh_key(site, "rsa-2048", has_public_file)
-    second = site.rotate(first)
-    site.host.run("private_key", keys=[{"key": f"{site.keys[0]['key']}.{first[:16]}", "state": "absent"}])
-    site.rotate(second)
-    assert _list_old_ids(site) == ({second[:16]} if has_public_file else set())
-
-
-@pytest.mark.parametrize("old_keys", ["auto", "keep"])
-def test_an_ed25519_ssh_key_is_kept_on_request(site, old_keys):
+@pytest.mark.parametrize("old_keys", ["auto", "keep", "expendable"])
+def test_an_ed25519_ssh_key_is_kept_unless_it_is_expendable(site, old_keys):
     first = _add_ssh_key(site, "ed25519", old_keys=old_keys)
-    second = site.rotate(first)
-    site.rotate(second)
-    assert not site.end_retention()
-    assert _list_old_ids(site) == ({first[:16], second[:16]} if old_keys == "keep" else set())
+    site.rotate(first)
+    assert _list_old_ids(site) == {first[:16]}
+    site.end_retention()
+    assert _list_old_ids(site) == (set() if old_keys == "expendable" else {first[:16]})
+
+
+def test_an_ssh_key_keeps_its_format_and_its_public_file(site):
+    first = _add_ssh_key(site, "ed25519", has_public_file=True)
+    path = Path(site.keys[0]["key"])
+    public = Path(f"{path}.pub")
+    public.write_bytes(public.read_bytes() + b" alice@example.com\n")
+    public.chmod(0o640)
+
+    assert site.rotate(first) != first
+
+    line = (
+        load_ssh_private_key(path.read_bytes(), None).public_key().public_bytes(Encoding.OpenSSH, PublicFormat.OpenSSH)
+    )
+    assert public.read_bytes() == line + b" alice@example.com\n"
+    assert public.stat().st_mode & 0o777 == 0o640
+    assert not site.host.run("private_key", keys=[{"key": str(path), "usage": "authentication"}])["changed"]
+
+
+def test_an_ssh_key_with_a_certificate_stays_until_that_is_moved_away(site):
+    first = _add_ssh_key(site, "ed25519")
+    certificate = Path(f"{site.keys[0]['key']}-cert.pub")
+    certificate.touch()
+    with pytest.raises(RotationRefused, match="lacks an SSH certificate"):
+        site.rotate(first)
+    assert not _list_old_ids(site)
+
+    certificate.unlink()
+    assert site.rotate(first) != first
+
+
+def test_a_key_stays_while_its_successor_cannot_get_its_attributes(site, monkeypatch):
+    def refuse(*_arguments: object) -> None:
+        raise PermissionError(errno.EPERM, os.strerror(errno.EPERM))
+
+    first = _add_ssh_key(site, "ed25519")
+    os.setxattr(site.keys[0]["key"], "user.reader", b"app")
+    with monkeypatch.context() as patch:
+        patch.setattr(os, "setxattr", refuse)
+        with pytest.raises(RotationRefused, match=r"cannot get the ACL.*user\.reader"):
+            site.rotate(first)
+    assert not _list_old_ids(site)
+
+    assert site.rotate(first) != first
+    assert os.getxattr(site.keys[0]["key"], "user.reader") == b"app"
 
 
 @pytest.mark.system

@@ -1,0 +1,46 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Keep a key in use if its host has found that a successor would be less usable (``RotatingStore.find_loss``).
+
+The refusal must not cause an outage (ADR 0052). So a due certificate is renewed with the present key, and a key that
+cannot stay is replaced all the same. Its host then reports the loss as a problem.
+"""
+
+from __future__ import annotations
+
+import datetime
+from dataclasses import replace
+
+from ....module_utils._base import remedies
+from ....module_utils._base.errors import RotationRefused
+from ....module_utils._base.messages import Message
+from ....module_utils._protocol.key_rotation import InspectionRow
+from ..._certificates.key_facts import HostFacts
+from .actions import KeyPlan, NextStep
+
+#: A certificate that ends sooner, and that the run cannot renew, is worse than any loss.
+_LAST_DAYS = datetime.timedelta(days=2)
+
+
+def read_refusal(row: InspectionRow) -> Message | None:
+    """Return the refusal to replace a key, if its host has reported a loss."""
+    if row["loss"] is None:
+        return None
+    cause = f"{row['key']} is not replaced, because {row['loss']}"
+    remedy = replace(remedies.read(row), text=row["loss_remedy"] or "")
+    return Message("less-usable-key-refused", cause, remedy, place=row["key"])
+
+
+def withhold(plan: KeyPlan, host: HostFacts, now: datetime.datetime) -> KeyPlan:
+    """Return the plan without its rotation if that has a loss, unless the key cannot stay."""
+    refusal = host.loss_refusal
+    if refusal is None or plan.step not in (NextStep.PREPARE, NextStep.SWITCH):
+        return plan
+    if plan.renewable_reasons:
+        return replace(plan, state="renew", step=NextStep.CERTIFY, renews_successor=False, withheld=refusal)
+    ends_soon = host.certificate is not None and host.certificate.end <= now + _LAST_DAYS
+    if plan.is_urgent or ends_soon:
+        return plan
+    return replace(plan, step=NextStep.NONE, renews_successor=False, problem=refusal.build_error(RotationRefused))
