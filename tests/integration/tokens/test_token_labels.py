@@ -23,6 +23,7 @@ from pkcs11 import _pkcs11
 from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.tokens import key_pairs
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_problems
 
 pytestmark = pytest.mark.full
 
@@ -48,7 +49,14 @@ class DeviceSite(Bench):
         return self.hsm.key(label, usage="signature", request=request, certificate=certificate)
 
     def run(self, action: str, options: dict, variables: dict | None = None) -> dict:
-        work = partial(super().run, action, {"keys": [self.item], **self.options, **options}, variables)
+        run_task = partial(super().run, action, {"keys": [self.item], **self.options, **options}, variables)
+
+        def work() -> dict:
+            earlier = run_problems.read()  # all tasks of a test count as one run
+            result = run_task()
+            lines = [line for problem in run_problems.read() if problem not in earlier for line in problem.lines]
+            return {**result, "problems": lines} if lines else result
+
         return run_until_step(work, 0, writes=()).value
 
     def kill(self, action: str, number: int, writes: Sequence = TOKEN_WRITES, **options: object) -> bool:
