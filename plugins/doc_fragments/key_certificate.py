@@ -97,6 +97,12 @@ options:
         type: bool
         default: false
         version_added: 1.2.0
+      urgent:
+        description:
+          - Send an ACME order even if a scheduled job is backing off, because the same order has failed recently.
+          - This is implied if the current certificate is overdue.
+        type: bool
+        default: false
       replaces:
         description: For an ACME issuer, the identifier of the certificate that the new one replaces (RFC 9773).
         type: str

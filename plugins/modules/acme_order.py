@@ -30,6 +30,10 @@ options:
       replaces:
         description: The C(renewal_id) that M(keyops.lifecycle.key_rotation_info) reports for the old certificate.
         type: str
+      urgent:
+        description: Send the order even if a scheduled job is backing off, because the same order has failed recently.
+        type: bool
+        default: false
 extends_documentation_fragment:
   - keyops.lifecycle.acme
   - keyops.lifecycle.attributes.no_diff
@@ -100,7 +104,11 @@ ARGUMENT_SPEC = {
         "type": "list",
         "elements": "dict",
         "required": True,
-        "options": {"request": {"type": "str", "required": True}, "replaces": {"type": "str"}},
+        "options": {
+            "request": {"type": "str", "required": True},
+            "replaces": {"type": "str"},
+            "urgent": {"type": "bool", "default": False},
+        },
     },
 }
 

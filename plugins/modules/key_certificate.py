@@ -177,6 +177,7 @@ waiting:
       and is otherwise empty.
     - Each item also has C(issued_path), the path on the host to which your own tasks write the CA's response.
     - Each item also has C(is_renewal), which is V(false) for an item's first certificate.
+    - An item has C(urgent) if O(keys[].urgent) is set or implied.
   returned: when there are any
   type: list
   elements: dict

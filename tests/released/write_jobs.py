@@ -14,7 +14,10 @@ from rotation.job_place import GOOD_STATISTICS, ScheduledJob
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base import messages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme.renewal_answers import StoredAnswer
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme.renewal_answers import (
+    StoredAnswer,
+    Window,
+)
 
 
 def write_job_that_uses_apply() -> None:
@@ -33,7 +36,7 @@ def write_renewal_window() -> None:
     identifier = "aYhba4dGQEHhs3uEe6CuLN4ByNQ.AIdlQyE"
     window_start = times.now().replace(microsecond=0) + datetime.timedelta(days=30)
     with messages.collect() as collector:
-        StoredAnswer(url, identifier).store_window(window_start, seconds=6 * 3600)
+        StoredAnswer(url, identifier).store_window(Window(window_start), seconds=6 * 3600)
     assert not collector.reported
     write_facts(directory, url=url, identifier=identifier, window_start=window_start.isoformat())
 

@@ -244,7 +244,7 @@ SAFE = {
     "plugin_utils/_ansible/job_statistics.py": {"Statistics.write": OWN_NAME},
     "action/_check_job.py": {"ActionModule._run_entry_file": TEMPORARY},
     "plugin_utils/_ansible/spool.py": {"take": TEMPORARY},
-    "plugin_utils/_certificates/acme/delay_files.py": {"write": STATE, "_remove_old_files": STATE},
+    "plugin_utils/_certificates/acme/delay_files.py": {"write": STATE, "remove": STATE, "_remove_old_files": STATE},
     "plugin_utils/_custody/archive/import_report.py": {"Report.finish": OWN_FORMAT},
     "plugin_utils/_state/migration/vault_copy.py": {
         "Copier._complete": "objects in the new vault that are destroyed in the old one",

@@ -575,6 +575,7 @@ CERTIFIED_KEYS: ArgumentSpec = {
             "renew_days": {"type": "int", "default": 0},
             "replace_placeholder": {"type": "bool", "default": False},
             "replaces": {"type": "str"},
+            "urgent": {"type": "bool", "default": False},
             "rotation_dir": {"type": "path"},
             **SIGNING_CSR_CONTENT,
         },

@@ -10,7 +10,12 @@ from typing import TypedDict
 from .issuer_types import AcmeSettings
 
 
-class OrderItem(TypedDict):
+class _OptionalItem(TypedDict, total=False):
+    #: The key in use is banned or overdue, so the order is sent even during a back-off.
+    urgent: bool
+
+
+class OrderItem(_OptionalItem):
     """An item of ``orders``."""
 
     request: str

@@ -37,6 +37,7 @@ class KeyItem(SignerRequestOptions):
     renew_days: int
     replace_placeholder: bool
     replaces: str | None
+    urgent: bool
     rotation_dir: str | None
 
 
@@ -275,6 +276,8 @@ class _WaitingInPass(TypedDict, total=False):
     #: In a rotation, these options of the key's item.
     renew: bool
     replaces: str | None
+    #: Present only if the order must not wait for the back-off of an ACME issuer.
+    urgent: bool
     #: The names that the inventory leaves to the host's facts.
     names: Mapping[str, Any]
 

@@ -92,6 +92,7 @@ from . import (
     run_heads,
     run_logins,
     run_problems,
+    scheduled_run,
     shared_hsms,
     silent_hsms,
     stray_secrets,
@@ -293,6 +294,7 @@ class LifecycleAction(ModuleRunner):
         try:
             with contextlib.ExitStack() as resources:
                 resources.callback(_imports.report)
+                resources.enter_context(scheduled_run.enter(self._variables))
                 require_evaluated(self._user_options)
                 self._inherit_options()
                 stray_secrets.report()

@@ -6,13 +6,17 @@
 
 from __future__ import annotations
 
+import contextlib
+import contextvars
 import time
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
 #: An extra variable. Only the runner sets it.
 VARIABLE = "__keyops_scheduled"
+
+_IS_ACTIVE = contextvars.ContextVar("is_scheduled", default=False)
 
 
 @dataclass(frozen=True)
@@ -40,3 +44,18 @@ def read(variables: Mapping[str, Any]) -> ScheduledRun | None:
     if not passed:
         return None
     return ScheduledRun(float(passed["time_limit"]), float(passed["start"]), str(passed["history_file"]))
+
+
+@contextlib.contextmanager
+def enter(variables: Mapping[str, Any]) -> Iterator[None]:
+    """Let the code in a ``with`` block ask whether the task with these variables belongs to a scheduled job."""
+    token = _IS_ACTIVE.set(is_active() or bool(variables.get(VARIABLE)))
+    try:
+        yield
+    finally:
+        _IS_ACTIVE.reset(token)
+
+
+def is_active() -> bool:
+    """Return whether the current task, or the one that has called it, belongs to a scheduled job."""
+    return _IS_ACTIVE.get()

@@ -12,6 +12,7 @@ from typing import Any
 
 from ...module_utils._base import messages
 from ...module_utils._base.errors import CertificateRefused, FileMissing, OptionError, Refusal
+from ...module_utils._base.formats import times
 from ...module_utils._base.messages import Message
 from ...module_utils._base.remedies import Remedy, offer
 from ...module_utils._lifecycle.rotation import issued_files, rotation_files
@@ -118,6 +119,17 @@ class CertificatePlan:
         return bool(self.inspection["certificate"]) or rotation_files.is_successor_name(self.item["certificate"])
 
     @property
+    def is_urgent(self) -> bool:
+        """Whether no back-off may delay the order: the caller demands that, or the current certificate is overdue."""
+        if self.item["urgent"]:
+            return True
+        current = self.current_certificate
+        if current is None or self.csr is None or current.facts.key_id != self.csr.content.key_id:
+            return False
+        ahead = datetime.timedelta(days=self.item["renew_days"]) or due_dates.DEFAULT_AHEAD
+        return due_dates.compute_overdue_time(*current.validity, ahead) <= times.now()
+
+    @property
     def has_reply(self) -> bool:
         """Whether there is a CA's reply already: from this task, its option ``issued``, or a file on the host."""
         return bool(self.reply or self.item["issued"] or self.inspection["issued"])
@@ -143,6 +155,7 @@ class CertificatePlan:
         return Order(
             request=csr_pem,
             replaces=self.item["replaces"],
+            urgent=self.is_urgent,
             usage=usage,
             certificate=self.item["certificate"],
             reference=self.held["reference"] if self.held else "",

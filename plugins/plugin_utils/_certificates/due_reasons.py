@@ -198,7 +198,8 @@ def _check_renewal(key: KeyFacts, certificate: InstalledCertificate, criteria: C
         yield Reason(Check.ROLLED_BACK, "its new certificate was rolled back")
     if certificate.renew_after and certificate.renew_after <= criteria.now:
         start = times.format_time(certificate.renew_after)
-        yield Reason(Check.RENEWAL_REQUESTED, f"its CA asks for renewal from {start}")
+        explanation = f" (see {certificate.explanation_url})" if certificate.explanation_url else ""
+        yield Reason(Check.RENEWAL_REQUESTED, f"its CA asks for renewal from {start}{explanation}")
 
 
 def _check_issuer(key: KeyFacts, certificate: InstalledCertificate, _criteria: Criteria) -> Iterator[Reason]:

@@ -143,9 +143,9 @@ def _build_certificate_item(key: Declaration, issuer: Mapping[str, Any]) -> dict
     if key.location.capabilities.may_refuse_rotation:
         item["renew_days"] = _RENEW_DAYS
 
-    # The role rotate adds these two members. Users cannot declare them, so they are not in DeclaredKey.
+    # The role rotate adds these members. Users cannot declare them, so they are not in DeclaredKey.
     members: Mapping[str, object] = key.options
-    for name in ("renew", "replaces"):
+    for name in ("renew", "replaces", "urgent"):
         if members.get(name):
             item[name] = members[name]
 

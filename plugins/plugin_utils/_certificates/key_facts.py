@@ -73,6 +73,7 @@ class InstalledCertificate:
         chain_not_after: The earliest expiry among the CA certificates that are installed with it.
         issuer_id: The identity of its issuer, if this collection installed it.
         renew_after: The time from which its CA asks for renewal (RFC 9773).
+        explanation_url: The CA's page about that time; empty if it names none.
         revocation: Why it counts as revoked according to the vault or the CA's records; None if it does not.
         is_restored: Whether it was put back, because a service rejected a later certificate of the same key.
         is_placeholder: Whether it is self-signed, although it should come from a CA (placeholders.py).
@@ -87,6 +88,7 @@ class InstalledCertificate:
     chain_not_after: datetime.datetime | None = None
     issuer_id: str | None = None
     renew_after: datetime.datetime | None = None
+    explanation_url: str = ""
     revocation: RevocationCause | None = None
     is_placeholder: bool = False
     is_own_root: bool = False

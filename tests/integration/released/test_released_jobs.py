@@ -31,7 +31,7 @@ def test_a_job_that_has_used_apply_fails_if_it_no_longer_does(load: Load) -> Non
 def test_a_renewal_window_is_kept_until_the_server_may_be_asked_again(load: Load, reported: list) -> None:
     old = load("acme-renewal")
     answer = StoredAnswer(old.facts["url"], old.facts["identifier"])
-    assert answer.read_window_start().isoformat() == old.facts["window_start"]
+    assert answer.read_window().start.isoformat() == old.facts["window_start"]
     old.advance_clock(days=1)
-    assert answer.read_window_start() is None
+    assert answer.read_window() is None
     assert reported == []

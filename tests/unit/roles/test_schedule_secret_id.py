@@ -133,3 +133,11 @@ def test_a_login_that_reads_the_id_from_another_variable_gets_the_renewed_one(tm
         (tmp_path / "playbook").write_text(job.read("playbook").replace("$BAO_SECRET_ID", "$ARCHIVER"))
         assert [job.run()[0], job.run()[0]] == [0, 0]
     assert job.read("used") == "issued1"
+
+
+def test_the_expiry_is_read_with_the_time_zone_of_the_server(tmp_path: Path) -> None:
+    expiry = int(time.time()) + 20 * DAY
+    local_expiry = time.strftime("%Y-%m-%dT%H:%M:%S.123456789-08:00", time.gmtime(expiry - 8 * 3600))
+    with ScriptedServer(Issuer(expiration_time=local_expiry)) as server:
+        assert placed(tmp_path, server).run()[0] == 0
+    assert json.loads((tmp_path / "state/job/secret_id.json").read_text())["ends"] == expiry

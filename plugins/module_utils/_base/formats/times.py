@@ -12,6 +12,7 @@ from ..errors import FormatError
 
 #: This is ten times as fast as strptime, and an audit parses several timestamps for each key.
 _TIMESTAMP = re.compile("([1-9][0-9]{3})-([0-9]{2})-([0-9]{2})T([0-9]{2}):([0-9]{2}):([0-9]{2})Z")
+_RFC_3339 = re.compile(r"(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)(?:\.\d+)?(Z|[+-]\d\d:\d\d)")
 
 
 def now() -> datetime.datetime:
@@ -35,3 +36,15 @@ def parse(value: str) -> datetime.datetime:
         return datetime.datetime(year, month, day, hour, minute, second, tzinfo=datetime.timezone.utc)
     except ValueError as error:
         raise FormatError("a time is not of the form YYYY-MM-DDTHH:MM:SSZ") from error
+
+
+def parse_rfc_3339(value: object) -> datetime.datetime | None:
+    """Parse a server's timestamp with its time zone to whole seconds in UTC, or return None if it is invalid."""
+    match = _RFC_3339.fullmatch(str(value).upper())
+    if match is None:
+        return None
+    offset = match[2].replace("Z", "+00:00")
+    try:
+        return datetime.datetime.fromisoformat(match[1] + offset).astimezone(datetime.timezone.utc)
+    except (ValueError, OverflowError):
+        return None

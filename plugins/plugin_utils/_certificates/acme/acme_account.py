@@ -17,6 +17,7 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import TypedDict
 
 from ....module_utils._base.errors import FormatError, KeyopsError, OptionError
+from ....module_utils._base.formats import links
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._protocol.issuer_types import AcmeSettings
 from . import acme_account_key
@@ -117,7 +118,7 @@ class Account:
         metadata = self.server.metadata
         settings = self._settings
         if metadata.get("termsOfService") and not settings["terms_agreed"]:
-            terms = escape_controls(str(metadata["termsOfService"])[:200])
+            terms = escape_controls(links.shorten(str(metadata["termsOfService"]), 200))
             raise OptionError(f"acme.terms_agreed: read the CA's terms of service at {terms}, and set it to true")
         if metadata.get("externalAccountRequired") and not settings["eab_key_id"]:
             raise OptionError("acme.eab_key_id, acme.eab_hmac_key: this CA requires them; get them from its operator")

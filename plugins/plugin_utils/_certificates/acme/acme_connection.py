@@ -7,6 +7,7 @@
 - Every URL must be HTTPS, with a verified certificate. Redirects are not followed.
 - Responses are limited in size, and all waiting by one deadline for each certificate. The ``Retry-After`` of an error
   is obeyed; if it is past the deadline, that certificate fails at once.
+- HTTP 500 concerns one request, with or without that header: Let's Encrypt adds it to every such response.
 - The server is unreachable only if its directory cannot be fetched. All later requests then fail at once. Any other
   failure concerns one certificate.
 
@@ -29,7 +30,7 @@ from urllib.parse import urlsplit
 from urllib.request import getproxies_environment
 
 from ....module_utils._base.errors import FormatError, IssuerRefused, IssuerUnavailable, KeyopsError, OptionError
-from ....module_utils._base.formats import times
+from ....module_utils._base.formats import links, times
 from ....module_utils._base.formats.names import escape_controls
 from ..._state.vault.servers.server_options import is_loopback
 from .. import json_objects
@@ -48,6 +49,8 @@ LIBRARY_MISSING = (
 )
 _MAX_RESPONSE_SIZE = 1_000_000
 _MAX_READ_TIMEOUT = 30.0
+#: The characters of a problem description that are shown, in addition to its links.
+_MAX_PROBLEM_LENGTH = 500
 #: Seconds before each retry of a failure that has no Retry-After.
 _RETRY_DELAYS = (0.5, 1.0, 2.0, 4.0)
 #: Fewer for a CA's own HTTP 500, which some CAs always return when asked to revoke another CA's certificate.
@@ -65,6 +68,10 @@ class RetryLater(IssuerUnavailable):
         self.problem = problem
         self.until = times.now() + datetime.timedelta(seconds=min(seconds, MAX_RETRY_DELAY.total_seconds()))
         super().__init__(f"{url} asks to wait ({problem}); run again after {times.format_time(self.until)}")
+
+
+class RetryAfterInternalError(RetryLater):
+    """The delay came with HTTP 500, so the CA may still serve a different request."""
 
 
 @dataclass(frozen=True)
@@ -138,7 +145,7 @@ class AcmeResponse:
 
 
 def describe_problem(document: object) -> str:
-    """Describe a problem document (RFC 7807) and its subproblems in one printable line."""
+    """Describe a problem document (RFC 7807) and its subproblems in one printable line, with its links whole."""
     if not isinstance(document, Mapping):
         return ""
     main_problem = json_objects.read(document, Problem)
@@ -151,8 +158,17 @@ def describe_problem(document: object) -> str:
     for problem in problems:
         error_type = str(problem.get("type", "")).rpartition(":")[2]
         descriptions.append(f"{error_type}: {problem.get('detail', '')}".strip(": "))
+        if is_web_link(problem.get("instance")):  # where to agree to new terms (RFC 8555 section 7.3.3)
+            descriptions.append(f"see {problem['instance']}")
     words = "; ".join(descriptions).split()
-    return escape_controls(" ".join(words)[:500])
+    return escape_controls(links.shorten(" ".join(words), _MAX_PROBLEM_LENGTH))
+
+
+def is_web_link(value: object) -> bool:
+    """Return whether a value from the server is a single HTTP or HTTPS link that may be shown to the user."""
+    if not isinstance(value, str) or len(value) > links.MAX_LENGTH:
+        return False
+    return value.startswith(("https://", "http://")) and value.isprintable() and " " not in value
 
 
 def _is_https_url(url: object) -> bool:
@@ -204,6 +220,15 @@ class AcmeConnection:
         """Restart the overall timeout for ACME requests, so that the next certificate gets the whole time again."""
         self._deadline = time.monotonic() + self._timeout
 
+    def measure_elapsed(self) -> float:
+        """Return the seconds since the timeout was last started."""
+        return time.monotonic() - (self._deadline - self._timeout)
+
+    @property
+    def is_unreachable(self) -> bool:
+        """Whether the directory could not be fetched, so that all further requests fail at once."""
+        return self._outage is not None
+
     @property
     def directory(self) -> Directory:
         """The server's ACME directory object (RFC 8555 section 7.1.1), which is fetched on first use."""
@@ -248,7 +273,15 @@ class AcmeConnection:
         retries = 0
         while True:
             response = attempt()
-            if response.status in (429, 500, 503) and response.retry_after is not None:
+            if response.status == 500 and response.retry_after is not None:
+                if response.retry_after > self._timeout:
+                    raise RetryAfterInternalError(self.url, response.problem, response.retry_after)
+                if retries >= _INTERNAL_ERROR_RETRIES or time.monotonic() + response.retry_after >= self._deadline:
+                    return response
+                self._obey_retry_after(response.retry_after, response.problem)
+                retries += 1
+                continue
+            if response.status in (429, 503) and response.retry_after is not None:
                 self._obey_retry_after(response.retry_after, response.problem)
                 continue
             if response.status not in (0, 500, 502, 503, 504):

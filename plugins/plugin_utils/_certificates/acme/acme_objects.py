@@ -33,6 +33,7 @@ class Problem(TypedDict, total=False):
 
     type: object
     detail: object
+    instance: object
     subproblems: object
 
 
@@ -75,6 +76,7 @@ class RenewalInfo(TypedDict, total=False):
     """The renewal information for a certificate (RFC 9773 section 4.2)."""
 
     suggestedWindow: object
+    explanationURL: object
 
 
 class RenewalWindow(TypedDict, total=False):

@@ -20,7 +20,7 @@ from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._pki.usage import certificate_reading
 from .. import json_objects
 from .acme_account import MIN_POLL_DELAY, Account, encode_base64url
-from .acme_connection import AcmeResponse, describe_problem
+from .acme_connection import AcmeResponse, RetryAfterInternalError, describe_problem
 from .acme_objects import AcmeOrder
 from .order_delays import OrderDelays
 
@@ -127,13 +127,24 @@ def create_order(account: Account, spec: OrderSpec) -> str:
 
     response = None
     if spec.replaces and "renewalInfo" in directory:
-        response = account.post(directory["newOrder"], {**payload, "replaces": spec.replaces})
-    if response is None or _may_refuse_replacement(response):
+        response = _order_replacement(account, directory["newOrder"], {**payload, "replaces": spec.replaces})
+    if response is None:
         spec.replaces = None
         spec.delays.require_passed(is_renewal=False)
         response = account.post(directory["newOrder"], payload)
     response.require_success(f"an order for {spec.csr.names[0]}")
     return response.headers.get("Location", "")
+
+
+def _order_replacement(account: Account, url: object, payload: Mapping[str, object]) -> AcmeResponse | None:
+    """Send an order with the member ``replaces``. Return the response, or None if it is to be sent without that."""
+    try:
+        response = account.post(url, payload)
+    except RetryAfterInternalError:
+        return None
+    if response.status == 500:
+        account.server.restart_timeout()  # the retries may have used it up
+    return None if _may_refuse_replacement(response) else response
 
 
 def _may_refuse_replacement(response: AcmeResponse) -> bool:

@@ -5,11 +5,13 @@
 """Run the two steps of ACME issuance. The caller publishes the challenges between them.
 
 Each order has its own timeout and its own error, so one name's problem never stops another order.
+After an order has failed in either step, scheduled jobs back off from it, unless it is urgent (back_off.py).
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+import contextlib
+from collections.abc import Callable, Iterable, Iterator
 from typing import TypeVar
 
 from ....module_utils._base import remedies
@@ -22,6 +24,7 @@ from ..._ansible.failures import Failure
 from . import acme_chains, acme_challenges, acme_ordering
 from .acme_account import Account, open_account
 from .acme_connection import RetryLater
+from .back_off import BackOff
 from .order_delays import OrderDelays
 
 _ItemT = TypeVar("_ItemT")
@@ -43,16 +46,17 @@ def create_orders(settings: AcmeSettings, orders: Iterable[OrderItem], check_mod
             delays = OrderDelays(settings["directory"], csr.names)
             spec = acme_ordering.OrderSpec(csr, settings["profile"], item["replaces"], delays)
             delays.require_passed(is_renewal=bool(spec.replaces))
+            back_off = _locate_back_off(settings, csr)
+            if not item.get("urgent"):
+                back_off.require_passed()
             if check_mode:
                 return {**empty_row, "request": item["request"]}
 
-            try:
+            with _remember_failure(spec, back_off):
                 acme_ordering.require_offered_profile(account, settings["profile"])
                 account.register()
                 url = acme_ordering.create_order(account, spec)
                 authorizations = acme_challenges.list_pending(account, url, csr.identifiers, challenge_type)
-            except RetryLater as refusal:
-                raise delays.store(refusal, renewals=bool(spec.replaces)) from refusal
             challenges = [acme_challenges.build_response(account, pending) for pending in authorizations]
             row: Row = {"request": item["request"], "url": url, "challenges": challenges}
             if spec.replaces:
@@ -82,19 +86,40 @@ def complete_orders(settings: AcmeSettings, orders: Iterable[Row], check_mode: b
             csr = acme_ordering.read_csr(str(order["request"]), challenge_type)
             delays = OrderDelays(settings["directory"], csr.names)
             spec = acme_ordering.OrderSpec(csr, settings["profile"], order.get("_replaces"), delays)
+            back_off = _locate_back_off(settings, csr)
 
-            try:
+            with _remember_failure(spec, back_off):
                 if not account.find():
                     raise OptionError("acme.account_key: it has no account; use the same key as for acme_order")
                 authorizations = acme_challenges.list_pending(account, url, csr.identifiers, challenge_type)
                 acme_challenges.validate(account, authorizations)
                 download = acme_ordering.finalize_order(account, spec, url)
-            except RetryLater as refusal:
-                raise delays.store(refusal, renewals=bool(spec.replaces)) from refusal
+            back_off.record_success()
             chain = acme_chains.choose(account, download, settings["preferred_chain"])
             return {"issued": chain.decode("ascii", "replace")}
 
         return _process_orders(account, orders, complete, IssuedRow(issued=None))
+
+
+def _locate_back_off(settings: AcmeSettings, csr: acme_ordering.Csr) -> BackOff:
+    """Return an order's back-off. It holds back neither another key with the same names, nor a corrected issuer."""
+    options = [settings["account_key"], settings["profile"], settings["webroot"], settings["dns_tasks"]]
+    subject = ["order", csr.key_id, *(str(option) for option in options), *sorted(csr.names)]
+    return BackOff(settings["directory"], subject)
+
+
+@contextlib.contextmanager
+def _remember_failure(spec: acme_ordering.OrderSpec, back_off: BackOff) -> Iterator[None]:
+    """Store what later runs must know if the order fails in the block: the CA's own delay, or a back-off."""
+    try:
+        yield
+    except RetryLater as refusal:
+        raise spec.delays.store(refusal, renewals=bool(spec.replaces)) from refusal
+    except OptionError:  # the CA has refused nothing, and a correction must work at once
+        raise
+    except KeyopsError as error:
+        back_off.record_failure(error)
+        raise
 
 
 def _process_orders(

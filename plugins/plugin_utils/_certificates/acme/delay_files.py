@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Locate and write the controller's files for an ACME server's ``Retry-After`` (docs/formats.md).
+"""Locate and write the controller's files for an ACME server's ``Retry-After`` and failures (docs/formats.md).
 
 Files are replaced atomically, so workers need no lock.
 """
@@ -32,6 +32,11 @@ def write(path: Path, members: Mapping[str, object]) -> None:
     path.parent.mkdir(mode=0o700, exist_ok=True)
     _remove_old_files(path.parent)
     safe_files.replace(NewFile(str(path), canonical.dumps(members)))
+
+
+def remove(path: Path) -> None:
+    """Remove a file, unless another worker has. Raise OSError."""
+    path.unlink(missing_ok=True)
 
 
 def _remove_old_files(directory: Path) -> None:

@@ -10,10 +10,11 @@ The file is only a cache: if it cannot be used, there is a warning, and the serv
 from __future__ import annotations
 
 import datetime
+from dataclasses import dataclass
 from typing import TypedDict, cast
 
 from ....module_utils._base import messages
-from ....module_utils._base.errors import FileError, FormatError, IssuerUnavailable
+from ....module_utils._base.errors import FileError, FormatError, IssuerUnavailable, UnknownVersion
 from ....module_utils._base.formats import canonical, times
 from ....module_utils._base.formats.names import escape_controls
 from ....module_utils._base.fs import safe_files
@@ -21,8 +22,10 @@ from ....module_utils._base.messages import Message
 from . import delay_files
 from .acme_connection import RetryLater
 
-_FORMAT = "keyops-acme-renewal/1"
-_MEMBERS = {"directory": str, "certificate": str, "until": str, "window_start": str, "problem": str}
+_FORMAT = "keyops-acme-renewal/2"
+_FORMAT_1 = "keyops-acme-renewal/1"
+_MEMBERS_1 = {"directory": str, "certificate": str, "until": str, "window_start": str, "problem": str}
+_MEMBERS = {**_MEMBERS_1, "explanation_url": str}
 #: Section 4.3.2 requires a limit. A longer delay could hide that the CA is about to revoke the certificate.
 _MAX_DELAY = datetime.timedelta(days=1)
 
@@ -33,7 +36,16 @@ class _AnswerFile(TypedDict):
     certificate: str
     until: str
     window_start: str
+    explanation_url: str
     problem: str
+
+
+@dataclass(frozen=True)
+class Window:
+    """The start of a suggested renewal window, and the CA's page that explains it, if any."""
+
+    start: datetime.datetime
+    explanation_url: str = ""
 
 
 class StoredAnswer:
@@ -44,8 +56,8 @@ class StoredAnswer:
         self._identifier = identifier
         self._path = delay_files.locate("acme-renewals", directory_url, identifier)
 
-    def read_window_start(self) -> datetime.datetime | None:
-        """Return the start of the stored window, or None if the server may be asked.
+    def read_window(self) -> Window | None:
+        """Return the stored window, or None if the server may be asked.
 
         Raises:
             IssuerUnavailable: The answer was an error, and its delay has not passed.
@@ -54,7 +66,7 @@ class StoredAnswer:
             existing = safe_files.read_existing(str(self._path))
             if existing is None:
                 return None
-            members = cast(_AnswerFile, canonical.load_object(existing.content, _FORMAT, _MEMBERS))
+            members = _load(existing.content)
             until = times.parse(members["until"])
             window_start = times.parse(members["window_start"]) if members["window_start"] else None
         except (FileError, FormatError) as error:
@@ -67,26 +79,27 @@ class StoredAnswer:
             return None
         if window_start is None:
             raise self._build_error(escape_controls(members["problem"]), until)
-        return window_start
+        return Window(window_start, escape_controls(members["explanation_url"]))
 
-    def store_window(self, window_start: datetime.datetime, seconds: float) -> None:
-        """Store the start of a suggested window for so many seconds."""
+    def store_window(self, window: Window, seconds: float) -> None:
+        """Store a suggested window for so many seconds."""
         delay = datetime.timedelta(seconds=min(seconds, _MAX_DELAY.total_seconds()))
-        self._write(times.now() + delay, times.format_time(window_start), problem="")
+        self._write(times.now() + delay, window, problem="")
 
     def store_refusal(self, refusal: RetryLater) -> IssuerUnavailable:
         """Store the delay that the server asks for, and return the error that reports it."""
         until = min(refusal.until, times.now() + _MAX_DELAY)
-        self._write(until, window_start="", problem=refusal.problem)
+        self._write(until, window=None, problem=refusal.problem)
         return self._build_error(refusal.problem, until)
 
-    def _write(self, until: datetime.datetime, window_start: str, problem: str) -> None:
+    def _write(self, until: datetime.datetime, window: Window | None, problem: str) -> None:
         members: _AnswerFile = {
             "format": _FORMAT,
             "directory": self._directory_url,
             "certificate": self._identifier,
             "until": times.format_time(until),
-            "window_start": window_start,
+            "window_start": times.format_time(window.start) if window else "",
+            "explanation_url": window.explanation_url if window else "",
             "problem": problem,
         }
         try:
@@ -99,3 +112,12 @@ class StoredAnswer:
         return IssuerUnavailable(
             f"{self._directory_url} asks to wait ({problem}); it is asked again after {times.format_time(until)}"
         )
+
+
+def _load(content: bytes) -> _AnswerFile:
+    """Parse a file of either version, or raise FormatError."""
+    try:
+        members = canonical.load_object(content, _FORMAT, _MEMBERS)
+    except UnknownVersion:
+        members = {**canonical.load_object(content, _FORMAT_1, _MEMBERS_1), "explanation_url": ""}
+    return cast(_AnswerFile, members)

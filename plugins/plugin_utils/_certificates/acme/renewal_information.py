@@ -8,13 +8,13 @@ It can only bring a renewal forward. If the server fails, there is a warning and
 A certificate is due from the start of the suggested window, because the time of the next run is unknown.
 An order names the certificate that it replaces, also outside that window, or if the server was unavailable.
 The server is not asked about a certificate again before its ``Retry-After`` has passed (renewal_answers.py).
+A failed query concerns one certificate, unless the server is unreachable. Scheduled jobs then back off (back_off.py).
 """
 
 from __future__ import annotations
 
 import contextlib
 import datetime
-import re
 from collections.abc import Sequence
 from typing import TypedDict
 
@@ -25,9 +25,10 @@ from ....module_utils._base.messages import Message
 from ....module_utils._protocol.key_rotation import InspectionRow, KeyItem
 from .. import json_objects
 from .acme_account import encode_base64url
-from .acme_connection import AcmeConnection, AcmeResponse, RetryLater
+from .acme_connection import AcmeConnection, AcmeResponse, RetryLater, is_web_link
 from .acme_objects import RenewalInfo, RenewalWindow
-from .renewal_answers import StoredAnswer
+from .back_off import BackOff
+from .renewal_answers import StoredAnswer, Window
 
 try:
     from cryptography import x509
@@ -36,7 +37,8 @@ except ImportError as error:
 
 #: In seconds. It is short, because the server is queried for every host in every run, and its response is only advice.
 _TIMEOUT = 10
-_RFC_3339 = re.compile(r"(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)(?:\.\d+)?(Z|[+-]\d\d:\d\d)")
+#: The seconds that one host may lose to failed queries. A server that hangs would otherwise hold up all its renewals.
+_MAX_LOST_TIME = 30
 
 
 class RenewalAdvice(TypedDict, total=False):
@@ -44,6 +46,8 @@ class RenewalAdvice(TypedDict, total=False):
 
     renewal_id: str | None
     renew_after: datetime.datetime
+    #: The CA's page about this window, if it names one.
+    explanation_url: str
 
 
 class AdvisedRow(InspectionRow, RenewalAdvice):
@@ -107,20 +111,19 @@ def add_renewal_times(
 
 
 def _add_advice_from_server(server: AcmeConnection, rows: list[AdvisedRow], now: datetime.datetime) -> None:
-    """Add the renewal time that an ACME server suggests to each key's entry in ``rows``.
-
-    If the server is unavailable, the remaining keys are skipped.
-    """
-    for index, row in enumerate(rows):
+    """Add the renewal time that an ACME server suggests to each key's entry in ``rows``, and warn once per error."""
+    queries = _Queries(server)
+    failures: dict[str, tuple[KeyopsError, list[AdvisedRow]]] = {}
+    for row in rows:
         try:
-            row.update(_fetch_advice(server, row, now))
-        except IssuerUnavailable as error:
-            for skipped_row in rows[index:]:
-                skipped_row.update(_identify_own_certificate(skipped_row))
-            _report_missing_advice(rows[index:], error)
-            break
+            row.update(_find_advice(queries, row, now))
         except KeyopsError as error:
-            _report_missing_advice([row], error)
+            if isinstance(error, IssuerUnavailable):
+                row.update(_identify_own_certificate(row))
+            _first_error, failed_rows = failures.setdefault(str(error), (error, []))
+            failed_rows.append(row)
+    for failure, failed_rows in failures.values():
+        _report_missing_advice(failed_rows, failure)
 
 
 def _identify_own_certificate(row: InspectionRow) -> RenewalAdvice:
@@ -151,58 +154,95 @@ def _report_missing_advice(rows: Sequence[AdvisedRow], error: KeyopsError) -> No
     messages.report(Message("no-renewal-information", cause, error.remedy, place=rows[0]["key"]))
 
 
-def _fetch_advice(server: AcmeConnection, row: InspectionRow, now: datetime.datetime) -> RenewalAdvice:
+def _find_advice(queries: _Queries, row: InspectionRow, now: datetime.datetime) -> RenewalAdvice:
     """Return the RFC 9773 identifier and suggested renewal time of a key's certificate, or {} if there is none.
 
     ``row`` is what the host has reported about the key, including its current certificate.
     """
     certificate = _load_leaf(row)
-    server.restart_timeout()
     # Section 4.3 forbids querying an expired certificate.
     if not row["not_after"] or times.parse(row["not_after"]) <= now:
         return {}
-    identifier = identify_certificate(certificate)
-    stored = StoredAnswer(server.url, identifier or "")
-    if window_start := stored.read_window_start():
-        return {"renewal_id": identifier, "renew_after": window_start}
-
-    try:
-        if "renewalInfo" not in server.directory:
-            return {}
-        response = fetch(server, certificate)
-    except RetryLater as refusal:
-        raise stored.store_refusal(refusal) from refusal
-    if response is None:
-        if row["issuer_id"]:
-            raise FormatError(f"{server.url} does not know the certificate")
-        return {}  # another tool installed it, perhaps from another CA
-
-    window_start = _read_window_start(response)
-    if response.retry_after:
-        stored.store_window(window_start, response.retry_after)
-    return {"renewal_id": identifier, "renew_after": window_start}
+    window = queries.find_window(certificate, is_own=bool(row["issuer_id"]))
+    if window is None:
+        return {}
+    advice: RenewalAdvice = {"renewal_id": identify_certificate(certificate), "renew_after": window.start}
+    if window.explanation_url:
+        advice["explanation_url"] = window.explanation_url
+    return advice
 
 
-def _read_window_start(response: AcmeResponse) -> datetime.datetime:
-    """Return the start of the suggested renewal window, or raise FormatError if there is no valid window."""
+class _Queries:
+    """The queries to one server for the windows of one host's certificates."""
+
+    def __init__(self, server: AcmeConnection) -> None:
+        self._server = server
+        self._server_back_off = BackOff(server.url, ["directory"])
+        self._lost_time = 0.0
+
+    def find_window(self, certificate: x509.Certificate, is_own: bool) -> Window | None:
+        """Return a certificate's stored or fetched window, or None if the server has none to offer.
+
+        Args:
+            is_own: Whether this collection has installed the certificate, so that the server must know it.
+
+        Raises:
+            IssuerUnavailable: The query has failed, now or so recently that it is not repeated.
+            FormatError: The answer has no valid window.
+        """
+        server = self._server
+        identifier = identify_certificate(certificate) or ""
+        stored = StoredAnswer(server.url, identifier)
+        if window := stored.read_window():
+            return window
+
+        back_off = BackOff(server.url, ["window", identifier])
+        if not server.is_unreachable:  # otherwise all keys get the error of this run, in one warning
+            self._server_back_off.require_passed()
+            back_off.require_passed()
+        if self._lost_time >= _MAX_LOST_TIME:
+            raise IssuerUnavailable(f"{server.url} is not asked, because other queries to it have timed out")
+
+        server.restart_timeout()
+        try:
+            window = self._fetch_window(certificate, is_own, stored)
+        except IssuerUnavailable as error:
+            self._lost_time += server.measure_elapsed()
+            (self._server_back_off if server.is_unreachable else back_off).record_failure(error)
+            raise
+        self._server_back_off.record_success()
+        back_off.record_success()
+        return window
+
+    def _fetch_window(self, certificate: x509.Certificate, is_own: bool, stored: StoredAnswer) -> Window | None:
+        """Ask the server for a window, and store the answer for as long as the server asks."""
+        server = self._server
+        try:
+            if "renewalInfo" not in server.directory:
+                return None
+            response = fetch(server, certificate)
+        except RetryLater as refusal:
+            raise stored.store_refusal(refusal) from refusal
+        if response is None:
+            if is_own:
+                raise FormatError(f"{server.url} does not know the certificate")
+            return None  # another tool installed it, perhaps from another CA
+
+        window = _read_window(response)
+        if response.retry_after:
+            stored.store_window(window, response.retry_after)
+        return window
+
+
+def _read_window(response: AcmeResponse) -> Window:
+    """Return the suggested renewal window. Raise IssuerUnavailable for a temporary error, and otherwise FormatError."""
     information = json_objects.read(response.body, RenewalInfo)
     window = json_objects.read(information.get("suggestedWindow"), RenewalWindow)
     if response.ok:
-        start = _parse_timestamp(window.get("start"))
-        end = _parse_timestamp(window.get("end"))
+        start = times.parse_rfc_3339(window.get("start"))
+        end = times.parse_rfc_3339(window.get("end"))
         if start and end and start < end:
-            return start
-    raise FormatError(f"the server suggests no valid window ({response.problem})")
-
-
-def _parse_timestamp(text: object) -> datetime.datetime | None:
-    """Parse an RFC 3339 timestamp to whole seconds in UTC, or return None if it is invalid."""
-    match = _RFC_3339.fullmatch(str(text).upper())
-    if match is None:
-        return None
-    offset = match[2].replace("Z", "+00:00")
-    try:
-        timestamp = datetime.datetime.fromisoformat(match[1] + offset)
-        return timestamp.astimezone(datetime.timezone.utc)
-    except (ValueError, OverflowError):
-        return None
+            link = information.get("explanationURL")
+            return Window(start, str(link) if is_web_link(link) else "")
+    error_class = IssuerUnavailable if response.status == 429 or response.status >= 500 else FormatError
+    raise error_class(f"the server suggests no valid window ({response.problem})")

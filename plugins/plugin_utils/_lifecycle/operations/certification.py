@@ -589,6 +589,8 @@ def _build_outcome(host: ManagedHost, plans: Sequence[CertificatePlan]) -> Certi
             batch = registry.load(plan.issuer).compute_batch_id(batch_scope)
             issued_path = issued_files.build_path(plan.item)
             waiting.append({**row, "batch": batch, "issued_path": issued_path, "is_renewal": plan.is_renewal})
+            if plan.is_urgent:
+                waiting[-1]["urgent"] = True
         if row["changed"]:
             diff.append(certificate_diffs.build(plan))
         if not plan.error:

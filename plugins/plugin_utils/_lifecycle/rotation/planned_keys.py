@@ -536,6 +536,7 @@ def _build_host_facts(key: InspectedKey) -> HostFacts:
             chain_not_after=parse_optional_time(row["chain_not_after"]),
             issuer_id=row["issuer_id"] or key.noted_issuer_id,
             renew_after=key.advice.get("renew_after"),
+            explanation_url=key.advice.get("explanation_url", ""),
             revocation=key.revocation,
             ca_change=key.ca_change,
             is_restored=row["is_restored"],

@@ -223,7 +223,8 @@ class RotationItems:
         lists["csr"] = self._convert([item], "csr")
 
         replaces = key.inspected.advice.get("renewal_id")
-        order = item.derive({**item.options, "renew": key.plan.needs_order, "replaces": replaces})
+        urgent = key.plan.is_urgent or any(reason.is_overdue for reason in key.plan.reasons)
+        order = item.derive({**item.options, "renew": key.plan.needs_order, "replaces": replaces, "urgent": urgent})
         lists["key_certificate"] = self._convert([order], "key_certificate")
         return lists
 

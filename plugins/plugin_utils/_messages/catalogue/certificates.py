@@ -215,13 +215,13 @@ ENTRIES: tuple[Entry, ...] = (
     Entry(
         "unusable-acme-state",
         Kind.ADVICE,
-        "The controller ignores a damaged file with an ACME server's delay or renewal information",
+        "The controller ignores a damaged file with an ACME server's delay, failure or renewal information",
         is_about_host=False,
     ),
     Entry(
         "unwritable-acme-state",
         Kind.ADVICE,
-        "The controller cannot store an ACME server's delay or renewal information",
+        "The controller cannot store an ACME server's delay, failure or renewal information",
         "set XDG_STATE_HOME to a writable directory that persists",
         is_about_host=False,
     ),

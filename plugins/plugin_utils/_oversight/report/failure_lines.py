@@ -15,6 +15,7 @@ import textwrap
 from collections.abc import Iterator, Mapping, Sequence
 
 from ....module_utils._base import remedies
+from ....module_utils._base.formats import links
 from ....module_utils._base.formats.names import escape_controls
 from ..._ansible.failures import Failure
 
@@ -76,7 +77,5 @@ def _split_message(message: str) -> Iterator[str]:
 
 
 def shorten(text: str, limit: int) -> str:
-    """Return a text without its middle if it has more than ``limit`` characters."""
-    if len(text) <= limit:
-        return text
-    return f"{text[: limit // 2]} [...] {text[-limit // 2 :]}"
+    """Return a text without its middle if it has more than ``limit`` characters. Links stay whole."""
+    return links.shorten(text, head=limit // 2, tail=limit - limit // 2)

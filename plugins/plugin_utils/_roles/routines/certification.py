@@ -225,7 +225,11 @@ class Certification:
         """Order certificates with DNS-01, install them, and withdraw the challenges."""
         run = self._run
         wanted = [
-            OrderItem(request=order.csr.row["request"] or "", replaces=order.options.get("replaces"))
+            OrderItem(
+                request=order.csr.row["request"] or "",
+                replaces=order.options.get("replaces"),
+                urgent=order.csr.row.get("urgent", False),
+            )
             for order in orders
         ]
         path = str(settings.get("dns_tasks") or "")

@@ -25,9 +25,10 @@ The stored renewal state has these members:
 
 from __future__ import annotations
 
-import calendar
+import datetime
 import hashlib
 import json
+import re
 import time
 import urllib.error
 from typing import Any, TextIO
@@ -140,7 +141,7 @@ def renew_on_server(server: Server, role_id: str, current_id: str, log: TextIO) 
         if not lifetime:
             return {"ends": None, "ask": time.time() + 24 * RETRY_INTERVAL}
 
-        expiry = calendar.timegm(time.strptime(properties["expiration_time"][:19], "%Y-%m-%dT%H:%M:%S"))
+        expiry = parse_server_time(properties["expiration_time"])
         renewal_time = expiry - lifetime / 2
         if time.time() < renewal_time:
             return {"ends": expiry, "seconds": lifetime, "ask": renewal_time}
@@ -155,6 +156,12 @@ def renew_on_server(server: Server, role_id: str, current_id: str, log: TextIO) 
     now = time.time()
     lifetime = issued["secret_id_ttl"]
     return {"secret_id": issued["secret_id"], "ends": now + lifetime, "seconds": lifetime, "ask": now + lifetime / 2}
+
+
+def parse_server_time(timestamp: str) -> int:
+    """Convert an RFC 3339 timestamp, which may be in the server's time zone, to seconds since the epoch."""
+    in_whole_seconds = re.sub(r"\.\d+", "", timestamp)
+    return int(datetime.datetime.strptime(in_whole_seconds, "%Y-%m-%dT%H:%M:%S%z").timestamp())
 
 
 def verify_login(server: Server, role_id: str, secret_id: str) -> None:

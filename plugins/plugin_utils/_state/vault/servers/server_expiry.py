@@ -11,6 +11,8 @@ from datetime import datetime, timedelta, timezone
 from typing import Any
 
 from .....module_utils._base import messages
+from .....module_utils._base.errors import VaultError
+from .....module_utils._base.formats import times
 from .....module_utils._base.messages import Message
 from .....module_utils._base.remedies import Remedy
 
@@ -35,15 +37,19 @@ def report_expiring_secret_id(secret_id_info: Mapping[str, Any], approle: str) -
     if not ttl_seconds or not expiration_time:
         return
 
-    remaining = _parse_timestamp(expiration_time) - datetime.now(timezone.utc)
+    expiry = _parse_timestamp(expiration_time)
+    remaining = expiry - datetime.now(timezone.utc)
     if remaining > timedelta(seconds=ttl_seconds / 4):
         return
 
-    cause = f"vault.secret_id: it expires at {str(expiration_time)[:19]}Z"
+    cause = f"vault.secret_id: it expires at {times.format_time(expiry)}"
     remedy = f"Ask an administrator of the vault server for a new one: bao write -f -wrap-ttl=1h {approle}/secret-id"
     messages.report(Message("secret-id-expires", cause, Remedy(remedy)))
 
 
 def _parse_timestamp(timestamp: object) -> datetime:
-    """Parse a timestamp of the vault server as UTC, ignoring everything after the seconds."""
-    return datetime.strptime(str(timestamp)[:19], "%Y-%m-%dT%H:%M:%S").replace(tzinfo=timezone.utc)
+    """Parse a timestamp of the vault server, which reports some in its local time zone."""
+    parsed = times.parse_rfc_3339(timestamp)
+    if parsed is None:
+        raise VaultError(f"the vault server reports the invalid time {str(timestamp)[:50]!r}; check vault.url")
+    return parsed

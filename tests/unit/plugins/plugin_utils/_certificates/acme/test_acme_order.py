@@ -32,6 +32,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors impo
     OptionError,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import scheduled_run
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.plugin_errors import FilterFailed
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme import (
     acme_account,
@@ -661,3 +662,129 @@ def test_unusable_stored_renewal_information_is_only_a_warning(
     monkeypatch.setenv("XDG_STATE_HOME", str(path))
     rows, warnings = ask_for_window(server, leaf, answer)
     assert rows == expected_rows and warnings[-1].id == "unwritable-acme-state"
+
+
+@pytest.mark.parametrize(("delay", "sent"), [(1, 3), (60, 2), (3600, 1)])
+def test_an_internal_error_with_a_delay_allows_the_order_without_the_replaced_certificate(
+    server: Script, settings: dict, delay: int, sent: int
+) -> None:
+    offer_renewal_information(server)
+    server.answers["/newOrder"][:0] = [problem(500, "serverInternal", delay)] * sent
+    assert "failed" not in order(settings, replaces="a.b")
+    assert list_replaced(server) == [*["a.b"] * sent, None]
+
+
+def test_links_in_a_problem_are_shown_whole() -> None:
+    link = "https://ca.example.com/unpause?jwt=" + "t" * 3000
+    document = {"detail": f"{'paused ' * 100}visit {link} soon", "instance": "https://ca.example.com/terms"}
+    words = acme_connection.describe_problem(document).split()
+    assert link in words and document["instance"] in words and "visit" not in words
+
+
+@pytest.mark.parametrize(("link", "is_shown"), [("https://ca.example.com/" + "a" * 600, True), ("\x1b[2J", False)])
+def test_the_explanation_of_a_window_is_kept(server: Script, leaf: x509.Certificate, link: str, is_shown: bool) -> None:
+    answer = (200, {**WINDOW, "explanationURL": link}, {"Retry-After": 21600})
+    (row,), _warnings = ask_for_window(server, leaf, answer)
+    assert row.get("explanation_url") == (link if is_shown else None)
+    assert ask_for_window(server, leaf, answer) == ([row], []) and not server.seen
+
+
+def ask_for_windows(server: Script, directory: Path, answers: list[tuple]) -> list:
+    """Return the advice for one host, which has a certificate for each answer."""
+    offer_renewal_information(server)
+    issuer = authority(directory / "ca")
+    csr = create_csr(directory, "leaf", SAN)
+    rows = []
+    for number, answer in enumerate(answers):
+        leaf = x509.load_pem_x509_certificate(signed_by_openssl(issuer, csr).encode())
+        server.answers[f"/ari/{renewal_information.identify_certificate(leaf)}"] = [answer]
+        der = leaf.public_bytes(Encoding.DER).hex()
+        rows.append({"key": f"/{number}.key", "leaf": der, "not_after": "2900-01-01T00:00:00Z", "issuer_id": "acme"})
+    item = {"acme": {"directory": f"{server.url}/dir", "ca_cert": server.ca_cert}, "issuer_id": "acme"}
+    return renewal_information.add_renewal_times(rows, [item] * len(rows), times.now())
+
+
+@pytest.mark.system(except_first=1)
+@pytest.mark.parametrize(
+    "failure", [problem(500, "serverInternal", 60), problem(500, "serverInternal", 1), (504, b"Timeout", {})]
+)
+def test_a_failed_query_hides_no_other_window(server: Script, tmp_path: Path, reported: list, failure: tuple) -> None:
+    failed, other = ask_for_windows(server, tmp_path, [failure, (200, WINDOW, {})])
+    assert failed["renewal_id"] and "renew_after" not in failed and other["renew_after"]
+    assert [message.place for message in reported] == ["/0.key"]
+
+
+@pytest.mark.system
+def test_failed_queries_take_a_limited_time(server: Script, tmp_path: Path, reported: list, slept: list) -> None:
+    rows = ask_for_windows(server, tmp_path, [(504, b"Timeout", {})] * 6)
+    assert sum(slept) == 30 and all(row["renewal_id"] for row in rows)
+    assert reported[-1].cause.startswith("/4.key, /5.key: ")
+
+
+SCHEDULED = {scheduled_run.VARIABLE: {"time_limit": 3600}}
+
+
+@pytest.mark.system
+def test_a_job_backs_off_from_a_failed_order(server: Script, settings: dict, monkeypatch: pytest.MonkeyPatch) -> None:
+    orders = [{"request": create_csr(Path(settings["account_key"]).parent, "www", SAN)}]
+    server.answers["/newOrder"] = [problem(403, "rejectedIdentifier")]
+
+    def is_sent_after(seconds: int) -> bool:
+        later = times.now() + datetime.timedelta(seconds=seconds)
+        monkeypatch.setattr(times, "now", lambda: later)
+        server.seen.clear()
+        with scheduled_run.enter(SCHEDULED):
+            assert "rejectedIdentifier" in run_module("acme_order", acme=settings, orders=orders)["msg"]
+        return bool(server.seen)
+
+    assert is_sent_after(0)
+    for hours in (1, 2, 4, 8, 8):
+        assert not is_sent_after(hours * 3600 - 1)
+        assert is_sent_after(1)
+    assert is_sent_after(-86400), "it was stored while the clock was wrong"
+
+
+@pytest.mark.system
+def test_a_back_off_delays_only_the_same_order_of_a_job(server: Script, settings: dict, tmp_path: Path) -> None:
+    orders, _issued = script_issuance(server, settings)
+    same = {"request": orders[0]["request"]}
+    server.answers["/challenge"].insert(0, problem(403, "unauthorized"))
+    with scheduled_run.enter(SCHEDULED):
+        assert run_module("acme_certificates", acme=settings, orders=orders)["failed"]
+    server.answers["/order"].insert(0, (200, {"status": "ready", "authorizations": []}, {}))
+
+    def is_sent(item: dict, variables: dict = SCHEDULED, **changes: str) -> bool:
+        server.seen.clear()
+        with scheduled_run.enter(variables):
+            run_module("acme_order", acme={**settings, **changes}, orders=[item])
+        return bool(server.list_payloads("/newOrder"))
+
+    assert not is_sent(same)
+    assert is_sent(same, variables={})
+    assert is_sent({**same, "urgent": True})
+    assert is_sent(same, webroot="/srv/www")
+    assert is_sent({"request": create_csr(tmp_path, "other", SAN)})
+
+    assert not is_sent(same)
+    assert "failed" not in run_module("acme_certificates", acme=settings, orders=orders)
+    assert is_sent(same)
+
+
+@pytest.mark.system(except_first=1)
+@pytest.mark.parametrize("is_unreachable", [False, True])
+def test_a_job_backs_off_from_an_unanswered_query(server: Script, leaf: x509.Certificate, is_unreachable: bool) -> None:
+    def ask(variables: dict, answer: tuple) -> dict:
+        with scheduled_run.enter(variables):
+            (row,), _warnings = ask_for_window(server, leaf, answer)
+        return row
+
+    directory = server.answers["/dir"]
+    if is_unreachable:
+        server.answers["/dir"] = [(502, {}, {})]
+    ask(SCHEDULED, problem(500, "serverInternal"))
+    server.answers["/dir"] = directory
+
+    answer = (200, WINDOW, {})
+    assert ask(SCHEDULED, answer)["renewal_id"] and not server.seen
+    assert ask({}, answer)["renew_after"]
+    assert ask(SCHEDULED, answer)["renew_after"]

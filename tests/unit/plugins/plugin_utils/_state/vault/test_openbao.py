@@ -35,6 +35,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors impo
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.servers import (
     outages,
     server_connection,
+    server_expiry,
     server_transports,
     turns,
 )
@@ -218,6 +219,15 @@ def test_a_secret_id_that_ends_soon_is_remarked(days, remarked, reported):
         assert server.requests[2].path == "auth/approle/role/keyops-agent-x/secret-id/lookup"
     assert bool(reported) is remarked and "hidden" not in str(reported)
     assert not remarked or f"{ends:%Y-%m-%d}" in reported[0].cause
+
+
+@pytest.mark.parametrize("offset_hours", [-8, 5.5])
+def test_the_expiry_of_a_secret_id_is_read_with_its_time_zone(offset_hours, reported):
+    expiry = datetime.now(timezone.utc) + timedelta(minutes=30)
+    local_expiry = expiry.astimezone(timezone(timedelta(hours=offset_hours)))
+    secret_id = {"secret_id_ttl": 4 * 3600, "expiration_time": local_expiry.isoformat()}
+    server_expiry.report_expiring_secret_id(secret_id, "auth/approle/role/archiver")
+    assert f"{expiry:%Y-%m-%dT%H:%M:%SZ}" in reported[0].cause
 
 
 def test_what_does_not_pass_by_is_told_at_once():
