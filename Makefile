@@ -10,7 +10,7 @@ build := .build
 collections := $(build)/collections/ansible_collections/keyops
 run := tests/tools/with-env
 # The newest supported Python, or a later one if the newest ansible-core in the lock file needs it.
-newest_python = $(shell { echo 3.14; sed -nE "s/^ansible-core==.* python_full_version >= '([0-9.]+)'.*/\1/p" tests/environments/dev.txt; } | sort -V | tail -1)
+newest_python = $(shell { echo 3.15; sed -nE "s/^ansible-core==.* python_full_version >= '([0-9.]+)'.*/\1/p" tests/environments/dev.txt; } | sort -V | tail -1)
 # Modules and ansible-playbook start at once. The story, and the leak hunt, which watches and kills them, start them as users do.
 warm := python tests/tools/preload.py
 # A test that has not ended after 40 minutes fails with a traceback of where it waits. Beside the other stages, the longest takes 15.
@@ -83,7 +83,7 @@ conda-forge: ## Let the tests install other Pythons, OpenSSL, Vault and actionli
 	@tests/tools/venv $(build)/venv-conda conda
 
 .PHONY: demo
-demo: collection ## Generate, archive, lose and recover a key on this machine, without root (PYTHON=3.13 selects the Python)
+demo: collection ## Generate, archive, lose and recover a key on this machine, without root (PYTHON=3.15 selects the Python)
 	@tests/tools/venv $(build)/venv-demo run $(PYTHON)
 	$(step) "demo: generate, archive, lose, recover"
 	@KEYOPS_VENV=$(build)/venv-demo $(run) demo/run
@@ -340,8 +340,8 @@ run-story:
 	$(step) "the demo's story: oldest ansible-core"
 	@KEYOPS_VENV=$(build)/venv-oldest $(run) tests/tools/stage story demo/run
 
-# 2.16 and 2.17 do not run on Python 3.13, and 2.22 requires it.
-core_python = $(if $(filter 2.16 2.17,$(ANSIBLE_CORE)),3.12,3.13)
+# 2.16 and 2.17 do not run on Python 3.13, and only 2.22 supports 3.15.
+core_python = $(if $(filter 2.16 2.17,$(ANSIBLE_CORE)),3.12,$(if $(filter 2.22,$(ANSIBLE_CORE)),3.15,3.13))
 core_venv = $(build)/venv-core-$(ANSIBLE_CORE)
 
 .PHONY: core

@@ -90,11 +90,11 @@ def test_the_newest_python_is_tested() -> None:
 def test_an_ansible_core_that_needs_a_newer_python_gets_it(tmp_path: Path) -> None:
     lock = tmp_path / "tests/environments/dev.txt"
     lock.parent.mkdir(parents=True)
-    ranges = {"2.21.6": "< '3.13'", "2.22.0": "== '3.13.*'", "2.23.0": ">= '3.15'"}
+    ranges = {"2.21.6": "< '3.13'", "2.22.0": "== '3.13.*'", "2.23.0": ">= '3.16'"}
     lock.write_text(
         "".join(f"ansible-core=={version} ; python_full_version {text} \\\n" for version, text in ranges.items())
     )
-    assert newest_environment(tmp_path) == "3.15"
+    assert newest_environment(tmp_path) == "3.16"
 
 
 def test_hosted_ci_runs_every_supported_ansible_core() -> None:

@@ -174,7 +174,7 @@ def _has_masking_ansible() -> bool:
 _OTHER_PREREQUISITES = {
     "ansible-core-2.22": Prerequisite(
         "ansible-core 2.22, which needs Python 3.13",
-        f"put python3.14 on the PATH, or {_FROM_CONDA_FORGE}; then run `make unit-system`",
+        f"put python3.15 on the PATH, or {_FROM_CONDA_FORGE}; then run `make unit-system`",
         _has_masking_ansible,
     ),
     "root": Prerequisite("root", "run the tests as root", _is_root),
