@@ -192,6 +192,9 @@ SAFE = {
     "module_utils/_stores/age/rotation.py": {"AgeRotation.complete_activation": "the identity file has the same key"},
     "module_utils/_lifecycle/rotation/replaced_keys.py": {"_write": STATE},
     "module_utils/_stores/files/key_formats.py": {"_rewrite": "writes the same key in another format"},
+    "module_utils/_stores/files/ssh_keys.py": {
+        "update_public_file": "replaces only the public key in a file that has nothing but one (test_ssh_keys.py)"
+    },
     "module_utils/_stores/files/passphrases.py": {"_write": "writes the same key with another passphrase"},
     "module_utils/_lifecycle/rotation/key_restore.py": {"_remove_second_names": CERTIFICATE, "_swap_keys": CERTIFICATE},
     "module_utils/_stores/files/restoring.py": {

@@ -34,6 +34,7 @@ _PATH = os.environ.get("PATH", os.defpath)
 
 #: Debian packages, with the programs and the files (absolute paths) that the tests use.
 PACKAGES = {
+    "acl": ("getfacl", "setfacl"),
     "age": ("age", "age-keygen"),
     "binutils": ("ld",),
     "chromium": ("chromium",),

@@ -15,7 +15,7 @@ from dataclasses import dataclass, replace
 from typing import TypeVar
 
 from ..._base import messages, mistaken_secrets, portability, receipt_files
-from ..._base.algorithms import NONSIGNING
+from ..._base.algorithms import NONSIGNING, SIGNING
 from ..._base.errors import FileError, HalvesDiffer, KeyExists, KeyopsError, KeyUnreadable, OptionError
 from ..._base.formats import key_file_formats
 from ..._base.fs import safe_directories, safe_files
@@ -104,8 +104,8 @@ class FileStorage(GeneratingStore):
 
         if differences and spec.regenerate != "full_idempotence":
             # Another program's key is accepted if archiving or its certificate confirms the declared usage.
-            # OpenSSH's format, which a rotation keeps, confirms that the key authenticates.
-            is_for_ssh = existing.facts.container == "openssh" and spec.usage == "authentication"
+            # OpenSSH's format, which a rotation keeps, confirms that the key signs.
+            is_for_ssh = existing.facts.container == "openssh" and spec.usage in SIGNING
             objection = None if existing.is_archivable or is_for_ssh else _find_certificate_objection(spec, existing)
             if objection:
                 differences.append(objection)

@@ -71,6 +71,9 @@ def find_loss(item: KeyItem, current: KeyFacts, algorithm: str) -> Loss | None:
     if os.path.islink(public_path):
         remedy = offer("Replace that link with a regular file", "correct")
         return Loss(f"{public_path} is a symbolic link, which keeps the old public key", remedy)
+    if os.path.exists(public_path) and not has_public_file(path):
+        remedy = offer("Move that file away", "move_file", path=public_path)
+        return Loss(f"{public_path} cannot be updated: it is unreadable, or not just one SSH public key", remedy)
     certificate_path = f"{path}-cert.pub"
     if os.path.exists(certificate_path):
         move = offer("Move that file away", "move_file", path=certificate_path)
@@ -113,7 +116,8 @@ def encode(content: bytes, passphrase: str | None) -> bytes:
 def update_public_file(path: str, facts: KeyFacts) -> None:
     """Write a public key into the ``.pub`` file of the key file at ``path``, keeping its comment and permissions.
 
-    ``find_loss`` has reported a symbolic link, and a type of key that SSH lacks. The file then stays as it is.
+    A file with any other content may hold a private key, and stays as it is. ``find_loss`` has reported that, and also
+    a symbolic link and a type of key that SSH lacks.
     """
     public_path = f"{path}.pub"
     if os.path.islink(public_path) or not facts.algorithm.startswith(_ALGORITHMS) or not has_public_file(path):

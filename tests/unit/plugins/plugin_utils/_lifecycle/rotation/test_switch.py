@@ -10,6 +10,7 @@ import datetime
 import os
 import shutil
 import stat
+import subprocess
 from functools import partial
 from pathlib import Path
 
@@ -249,6 +250,22 @@ def test_a_link_to_the_certificate_is_kept(estate):
     assert estate.rotate(item) == []
     assert os.readlink(item["certificate"]) == "certs/site.pem" and is_pair(item)
     assert Path(f"{item['certificate']}.{old_id[:16]}").read_bytes() == old
+
+
+@pytest.mark.parametrize("form", ["separate", "traditional", "combined"])
+def test_the_new_files_have_the_acls_of_the_old_ones(estate, form):
+    def read_acls():
+        return subprocess.run(["getfacl", "-n", *paths], capture_output=True, text=True, check=True).stdout
+
+    item = plant(estate, form)
+    paths = [item["key"], item["certificate"]]
+    subprocess.run(["setfacl", "-m", "u:65534:r,g:65534:r,g::-", *paths], check=True)
+    acls, public_key = read_acls(), read_public_key(item)
+
+    estate.rotate(item)
+
+    assert read_public_key(item) != public_key
+    assert read_acls() == acls and "user:65534:r--" in acls
 
 
 def assert_refused(estate, item, error, text):
