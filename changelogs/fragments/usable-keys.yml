@@ -14,3 +14,4 @@ bugfixes:
   - A rotation writes the successor of an OpenSSH key in OpenSSH's format, and updates its ``.pub`` file. OpenSSH could not load a new Ed25519 key.
   - A key whose successor cannot get its ACL or SELinux label still has its certificate renewed, and is replaced if it is banned.
   - A ``crl_file`` begins with the CRL of the item's own issuer, because etcd and Node read only the first. An existing file may be reordered once.
+  - A key that cannot be replaced, for example because its file has other hard links, still has its due certificate renewed. The run fails at its end.

@@ -136,6 +136,8 @@ class InspectionRow(CurrentCertificate):
     needs_archive: bool
     #: Why a switch would be refused or fail, with the remedy, as far as that does not depend on the successor.
     obstacle: str | None
+    #: There is an obstacle, but the key in use can still get a new certificate.
+    can_renew_despite_obstacle: bool
     #: Without an obstacle, why the successor is less usable than the key in use, and the text of the remedy.
     loss: str | None
     loss_remedy: str | None

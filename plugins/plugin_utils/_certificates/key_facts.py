@@ -173,6 +173,7 @@ class HostFacts:
         has_other_certificate: The certificate is another key's, and not because a switch was interrupted.
         obstacle: Why the host would refuse to switch this key, with the remedy.
         obstacle_remedy: The steps that ``obstacle`` offers.
+        can_renew_despite_obstacle: The obstacle does not keep this key from getting a new certificate.
         loss_refusal: The refusal of a successor that would be less usable than this key.
         has_fixed_name: The obstacle is permanent: the store can give no other key this location.
         is_staged: A new key waits in ``rotation_dir`` for its first certificate.
@@ -194,6 +195,7 @@ class HostFacts:
     has_other_certificate: bool = False
     obstacle: str | None = None
     obstacle_remedy: Remedy = remedies.NONE
+    can_renew_despite_obstacle: bool = False
     loss_refusal: Message | None = None
     has_fixed_name: bool = False
     supplied: SuppliedCertificate | None = None

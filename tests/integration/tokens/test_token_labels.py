@@ -21,6 +21,7 @@ from harness import prerequisites
 from hsm import devices, token_host, token_scene
 from pkcs11 import _pkcs11
 from plays import story
+from rotation.removal_site import advance_clock
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.tokens import key_pairs
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_problems
@@ -211,12 +212,19 @@ def test_rsa_key_without_pss_is_a_problem_whose_remedy_works(site: DeviceSite) -
 
 
 @on(devices.tpm)
-def test_rsa_key_without_pss_does_not_replace_a_key_that_does_tls(site: DeviceSite) -> None:
+def test_rsa_key_without_pss_does_not_replace_a_key_that_does_tls(
+    site: DeviceSite, monkeypatch: pytest.MonkeyPatch
+) -> None:
     site.item.update(usage="authentication", algorithm="ec-p256")
+    site.options["issuer"]["authority"]["days"] = 6
     key_id = site.provision()
     site.item["algorithm"] = "rsa-2048"
-    assert "is not replaced, because the token cannot make RSA-PSS" in read_messages(site.run("rotate", {}))
-    assert site.read_certified_id() == key_id
+    certificate = Path(site.item["certificate"]).read_bytes()
+    advance_clock(monkeypatch, seconds=4 * 86400)
+
+    for _run in ("renews the due certificate", "finds the successor"):
+        assert "is not replaced, because the token cannot make RSA-PSS" in read_messages(site.run("rotate", {}))
+        assert site.read_certified_id() == key_id and Path(site.item["certificate"]).read_bytes() != certificate
 
 
 def test_token_that_wraps_without_copying_archives_and_recovers(tmp_path: Path) -> None:

@@ -134,6 +134,7 @@ PROMISES: dict[Harm, tuple[str, ...]] = {
         "3: expired",
         "3: hung",
         "3: key",
+        "3: less usable key",
         "3: outdated",
         "3: placeholder",
         "3: revoked",

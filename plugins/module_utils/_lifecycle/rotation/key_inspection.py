@@ -104,6 +104,7 @@ def _build_row(
         "next_archived": next_receipt.sealed_key if next_receipt else None,
         "needs_archive": needs_archive(rotation),
         "obstacle": str(obstacle) if obstacle else None,
+        "can_renew_despite_obstacle": obstacle is not None and switch_obstacles.can_renew(item),
         "loss": loss.cause if loss else None,
         "loss_remedy": loss.remedy.text if loss else None,
         "remedies": remedies.list_steps([hindrance.remedy if hindrance else remedies.NONE, rotation.problem_remedy]),

@@ -42,6 +42,19 @@ def check(store: RotatingStore, rotation: Rotation, current: StoredKey) -> None:
         safe_directories.check_writable(os.path.normpath(item["rotation_dir"]))
 
 
+def can_renew(item: KeyItem) -> bool:
+    """Return whether the key in use can get a new certificate, under every name that the present one has."""
+    path = item["certificate"]
+    if not path or os.path.islink(path):
+        return False
+    try:
+        check_writable(path)
+        existing = safe_files.read_existing(path)
+    except FileError:  # ``check`` has found an obstacle, which the run reports
+        return False
+    return existing is None or existing.links == 1
+
+
 def _check_public_file(item: KeyItem, option: FileOption, key_id: str) -> None:
     """Raise FileError if a certificate or CSR cannot be replaced, or if a link to it would keep the old one."""
     declared_path = rotation_files.get_path(item, option)

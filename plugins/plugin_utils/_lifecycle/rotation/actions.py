@@ -151,6 +151,10 @@ class KeyPlan:
             return self
         return replace(self, step=NextStep.CERTIFY if self.renewable_reasons else NextStep.NONE)
 
+    def renew_instead(self, refusal: Message) -> KeyPlan:
+        """Return the plan for a key whose replacement is refused: only its due certificate is renewed."""
+        return replace(self, state="renew", step=NextStep.CERTIFY, renews_successor=False, withheld=refusal)
+
     def add_messages(self, *added: Message) -> KeyPlan:
         """Return the plan with further messages."""
         return replace(self, messages=(*self.messages, *added))

@@ -16,6 +16,7 @@
 - A key on a token that undeclared hosts use is not replaced, but its certificate is still renewed.
 - So is that of a key whose location could not select a successor. If the key is due, the plan names what to change.
 - So is that of a decryption key whose successor could not be archived, or that an unknown host may use.
+- So is that of a key whose switch the host would refuse, or whose successor would be less usable (key_losses.py).
 - A key whose token can neither copy nor relabel gets no successor. It fails unless only its certificate is due.
 """
 
@@ -94,7 +95,7 @@ def plan_issuance(options: KeyOptions, host: HostFacts, vault: VaultFacts, crite
     )
     reasons = due_reasons.find(key, criteria)
     plan = _choose_step(key, reasons, host, vault, criteria)
-    plan = key_losses.withhold(plan, host, criteria.now)
+    plan = key_losses.withhold(plan, options, host, criteria.now)
     if plan.step in REPLACING_STEPS:
         return plan
     unrecoverable = due_reasons.select(reasons, due_reasons.UNRECOVERABLE)
@@ -203,7 +204,7 @@ def _plan_replaceable_key(
         return _plan_unarchivable_key(plan, options)
     if vault.unknown_hosts and may_split_shared_key(options, host.usage) and not defects.is_unusable:
         return _plan_key_of_unknown_hosts(plan, options, vault.unknown_hosts)
-    return _unless_obstructed(replace(plan, state="due", step=NextStep.PREPARE), host)
+    return _unless_obstructed(replace(plan, state="due", step=NextStep.PREPARE), options, host)
 
 
 def _plan_unarchivable_key(plan: KeyPlan, options: KeyOptions) -> KeyPlan:
@@ -219,7 +220,7 @@ def _plan_key_of_unknown_hosts(plan: KeyPlan, options: KeyOptions, hosts: tuple[
     remedy = retire + ". To give this host its own key anyway, " + _offer_split(options)
     message = Message("unknown-sharer", cause, remedy, place=options.key)
     if plan.renewable_reasons:
-        return replace(plan, state="renew", step=NextStep.CERTIFY, withheld=message)
+        return plan.renew_instead(message)
     return replace(plan, state="shared", problem=message.build_error(RotationRefused))
 
 
@@ -447,7 +448,7 @@ def _plan_successor(
     has_other_issuer = bool(successor.issuer_id and options.issuer_id and successor.issuer_id != options.issuer_id)
     step = NextStep.PREPARE if successor.problem or has_other_issuer else NextStep.SWITCH
     renews_successor = has_other_issuer or _is_reorder_due(plan, successor, criteria)
-    return _unless_obstructed(replace(plan, step=step, renews_successor=renews_successor), host)
+    return _unless_obstructed(replace(plan, step=step, renews_successor=renews_successor), options, host)
 
 
 def _is_reorder_due(plan: KeyPlan, successor: Successor, criteria: Criteria) -> bool:
@@ -487,10 +488,13 @@ def _find_objection(
     return None
 
 
-def _unless_obstructed(plan: KeyPlan, host: HostFacts) -> KeyPlan:
-    """Return the plan, without its step if the host would refuse the switch: nothing is spent on such a key."""
+def _unless_obstructed(plan: KeyPlan, options: KeyOptions, host: HostFacts) -> KeyPlan:
+    """Return the plan, without its rotation if the host would refuse the switch: nothing is spent on a successor."""
     if host.obstacle is None:
         return plan
+    if plan.renewable_reasons and host.can_renew_despite_obstacle:
+        cause = f"{options.key} is not replaced: {host.obstacle}"
+        return plan.renew_instead(Message("obstructed-switch", cause, host.obstacle_remedy, place=options.key))
     return replace(plan, step=NextStep.NONE, problem=RotationRefused(host.obstacle, host.obstacle_remedy))
 
 

@@ -17,11 +17,9 @@ from ....module_utils._base import remedies
 from ....module_utils._base.errors import RotationRefused
 from ....module_utils._base.messages import Message
 from ....module_utils._protocol.key_rotation import InspectionRow
-from ..._certificates.key_facts import HostFacts
+from ..._certificates import replacements
+from ..._certificates.key_facts import HostFacts, KeyOptions
 from .actions import KeyPlan, NextStep
-
-#: A certificate that ends sooner, and that the run cannot renew, is worse than any loss.
-_LAST_DAYS = datetime.timedelta(days=2)
 
 
 def read_refusal(row: InspectionRow) -> Message | None:
@@ -33,14 +31,14 @@ def read_refusal(row: InspectionRow) -> Message | None:
     return Message("less-usable-key-refused", cause, remedy, place=row["key"])
 
 
-def withhold(plan: KeyPlan, host: HostFacts, now: datetime.datetime) -> KeyPlan:
+def withhold(plan: KeyPlan, options: KeyOptions, host: HostFacts, now: datetime.datetime) -> KeyPlan:
     """Return the plan without its rotation if that has a loss, unless the key cannot stay."""
     refusal = host.loss_refusal
     if refusal is None or plan.step not in (NextStep.PREPARE, NextStep.SWITCH):
         return plan
     if plan.renewable_reasons:
-        return replace(plan, state="renew", step=NextStep.CERTIFY, renews_successor=False, withheld=refusal)
-    ends_soon = host.certificate is not None and host.certificate.end <= now + _LAST_DAYS
-    if plan.is_urgent or ends_soon:
+        return plan.renew_instead(refusal)
+    ends_soon = host.certificate is not None and host.certificate.end <= now + replacements.LAST_RESORT
+    if plan.is_urgent or (ends_soon and not options.can_certify):
         return plan
     return replace(plan, step=NextStep.NONE, renews_successor=False, problem=refusal.build_error(RotationRefused))

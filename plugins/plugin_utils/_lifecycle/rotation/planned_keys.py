@@ -579,6 +579,7 @@ def _build_host_facts(key: InspectedKey) -> HostFacts:
         has_other_certificate=bool(row["other_key_id"]) and not row["begun"],
         obstacle=row["obstacle"],
         obstacle_remedy=remedies.read(row),
+        can_renew_despite_obstacle=row["can_renew_despite_obstacle"],
         loss_refusal=key_losses.read_refusal(row),
         has_fixed_name=row["has_fixed_name"],
         supplied=supplied,

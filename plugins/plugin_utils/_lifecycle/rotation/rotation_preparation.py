@@ -65,7 +65,10 @@ def prepare(state: RotationState) -> None:
         return
 
     planned = [state.planned[key] for key in keys]
-    messages.report(*(key.plan.withheld for key in planned if key.plan.withheld))
+    for key in planned:
+        if key.plan.withheld:
+            messages.report(key.plan.withheld)
+            state.progress.of(key.key).is_withheld = True
     state.prepared.update(keys)
     _correct_locations(state, planned)
     items = _concatenate([lists[key] for key in keys])
@@ -88,6 +91,18 @@ def prepare(state: RotationState) -> None:
     # If an old key is refused, its successor is the remedy.
     rotation_steps.archive(state, old_items, skips_refused=True)
     state.end_step(keys)
+    _renew_withheld(state, [key.key for key in planned if key.plan.step is not NextStep.CERTIFY])
+
+
+def _renew_withheld(state: RotationState, replaced_keys: Collection[str]) -> None:
+    """Renew the due certificates of the keys that stay after all, because their new successors show a loss."""
+    withheld = [key.key for key in state.select(NextStep.CERTIFY) if key.plan.withheld and key.key in replaced_keys]
+    for key in withheld:
+        state.withdraw_order(key)
+        state.progress.of(key).asked = None
+        state.prepared.discard(key)
+    if withheld:
+        prepare(state)
 
 
 def _stop_takeovers(state: RotationState) -> None:
@@ -143,7 +158,8 @@ def _evaluate_tasks(state: RotationState, key: PlannedKey) -> None:
         return
     if pending_orders.stop_if_pending(state, key):
         return
-    problem = key.row["problem"] or f"{key.inspected.item['certificate']} is unchanged"
+    successor_problem = None if key.plan.step is NextStep.CERTIFY else key.row["problem"]
+    problem = successor_problem or f"{key.inspected.item['certificate']} is unchanged"
     message = f"Its issuer left no usable certificate: {problem}. The old key stays in use"
     remedy = rotation_rows.get_problem_remedy(key.row) + offer(
         "Get a valid certificate from the CA and run again", "repeat"

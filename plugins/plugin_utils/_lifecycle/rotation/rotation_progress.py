@@ -81,6 +81,7 @@ class KeyProgress:
         key_id: The ID of the key that this run has activated, and not replaced with the old one again.
         is_stopped: No further step is taken for the key.
         is_replaced: This run has given the key a successor or a certificate, and gives it no other.
+        is_withheld: Its replacement is refused, so this run renews its certificate, even if it has a successor.
         asked: The fingerprint of the key's files when tasks were asked for its certificate.
         refusal: Why those tasks have failed, if they have.
         refusal_remedies: The steps that ``refusal`` offers.
@@ -101,6 +102,7 @@ class KeyProgress:
     error: ErrorRow | None = None
     is_stopped: bool = False
     is_replaced: bool = False
+    is_withheld: bool = False
     asked: str | None = None
     refusal: str | None = None
     refusal_remedies: list[RemedyRow] = field(default_factory=list)

@@ -33,6 +33,7 @@ _INSPECTION_FIELDS = {
     "has_public_files": bool,
     "is_staged": bool,
     "is_restored": bool,
+    "can_renew_despite_obstacle": bool,
     "has_fixed_name": bool,
     "is_lost_at_switch": bool,
     "is_ca": bool,

@@ -201,7 +201,8 @@ class RotationState:
         for key in self.list_open(keys):
             planned = self.planned[key]
             messages.report(*planned.messages)
-            is_done = self.progress.of(key).is_replaced and planned.row["state"] == "current"
+            progress = self.progress.of(key)
+            is_done = progress.is_replaced and (planned.row["state"] == "current" or progress.is_withheld)
             if planned.plan.problem and (planned.plan.is_urgent or not is_done):
                 self.progress.fail(key, planned.plan.problem)
 
@@ -307,10 +308,14 @@ class RotationState:
         progress.outcome = "overtaken"
         progress.is_stopped = True
         # An order would replace the other run's certificate, and neither run would notify the services of that.
-        requests = self.progress.requests
-        requests.waiting = [row for row in requests.waiting if row["declared_key"] != key]
+        self.withdraw_order(key)
         cause = f"another run has changed {key} meanwhile, so this run leaves it to that one"
         messages.report(Message("overtaken-by-another-run", cause, place=key))
+
+    def withdraw_order(self, key: str) -> None:
+        """Stop asking the role for a certificate of a key or its successor."""
+        requests = self.progress.requests
+        requests.waiting = [row for row in requests.waiting if row["declared_key"] != key]
 
     def mark_replaced(self, key: str, outcome: str) -> None:
         """Record that a key is ``renewed``; or, in check mode, that it would be that, ``rotated`` or ``waiting``."""

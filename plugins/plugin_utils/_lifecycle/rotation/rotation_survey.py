@@ -301,7 +301,7 @@ def _was_renewed_by_tasks(state: RotationState, planned: PlannedKey) -> bool:
     progress = state.progress.of(planned.key)
     if progress.asked is None or progress.is_replaced:
         return False
-    stays_in_use = planned.row["state"] == "current" or progress.postponement is not None
+    stays_in_use = planned.row["state"] == "current" or progress.is_withheld or progress.postponement is not None
     return stays_in_use and state.connection.fingerprints[planned.key] != progress.asked
 
 

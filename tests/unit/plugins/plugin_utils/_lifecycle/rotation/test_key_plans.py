@@ -186,6 +186,15 @@ def test_nothing_is_spent_on_a_key_whose_switch_would_be_refused():
     assert refused.step is NextStep.NONE and "set mode" in str(refused.problem)
 
 
+def test_an_obstacle_to_the_switch_does_not_let_a_writable_certificate_expire():
+    host = facts(obstacle="everyone can read it; set mode", can_renew_despite_obstacle=True)
+    renewed = plan(host, 60)
+    assert (renewed.step, renewed.withheld.id) == (NextStep.CERTIFY, "obstructed-switch")
+    for criteria in ({"key_ids": ["old"]}, {"compromised": ["old"]}):
+        assert "set mode" in str(plan(host, 2, **criteria).problem)
+    assert plan(host, 60, compromised=["old"]).step is NextStep.NONE
+
+
 def test_a_missing_key_is_never_generated():
     assert plan(HostFacts(None), 1).state == "missing"
     orphaned = plan(HostFacts(None, successor=Successor("new")), 1)
@@ -224,6 +233,12 @@ def test_key_with_a_less_usable_successor_stays_and_its_due_certificate_is_renew
     named = plan(host, 2, key_ids=["old"])
     assert named.step is NextStep.NONE
     assert LOSS.cause in str(named.problem)
+
+
+def test_the_last_two_days_force_a_loss_only_if_the_run_cannot_renew():
+    host = facts(loss_refusal=LOSS, certificate=InstalledCertificate(START, day(2)), successor=Successor("new"))
+    assert plan(host, 0.1).step is NextStep.NONE
+    assert plan(host, 0.1, replace(OPTIONS, can_certify=False)).step is NextStep.SWITCH
 
 
 @pytest.mark.parametrize("today", [2, 70])

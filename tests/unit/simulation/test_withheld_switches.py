@@ -1,0 +1,95 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""A key whose replacement is refused still gets its due certificate in that run, unless the key cannot stay."""
+
+import errno
+import os
+import subprocess
+from pathlib import Path
+
+import pytest
+from simulation.player.runs import Run
+from simulation.runner import Manner
+from simulation.steps.ssh import add_ssh_files
+
+pytestmark = pytest.mark.system
+
+
+def provision(simulation, is_ca_on_controller=True):
+    simulation.world.is_ca_on_controller = is_ca_on_controller
+    item = simulation.world.add_host("www").items["www"]
+    assert simulation.run(Run("provision")).succeeded
+    simulation.settle()
+    return item
+
+
+def read_pair(item):
+    return Path(item["key"]).read_bytes(), Path(item["certificate"]).read_bytes()
+
+
+def assert_only_renewed(simulation, item, run, problem, manner=None):
+    """Let the certificate become due, and assert that the run renews it, has it served, and fails at its end."""
+    key, certificate = read_pair(item)
+    simulation.world.clock.advance(days=80)
+
+    outcome = simulation.run(run, manner)
+
+    assert [found.id for found in outcome.problems] == [problem]
+    assert len(outcome.failures) == 1, outcome.message
+    assert read_pair(item)[0] == key and read_pair(item)[1] != certificate
+    assert simulation.world.hosts[0].manager.get_served_path("www").read_bytes() == read_pair(item)[1]
+
+
+@pytest.mark.parametrize("is_ca_on_controller", [True, False])
+def test_a_loss_that_only_the_successor_shows(simulation, monkeypatch, is_ca_on_controller):
+    def refuse(*_arguments):
+        raise PermissionError(errno.EPERM, os.strerror(errno.EPERM))
+
+    item = provision(simulation, is_ca_on_controller)
+    key = read_pair(item)[0]
+    os.setxattr(item["key"], "user.reader", b"app")
+    with monkeypatch.context() as patch:
+        patch.setattr(os, "setxattr", refuse)
+        assert_only_renewed(simulation, item, Run("rotate"), "less-usable-key-refused")
+        assert "cannot get the ACL" in simulation.run(Run("rotate")).message
+
+    assert simulation.run(Run("rotate")).succeeded
+    assert read_pair(item)[0] != key and os.getxattr(item["key"], "user.reader") == b"app"
+
+
+@pytest.mark.parametrize(("obstacle", "playbook"), [("hard link", "apply"), ("mode", "rotate")])
+def test_an_obstacle_to_the_switch(simulation, obstacle, playbook):
+    item = provision(simulation, is_ca_on_controller=playbook == "rotate")
+    if obstacle == "mode":
+        Path(item["key"]).chmod(0o644)
+    else:
+        Path(item["key"]).with_name("link").hardlink_to(item["key"])
+
+    run = Run(playbook, skips_roles=True)
+    assert_only_renewed(simulation, item, run, "obstructed-switch", Manner(is_previewed=True))
+
+
+def test_a_certificate_with_another_hard_link_is_not_renewed_under_one_name(simulation):
+    item = provision(simulation)
+    pair = read_pair(item)
+    Path(item["certificate"]).with_name("link").hardlink_to(item["certificate"])
+    simulation.world.clock.advance(days=80)
+
+    assert "other hard links" in simulation.run(Run("rotate")).message
+    assert read_pair(item) == pair
+
+
+def test_a_banned_key_is_replaced_despite_a_loss(simulation):
+    item = provision(simulation)
+    stolen = simulation.state.find_key(item["key"])
+    public, _certificate = add_ssh_files(item["key"])
+
+    outcome = simulation.run(Run("compromise", {"keyops_compromised_keys": [stolen.key_id], "keyops_reason": "stolen"}))
+
+    (problem,) = outcome.problems
+    assert problem.id == "less-usable-key-in-use" and "lacks an SSH certificate" in problem.text
+    assert not outcome.succeeded and simulation.state.find_key(item["key"]) is not stolen
+    derived = subprocess.run(["ssh-keygen", "-y", "-f", item["key"]], capture_output=True, text=True, check=True)
+    assert public.read_text().split() == derived.stdout.split()
