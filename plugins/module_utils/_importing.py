@@ -3,8 +3,8 @@
 
 """Faster imports on a host, where a module arrives as a zip file of sources (ADR 0012).
 
-Python's ``zipimport`` compiles each source once to learn its file name and again to run it. This importer takes the
-name from the zip file's directory.
+Before Python 3.15, ``zipimport`` compiles each source once to learn its file name and again to run it. This importer
+takes the name from the zip file's directory.
 
 No module imports this file. The controller puts its text before Ansible's own code in the script that a host runs
 (module_runner.py), so it may import only the standard library.

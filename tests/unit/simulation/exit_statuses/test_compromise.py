@@ -128,6 +128,12 @@ def change_issuer(fleet):
     del fleet.get_item("host2", "member")["crl_file"]
 
 
+def accept_other_root(fleet):
+    expires = (fleet.clock.now() + datetime.timedelta(days=30)).date().isoformat()
+    acceptance = {"id": "certificate-outside-trusted-roots", "host": "host1", "reason": "test", "expires": expires}
+    fleet.site.shared["keyops_audit_accepted"] = [{**acceptance, "place": fleet.get_item("host1", "signing")["key"]}]
+
+
 def revoke_by_hand(fleet):
     fleet.variables["keyops_revoked_by_hand"] = [f"{read_certificate(fleet, 'signing').serial_number:x}"]
 
@@ -228,7 +234,10 @@ ROWS = {
     "lost records, after a departure": ([DEPARTURE, lose_ca_records], "a CA had records"),
     "an undeclared crl_file, after a departure": ([DEPARTURE, undeclare("host2", "member")], "is not in keyops_keys"),
     "a skipped crl_file, after a departure": ([DEPARTURE, remove_crl_file_option, warns("still accepts")], PASSES),
-    "nothing, after a waiver": ([THEFT, change_issuer, succeed("provision"), revoke_by_hand], PASSES),
+    "nothing, after a waiver": (
+        [THEFT, change_issuer, accept_other_root, succeed("provision"), revoke_by_hand],
+        PASSES,
+    ),
 }
 
 

@@ -28,7 +28,7 @@ sys.addaudithook(lambda event, arguments: event == "compile" and print(arguments
 SCRIPT = """
 import json, sys, zipimport
 compiled, compile_source = [], zipimport._compile_source
-zipimport._compile_source = lambda path, source: compiled.append(path) or compile_source(path, source)
+zipimport._compile_source = lambda path, *more: compiled.append(path) or compile_source(path, *more)
 if __name__ == "__main__":
     sys.path.insert(0, {archive!r})
     import inner.second
@@ -53,7 +53,7 @@ def test_every_file_is_compiled_once(tmp_path: Path) -> None:
     count, *facts = run_script(insert_importer(script))
 
     assert count == 1
-    assert count < plain_count, "Python compiles each file once by itself: remove _importing.py"
+    assert plain_count == (1 if sys.version_info >= (3, 15) else 2), "ADR 0012 says which hosts need _importing.py"
     assert facts == plain_facts == [f"{archive}/inner/second.py", [f"{archive}/inner"], "inner.second"]
 
 

@@ -38,6 +38,7 @@ NOT_FROM_ITEM = {
     "private_key": {"certificate_authority": "purpose"},
     "key_archive": {"_matched_by": "match"},
     "key_rotation": {"acme": "issuer"},
+    "key_services": {"search": "purpose"},
     "key_recovery": {"key_id": "the vault"},
     "recovery_request": {"key_id": "the vault"},
 }

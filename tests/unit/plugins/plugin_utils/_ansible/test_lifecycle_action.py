@@ -48,6 +48,7 @@ def test_garbage_collection_is_off_while_a_module_is_built_and_then_as_before(
 
     monkeypatch.setattr(ActionBase, "_configure_module", build)
     action = object.__new__(LifecycleAction)
+    action._connection = None
     before = gc.isenabled()
     try:
         (gc.enable if enabled else gc.disable)()

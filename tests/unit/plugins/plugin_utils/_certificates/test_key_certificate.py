@@ -565,8 +565,9 @@ def test_the_old_chain_stays_if_it_verifies_a_lone_leaf(case: Certified, tmp_pat
     case.run(case.item("tls", issued=leaf, renew=True))
     assert case.read_pem("tls") == leaf + chain
     other = signed_by_openssl(authority(tmp_path / "other"), (case.host.folder / "tls.csr").read_text())
-    case.run(case.item("tls", issued=other, renew=True))
-    assert case.read_pem("tls") == other
+    with pytest.raises(CertificateRefused, match="came without a chain"):
+        case.run(case.item("tls", issued=other, renew=True))
+    assert case.read_pem("tls") == leaf + chain
 
 
 @pytest.mark.parametrize(

@@ -21,7 +21,7 @@ from plays import story
         ({"subject": "CN=Anna Smith"}, 0),
     ],
 )
-def test_a_bare_host_name_is_reported_once(tmp_path: Path, request_options: dict, count: int) -> None:
+def test_a_bare_host_name_is_reported_once(tmp_path: Path, reported: list, request_options: dict, count: int) -> None:
     story.openssl(
         *("req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=CA"),
         *("-days", "900", "-addext", "keyUsage=critical,keyCertSign,cRLSign"),
@@ -30,6 +30,6 @@ def test_a_bare_host_name_is_reported_once(tmp_path: Path, request_options: dict
     issuer = {"authority": {"key": f"{tmp_path}/ca.key", "certificate": f"{tmp_path}/ca.pem"}}
     host = story.Machine("web", tmp_path, tmp_path / "vault.db")
     keys = [{"key": f"{tmp_path}/www.key", "usage": "authentication", "request": request_options}]
-    for expected in (count, 0):
-        warnings = host.run("provision", keys=keys, issuer=issuer, key_owner="web").get("warnings", [])
-        assert sum("TLS clients reject" in warning for warning in warnings) == expected
+    for _run in ("first", "idle"):
+        host.run("provision", keys=keys, issuer=issuer, key_owner="web")
+        assert sum("TLS clients reject" in message.cause for message in reported) == count
