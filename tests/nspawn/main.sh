@@ -11,8 +11,8 @@ keep_logs() {
 }
 trap keep_logs EXIT
 
-# change_to_cron is the last one, because it removes the timers.
-if [ $# -eq 0 ]; then set -- slow_restart start_limit killed_playbook stop stop_under_become time_limit_under_become change_to_cron; fi
+# ignored_reload changes the unit of start_limit. change_to_cron is the last one, because it removes the timers.
+if [ $# -eq 0 ]; then set -- slow_restart start_limit ignored_reload killed_playbook stop stop_under_become time_limit_under_become change_to_cron; fi
 
 bash set_up.sh </dev/null
 failed=()

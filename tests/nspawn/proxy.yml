@@ -1,5 +1,5 @@
 ---
-# What the job proxy changes in inventory.yml. scenarios/start_limit.sh edits a copy of this file.
+# What the job proxy changes in inventory.yml. The scenarios start_limit and ignored_reload edit a copy of this file.
 all:
   hosts:
     db:
