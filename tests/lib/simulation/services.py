@@ -44,6 +44,7 @@ class Service:
         is_limited: Whether the manager refuses to start it until its failed state is reset.
         refused_starts: How many starts the manager has refused for that reason.
         can_reload: Whether its unit has ``ExecReload``.
+        has_sockets: Whether a search for the old certificate sees what it serves (``sockets.py``).
     """
 
     files: dict[str, list[str]] = field(default_factory=dict)
@@ -61,6 +62,7 @@ class Service:
     is_limited: bool = False
     refused_starts: int = 0
     can_reload: bool = True
+    has_sockets: bool = False
 
     def describe(self) -> dict[str, str]:
         """Return the properties of its unit."""

@@ -63,6 +63,7 @@ ALL = (
     post_quantum.check_no_quorum_without_the_layer,
     serving.check_services_after_rotation,
     serving.check_hung_services,
+    serving.check_old_key_stays_while_served,
     renewals.check_requested_renewals,
     certificate_status.check_status_of_certificates,
     certificate_status.check_status_shows_what_is_unresolved,

@@ -13,6 +13,8 @@ from cryptography import x509
 from simulation import pki
 from simulation.checks.transition import Transition, require
 from simulation.hosts import Host, is_self_signed
+from simulation.ledger import State
+from simulation.services import Service
 
 
 def check_services_after_rotation(step: Transition) -> Iterator[str]:
@@ -55,11 +57,36 @@ def check_hung_services(step: Transition) -> Iterator[str]:
             yield f"3: {step.run.playbook} leaves a hung service alone"
 
 
+def check_old_key_stays_while_served(step: Transition) -> Iterator[str]:
+    """Require that no run removes a key which a service can be seen to present after it has ignored its reload."""
+    if step.is_mistyped or not step.run.includes("provision", "rotate", "compromise"):
+        return
+    for host in step.list_hosts():
+        for name, service in host.list_services().items():
+            item = host.list_present_items().get(name)
+            if not (item and service.state == "active" and service.is_stale and _is_observable(host, name, service)):
+                continue
+            key_id = pki.compute_key_id(read_served_chain(host, name)[0].public_key())
+            if _has_key_file(step.before, host, key_id):
+                detail = f"the run has removed the key that the service of {name} on {host.name} still presents"
+                require(_has_key_file(step.after, host, key_id), "3: old key removed", detail)
+                yield "3: a key stays while a service that has ignored its reload presents it"
+
+
+def _is_observable(host: Host, name: str, service: Service) -> bool:
+    """Return whether a run can see which certificate a service presents for a key."""
+    return bool(host.items[name].get("verify")) or service.has_sockets
+
+
+def _has_key_file(state: State, host: Host, key_id: str) -> bool:
+    return any(copy.store == host.disk and copy.key.key_id == key_id for copy in state.copies)
+
+
 def list_serving_keys(host: Host) -> list[str]:
     """Return the names of the keys of running services, except where nothing reveals that a reload was ignored."""
     names = []
     for name, service in host.list_services().items():
-        is_hidden = service.is_stale and not host.items[name].get("verify")
+        is_hidden = service.is_stale and not _is_observable(host, name, service)
         if service.state == "active" and not is_hidden:
             names.append(name)
     return names

@@ -9,9 +9,10 @@ from __future__ import annotations
 from dataclasses import replace
 from pathlib import Path
 
+from simulation import sockets
 from simulation.checks.transition import require
 from simulation.choices import Choices, NotApplicable
-from simulation.hosts import RESTARTED_SERVICES
+from simulation.hosts import RESTARTED_SERVICES, TOKEN_KEYS, Host, is_for_decryption
 from simulation.player.runs import Run
 from simulation.runner import Manner, Simulation
 from simulation.steps import inventory
@@ -88,6 +89,62 @@ def renew_at_start_limit(simulation: Simulation, choices: Choices) -> None:
     simulation.run(Run("rotate", {"keyops_rotate_key_ids": key_ids}, limit=host.name))
     host.set_service_fault(name, service.fault)
     require(not host.manager.read(name).refused_starts, "3: start limit", f"{name} on {host.name} was not reset")
+
+
+@step("routine", weight=1)
+def renew_with_ignored_reload(simulation: Simulation, choices: Choices) -> None:
+    """Rotate a key twice while its service keeps the old certificate after a reload, and again after the repair."""
+    host = choices.one("host", simulation.world.hosts)
+    name = choices.one("key", [name for name in _list_served_files(simulation, host) if "reload" in host.items[name]])
+    manner = Manner.choose(choices)
+    item = host.items[name]
+    (unit,) = item["reload"]
+    fault = host.manager.read(unit).fault
+    key_id = simulation.state.find_key(item["key"]).key_id
+
+    with sockets.listen(host, unit):
+        host.set_service_fault(unit, "ignores")
+        simulation.run(Run("rotate", {"keyops_rotate_key_ids": [key_id]}, limit=host.name), manner)
+        simulation.run(Run("rotate", limit=host.name))
+        host.set_service_fault(unit, fault)
+        simulation.run(Run("rotate", limit=host.name))
+
+
+@step("routine", weight=1)
+def renew_with_stopped_service(simulation: Simulation, choices: Choices) -> None:
+    """Rotate a healthy key while its service is stopped. The old key must stay until the service has started again."""
+    host = choices.one("host", simulation.world.hosts)
+    name = choices.one("key", _list_served_files(simulation, host))
+    item = host.items[name]
+    (unit,) = item.get("reload") or item["restart"]
+    rotation = Run("rotate", limit=host.name)
+    if not simulation.run(rotation).succeeded:  # an old key that could not be restored need not stay
+        return
+    old_key = simulation.state.find_key(item["key"])
+
+    service = host.manager.read(unit)
+    host.manager.write(unit, replace(service, state="inactive"))
+    for key_name in service.files:
+        host.manager.get_served_path(key_name).unlink(missing_ok=True)
+    for run in (replace(rotation, variables={"keyops_rotate_key_ids": [old_key.key_id]}), rotation):
+        simulation.run(run)
+        is_kept = any(copy.key is old_key and copy.host is host for copy in simulation.state.copies)
+        require(is_kept, "3: old key removed", f"the old key of {name} on {host.name} is gone, and {unit} is stopped")
+
+    host.manager.load(unit, is_restart=True)
+    simulation.run(rotation)
+
+
+def _list_served_files(simulation: Simulation, host: Host) -> list[str]:
+    """Return the names of a host's signing keys in files that a running service uses."""
+    names = []
+    for name, service in host.list_services().items():
+        item = host.list_present_items().get(name)
+        if not item or name in TOKEN_KEYS or is_for_decryption(item) or simulation.world.belongs_to_play(item):
+            continue
+        if service.state == "active" and simulation.state.find_key(item["key"]):
+            names.append(name)
+    return names
 
 
 @step("outages", weight=1)
