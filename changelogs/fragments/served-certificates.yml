@@ -8,7 +8,10 @@ breaking_changes:
     fails and keeps the old key. Fix or restart the service, or set ``verify`` to ``false``.
   - >-
     ``compromise`` no longer takes an unchecked reload as proof that a TLS server has dropped a stolen key. Restart the service, give its item ``verify``, or
-    set ``verify`` to ``false``.
+    set ``verify`` to ``false``. Until then, the status and the audit list the incident as unfinished.
+  - >-
+    If the item of a stolen TLS server key names no service, replacing the file no longer closes the incident, because a server may have the key in memory.
+    Give the item ``restart``, ``reload`` or ``verify``. If you have restarted the server yourself, set ``verify`` to ``false``.
   - >-
     If all services of a rotated key are stopped, its old key stays until they have run with the new one, so that it can be restored. Nothing has to be done.
 bugfixes:

@@ -216,6 +216,7 @@ outcomes:
       C(message) of a failure.
     - It is V(unconfirmed) if a service may still use the old key or certificate, and V(unobserved) if an earlier run
       has switched the key, and its services are still stopped.
+    - C(doubt) has the message if a TLS server's stolen key was replaced, and its item names no service.
     - If the switch of a key on a shared HSM waits, C(outcome) is V(waiting) or V(failed), and C(waits_for) lists the
       hosts that are not ready.
   returned: if the task has examined the keys for renewal

@@ -203,16 +203,32 @@ class Declaration:
     @property
     def is_unchecked(self) -> bool:
         """Whether this is a TLS key whose services are reloaded or restarted, and that has no ``verify``."""
-        return self.is_for_tls and self.has_services and not self.written.get("verify")
+        return self.is_for_tls and self.has_services and not self.has_verify
 
     @property
-    def is_searched(self) -> bool:
-        """Whether this is a TLS server's key, whose services are searched for the old certificate after a change."""
+    def is_unverified_server(self) -> bool:
+        """Whether this is a TLS server's key, and its item neither has ``verify`` nor sets it to false."""
         purposes = self.request.get("extended_key_usage") or ["serverAuth"]
         if not isinstance(purposes, (list, tuple)):
             purposes = str(purposes).split(",")
         is_for_server = "serverAuth" in purposes or EXTENDED_KEY_USAGES["serverAuth"] in purposes
-        return is_for_server and self.is_unchecked and self.written.get("verify") is not False
+        is_end_entity = self.usage != "certificate_signing"  # a CA's purposes only limit what it issues
+        return self.is_for_tls and is_for_server and is_end_entity and not (self.declines_checks or self.has_verify)
+
+    @property
+    def has_verify(self) -> bool:
+        """Whether the item has a check of its service."""
+        return bool(self.written.get("verify"))
+
+    @property
+    def declines_checks(self) -> bool:
+        """Whether the item has ``verify: false``."""
+        return self.written.get("verify") is False
+
+    @property
+    def is_searched(self) -> bool:
+        """Whether the key's services are searched for the old certificate after a change."""
+        return self.is_unverified_server and self.has_services
 
     @property
     def has_trust_files(self) -> bool:

@@ -21,7 +21,7 @@ pytestmark = pytest.mark.full
 def describe_key(folder: Path, name: str) -> dict:
     request = {"path": str(folder / f"{name}.csr"), "subject": f"CN={name}.example.com"}
     key = {"key": str(folder / f"{name}.key"), "usage": "authentication", "algorithm": "ec-p256"}
-    return {**key, "request": {**request, "extended_key_usage": ["serverAuth"]}}
+    return {**key, "request": {**request, "extended_key_usage": ["serverAuth"]}, "verify": False}
 
 
 def test_issue_rotate_revoke(tmp_path: Path) -> None:

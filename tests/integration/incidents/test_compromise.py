@@ -299,6 +299,7 @@ def test_the_certificate_in_service_names_the_stolen_key_and_never_its_successor
     web1 = fleet.hosts["web1"]
     item = web1.item("www")
     web1.provision(item)
+    item["verify"] = False  # no server uses it
     stolen, old = read_id(item), shutil.copy(item["certificate"], fleet.directory / "stolen.pem")
     done = fleet.play("compromise", {"web1": [item]}, keyops_compromised_certificate=item["certificate"])
     assert done.returncode == 0, done.stdout[-3000:] + done.stderr

@@ -123,7 +123,9 @@ def test_a_ca_behind_ssh_revokes_on_its_own_host(fleet, tmp_path):
         "keyops_vault": {"path": str(tmp_path / "vault" / "vault.db"), "create": True},
         "keyops_audit_paths": ["/etc/nginx"],
     }
-    fleet.write_inventory(variables, {"host1": {"keyops_keys": [{**describe_key(NAME), "reload": []}]}})
+    fleet.write_inventory(
+        variables, {"host1": {"keyops_keys": [{**describe_key(NAME), "reload": [], "verify": False}]}}
+    )
     fleet.play("keyops.lifecycle.provision", "-e", "keyops_hosts=host1")
 
     stolen = f"keyops_hosts=host1 keyops_compromised_certificate={tmp_path}/current.pem"

@@ -63,6 +63,7 @@ class Team:
             **options,
         }
         tls = {"key": f"{self.project.keys}/{{{{ site }}}}/tls.key", "purpose": "tls_server", "names": ["example.com"]}
+        tls["verify"] = False
         call = {
             "ansible.builtin.include_role": {"name": "keyops.lifecycle.apply"},
             "vars": {"keyops_keys": [data, tls]},

@@ -50,13 +50,14 @@ def test_only_provision_and_rotate_gather_facts(tmp_path: Path) -> None:
     web = {
         "ansible_python_interpreter": str(python),
         "own_name": "{{ ansible_hostname | lower }}.example.com",
-        "long_form": [{"key": f"{keys}/peer.key", "usage": "authentication", "request": request}],
+        "long_form": [{"key": f"{keys}/peer.key", "usage": "authentication", "request": request, "verify": False}],
         "short_form": [
             {
                 "key": f"{keys}/www.key",
                 "purpose": "tls_server",
                 "names": ["{{ ansible_facts.hostname }}.example.com"],
                 "issuer": {"authority": {**ca, "host": "web"}},  # its CSR waits for further tasks
+                "verify": False,
             }
         ],
         "keyops_keys": "{{ long_form + short_form }}",

@@ -64,6 +64,7 @@ class Application:
             "names": [f"{self.name}.example.com"],
             "ca_file": f"{directory}/roots.pem",
             "crl_file": f"{directory}/crls.pem",
+            "verify": False,  # no server uses it
         }
         archived = {
             "key": f"{directory}/data.key",

@@ -61,6 +61,7 @@ def test_compromise_replaces_in_one_run_a_key_that_a_role_passes_on(project, cer
     add_vault(project)
     key = project.keys / "shop/tls.key"
     tls = {"key": str(key), "purpose": "tls_server", "names": ["{{ ansible_facts.hostname }}.example.com"]}
+    tls["verify"] = False  # no server uses it
     project.add_listed_role("shop", [tls, {"key": f"{project.keys}/shop/orders.key", "usage": "key_agreement"}])
     assert "keyops_keys" not in "".join(re.findall(r"WARNING\]:.{200}", project.play("shop").require_success()))
     stolen_id, stolen_certificate, names = key_id(key), read_certificate(certificate), list_names(certificate)

@@ -58,7 +58,12 @@ class Site:
 
 def _declare(directory, name):
     return [
-        {"key": f"{directory}/{name}-tls.key", "purpose": "tls_server", "names": [f"{name}.example.com"]},
+        {
+            "key": f"{directory}/{name}-tls.key",
+            "purpose": "tls_server",
+            "names": [f"{name}.example.com"],
+            "verify": False,
+        },
         {"key": f"{directory}/{name}.key", "usage": "key_agreement", "passphrase": secrets.token_hex(12)},
     ]
 

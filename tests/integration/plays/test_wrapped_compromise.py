@@ -19,7 +19,7 @@ def test_a_crl_file_is_updated_with_the_roots_of_the_importing_playbook(tmp_path
     root = {"key": f"{project.keys}/root.key", "purpose": "ca", "names": ["Root"], "issuer": "self_signed"}
     authority = {"host": "ca1", "key": root["key"], "certificate": f"{project.keys}/root.pem"}
     member = {"key": f"{project.keys}/www.key", "purpose": "tls_server", "names": ["www.example.com"]}
-    member.update(issuer={"authority": authority}, crl_file=f"{project.keys}/crls.pem")
+    member.update(issuer={"authority": authority}, crl_file=f"{project.keys}/crls.pem", verify=False)
     project.hosts = {"ca1": {"keyops_keys": [root]}, "web1": {"keyops_keys": [member]}}
     project.variables["keyops_vault"] = {"path": f"{tmp_path}/vault/vault.db", "create": True}
     roots = {"keyops_trusted_roots": [{"host": "ca1", "certificate": authority["certificate"]}]}

@@ -37,6 +37,8 @@ class NewFleet:
             "issuer": issuer,
             **options,
         }
+        if purpose == "tls_server" and not options.keys() & {"reload", "restart"}:
+            item.setdefault("verify", False)  # no server uses it, so its new file closes an incident
         self.hosts[host]["keyops_keys"].insert(0, item)
         return item
 

@@ -215,7 +215,9 @@ class Host:
             served = self.manager.get_served_path(name)
             item["verify"] = {"command": ["sh", "-c", f'cmp -s "$KEYOPS_CERTIFICATE" {served}'], "timeout": 1}
         self.declare(name, item)
-        if "reload" in item:  # a simulated service has no socket, so no search could confirm its reload in an incident
+        # In an incident, nothing could confirm a server that has no name, or that is reloaded and has no socket.
+        is_server = item.get("request", {}).get("extended_key_usage") == ["serverAuth"]
+        if "reload" in item or (is_server and "restart" not in item):
             item.setdefault("verify", False)
         return item
 

@@ -52,6 +52,11 @@ def _list_old_keys(item):
     return [path for path in key.parent.glob(f"{key.name}.*") if b"PRIVATE KEY" in path.read_bytes()]
 
 
+def _is_incident_open(simulation):
+    texts = [row["text"] for row in drill.read_status_file(simulation.world)["next"]]
+    return any(text.startswith("Unfinished") and "may still use the stolen key" in text for text in texts)
+
+
 def test_adding_verify_checks_the_certificate_in_use_without_a_reload(simulation, tmp_path):
     host = _provision(simulation, "api")
     item = host.items["api"]
@@ -119,13 +124,56 @@ def test_a_reload_alone_does_not_close_an_incident(simulation, remedy):
     for _run in range(2):
         outcome = simulation.run(compromise)
         assert not outcome.succeeded and "was only reloaded" in outcome.message
+    assert _is_incident_open(simulation)
 
     if remedy == "restart":
         host.manager.load(name, is_restart=True)
     else:
         item["verify"] = False
     assert simulation.run(compromise).succeeded
-    assert not _list_old_keys(item)
+    assert not _list_old_keys(item) and not _is_incident_open(simulation)
+
+
+def _steal_key_without_service(simulation):
+    """Return the host, the item and the run of compromise for a server's key whose item names no service."""
+    host = simulation.world.add_host("www")
+    item = host.add_item("new")
+    del item["verify"]
+    assert simulation.run(Run("provision")).succeeded
+    key_id = simulation.state.find_key(item["key"]).key_id
+    return host, item, Run("compromise", {"keyops_compromised_keys": [key_id], "keyops_reason": "stolen"})
+
+
+@pytest.mark.parametrize("remedy", [{"restart": ["nginx"]}, {"verify": {"command": ["true"]}}, {"verify": False}])
+def test_a_new_file_alone_does_not_close_an_incident(simulation, remedy):
+    host, item, compromise = _steal_key_without_service(simulation)
+
+    outcome = simulation.run(compromise)
+
+    assert not outcome.succeeded and "names no service" in outcome.message
+    assert len(_list_old_keys(item)) == 1 and simulation.state.revoked
+    assert _is_incident_open(simulation)
+
+    starts = host.manager.read("nginx").starts
+    item.update(remedy)
+    assert simulation.run(compromise).succeeded
+    assert host.manager.read("nginx").starts == starts + ("restart" in remedy)
+    assert not _list_old_keys(item) and not _is_incident_open(simulation)
+
+
+def test_an_unnamed_server_fails_later_runs_but_is_still_renewed(simulation):
+    host, item, compromise = _steal_key_without_service(simulation)
+    item["fullchain"] = str(host.keys_dir / "new-chain.pem")  # a copy is no service
+    assert not simulation.run(compromise).succeeded
+    certificate = Path(item["certificate"]).read_bytes()
+
+    outcome = simulation.run(Run("apply"))
+    assert not outcome.succeeded and "service-not-named" in outcome.screen
+    assert "NOT confirmed in service" in outcome.screen and _is_incident_open(simulation)
+
+    simulation.world.clock.advance(days=70)
+    assert "service-not-named" in simulation.run(Run("apply")).screen
+    assert Path(item["certificate"]).read_bytes() != certificate
 
 
 def test_the_summary_names_a_key_whose_pending_reload_is_completed(simulation):

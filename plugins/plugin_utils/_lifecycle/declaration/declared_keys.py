@@ -140,7 +140,7 @@ def _select_items(keys: Sequence[Declaration], module: str, issuer: object, noti
     for item in keys:
         check_option_names(item.written)
     if module == "key_services" and not notifies:
-        keys = [item for item in keys if _SERVICE_OPTIONS.intersection(item.written)]
+        keys = [item for item in keys if _has_service_options(item)]
 
     consumed = key_schema.list_consumed_options(module)
     selected = []
@@ -152,6 +152,12 @@ def _select_items(keys: Sequence[Declaration], module: str, issuer: object, noti
             options = _build_module_item(item, module, consumed, issuer)
             selected.append(_quote_names(options) if module in _RECOVERY_MODULES else options)
     return selected
+
+
+def _has_service_options(item: Declaration) -> bool:
+    """Return whether an item has a service or a file to maintain. ``verify: false`` names neither."""
+    options = _SERVICE_OPTIONS - {"verify"} if item.declines_checks else _SERVICE_OPTIONS
+    return not options.isdisjoint(item.written)
 
 
 def _quote_names(options: ModuleItem) -> ModuleItem:
@@ -300,7 +306,7 @@ def _build_module_item(item: Declaration, module: str, consumed: set[str], defau
     elif module == "key_services":
         if "path" in item.request:
             options["request"] = item.request["path"]
-        if options.get("verify") is False:
+        if item.declines_checks:
             del options["verify"]
         elif item.is_searched:
             options["search"] = True

@@ -133,6 +133,7 @@ class PlannedKey:
     Attributes:
         has_record: Whether the vault has an archive record of the key.
         is_registered: For a key without a record, whether it is in the signing register.
+        replaces_stolen_key: Whether its unfinished switch has replaced a banned key.
     """
 
     inspected: InspectedKey
@@ -141,6 +142,7 @@ class PlannedKey:
     messages: list[Message]
     has_record: bool
     is_registered: bool
+    replaces_stolen_key: bool = False
 
     @property
     def key(self) -> str:
@@ -226,6 +228,7 @@ def plan_all(
 ) -> list[PlannedKey]:
     """Read the vault's facts about a host's keys, and plan each key."""
     old_ids = [old["key_id"] for key in keys for old in key.row["old"]]
+    old_ids += [key.row["old_key_id"] for key in keys if key.row["old_key_id"]]  # a token may have destroyed it
     records = key_records.read(vault, host, _list_sealed_keys(keys, criteria), old_ids)
     records = _add_fresh_successors(records, keys, vault)
     records = _add_departed_successors(records, keys, vault)
@@ -511,8 +514,15 @@ def _plan(
     if not (key.is_delivered or key.leaves_old_key):
         found.extend(predecessor_plans.describe_kept(row, records, criteria.compromised))
         found.extend(predecessor_plans.describe_disputed_periods(row, key.item, records, criteria))
+    replaced = row["old_key_id"] if host.is_switched else None
     return PlannedKey(
-        key, plan, old, found, has_record=key_id in records.archived, is_registered=key_id in records.registered
+        key,
+        plan,
+        old,
+        found,
+        has_record=key_id in records.archived,
+        is_registered=key_id in records.registered,
+        replaces_stolen_key=replaced in records.ban_times or replaced in criteria.compromised,
     )
 
 

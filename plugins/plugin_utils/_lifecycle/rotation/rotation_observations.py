@@ -114,6 +114,7 @@ def _apply_inspection(state: RotationState, key: str, observed: ObservedKey) -> 
         _store_certificate(state, state.inspections.rows[key])
     observed.certificate = certificate
     observed.set_found(state.inspections.rows[key]["key_id"])
+    observed.replaced_key = _find_replaced_key(state.inspections.rows[key])
     observed.ahead = state.params["ahead"]
     observed.has_services = key in state.items.served
     if not (observed.has_services and state.items.served[key]["crl_file"]):
@@ -132,6 +133,11 @@ def _apply_inspection(state: RotationState, key: str, observed: ObservedKey) -> 
         observed.is_pending = bool(row["pending"] or row["error"])
     elif not observed.has_services:
         observed.is_pending = state.inspections.rows[key]["state"] == "switched"
+
+
+def _find_replaced_key(row: CheckedRow) -> str:
+    """Return the ID of the key that an unfinished switch has replaced, or an empty string."""
+    return str(row["old_key_id"]) if row["state"] == "switched" else ""
 
 
 def _apply_held_request(state: RotationState, key: str, observed: ObservedKey) -> None:

@@ -89,6 +89,7 @@ class KeyProgress:
         awaited_request: The reference of that request, if the key has failed only because it cannot wait for it.
         is_confirmed: Its services have been observed with the key in use.
         has_stopped_services: That is only because they are stopped, and may yet need the old key.
+        doubt: Why a service that its item does not name may still use the stolen key that it has replaced.
         is_served: The role services has been asked to bring the key's present files into service.
         served_key_id: The ID of the key that was in use then.
         is_shown: Its plan has been printed.
@@ -110,6 +111,7 @@ class KeyProgress:
     awaited_request: str = ""
     is_confirmed: bool = False
     has_stopped_services: bool = False
+    doubt: MessageRow | None = None
     is_served: bool = False
     served_key_id: str | None = None
     is_shown: bool = False

@@ -16,7 +16,7 @@ from ....module_utils._base.locations.location import build_successor_name
 from ....module_utils._base.remedies import Remedy, offer
 from ....module_utils._lifecycle.rotation import rotation_files
 from ....module_utils._protocol import disk_keys
-from ....module_utils._protocol.common import ErrorRow, RemedyRow, TaskResult
+from ....module_utils._protocol.common import ErrorRow, MessageRow, RemedyRow, TaskResult
 from ....module_utils._protocol.key_certificate import HeldRow
 from ....module_utils._protocol.key_rotation_info import OldKeyRow, Row
 from ..._ansible.failures import Failure
@@ -36,6 +36,7 @@ class OutcomeRow(TypedDict, total=False):
     held: HeldRow
     awaited_request: str
     waits_for: list[str]
+    doubt: MessageRow
 
 
 class RotatedValues(TypedDict, total=False):
@@ -204,6 +205,8 @@ def _build_outcomes(progress: Progress) -> dict[str, OutcomeRow]:
             outcomes[key]["awaited_request"] = key_progress.awaited_request
         if key_progress.awaited:
             outcomes[key]["waits_for"] = key_progress.awaited
+        if outcome and key_progress.doubt:
+            outcomes[key]["doubt"] = key_progress.doubt
     return outcomes
 
 

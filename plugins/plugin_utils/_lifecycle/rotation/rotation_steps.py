@@ -128,7 +128,10 @@ def finish(state: RotationState) -> bool:
         if state.progress.of(key).has_stopped_services and not planned.plan.reasons:
             _keep_old_key(state, key)
         elif has_no_audience or state.progress.of(key).is_confirmed:
-            keys.append(key)
+            if _has_unknown_server(state, planned):
+                _report_unknown_server(state, planned)
+            if not state.progress.of(key).is_stopped:
+                keys.append(key)
     if not keys or state.host.check_mode:
         return False
 
@@ -153,6 +156,32 @@ def _keep_old_key(state: RotationState, key: str) -> None:
     progress.outcome = "rotated" if progress.is_replaced else "unobserved"
     cause = f"{key}: its services are stopped, so the old key stays until they have run with the new one"
     messages.report(Message("stopped-service-keeps-old-key", cause, place=key))
+
+
+def _has_unknown_server(state: RotationState, planned: PlannedKey) -> bool:
+    """Return whether a TLS server's stolen key was replaced, and nothing notifies or checks that server."""
+    if not planned.replaces_stolen_key or state.params["handlers"] or state.params["notify_tasks"] is not None:
+        return False
+    item = state.items.get_declaration(planned.key)
+    return item.is_unverified_server and not item.has_services
+
+
+def _report_unknown_server(state: RotationState, planned: PlannedKey) -> None:
+    """Report that problem, and leave the switch unfinished, so that a service is notified once the item names it.
+
+    A new key that has become due itself is not held back, because a server that has loaded it needs its renewal.
+    """
+    key = planned.key
+    cause = f"{key}: its item names no service, so a server may still have the stolen key in memory"
+    remedy = offer("Name the server in the item's restart or reload, or give the item verify", "correct")
+    remedy += ". If you have restarted it yourself, or none uses the key, set verify: false. Then run this again"
+    doubt = Message("service-not-named", cause, remedy, place=key)
+    messages.report(doubt)
+    progress = state.progress.of(key)
+    progress.doubt = doubt.dump()
+    if progress.is_replaced or not planned.plan.reasons:
+        progress.outcome = "unconfirmed"
+        progress.is_stopped = True
 
 
 def _allow_another_successor(state: RotationState, key: str) -> None:

@@ -41,6 +41,13 @@ ENTRIES: tuple[Entry, ...] = (
         is_acceptable=False,
     ),
     Entry(
+        "service-not-named",
+        Kind.PROBLEM,
+        "A TLS server's stolen key was replaced, but its item names no service that could be notified or checked",
+        "Give the item restart, reload or verify. If you have restarted the server yourself, set verify: false",
+        is_acceptable=False,
+    ),
+    Entry(
         "stopped-service-keeps-old-key",
         Kind.ADVICE,
         "An old key stays, because its services are stopped and have not run with the new key",

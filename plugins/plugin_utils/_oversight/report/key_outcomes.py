@@ -429,6 +429,8 @@ def _read_rotated_key(
         yield KeyOutcome(found, "NOT renewed (see the warning)")
     elif error and outcome["key_id"]:
         yield _describe_error(in_use, "switched, but NOT confirmed in service", error)
+    elif outcome.get("doubt"):
+        yield KeyOutcome(in_use, "NOT confirmed in service", True)
     elif outcome.get("outcome") not in ("delivered", "unconfirmed", "unobserved"):
         problem = _describe_unrotated(state, outcome)
         is_pending = bool(_describe_pending(outcome.get("held")))

@@ -30,6 +30,10 @@ _TEXTS = {
         "Replace it. If the key is no longer there, give it an item with state: absent, and run provision. "
         "If its file has other keys, leave the item as it is, and only run provision",
     ),
+    Kind.CONFIRM_REPLACEMENT: (
+        "a service on {host} may still use the stolen key {key_id:.16}, whose replacement is not confirmed",
+        "Repeat compromise, which names the service's problem and its remedy",
+    ),
     Kind.REVOKE_STOLEN_KEY: (
         "a certificate of the stolen key {key_id:.16} is not revoked: {certificate}",
         f"Revoke it. {_BY_HAND}",
@@ -137,7 +141,7 @@ def _choose_run(step: Obligation, hosts: Collection[str]) -> _Run:
     """Return the run that finishes a step."""
     if step.is_from_list:
         return _Run("people")
-    if step.kind in (Kind.REPLACE_STOLEN_KEY, Kind.REVOKE_STOLEN_KEY):
+    if step.kind in (Kind.REPLACE_STOLEN_KEY, Kind.CONFIRM_REPLACEMENT, Kind.REVOKE_STOLEN_KEY):
         return _Run("compromise", "keyops_compromised_keys", step.key_id)
     if step.kind is Kind.REPLACE_AGENT:
         return _Run("agents")

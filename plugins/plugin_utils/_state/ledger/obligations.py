@@ -28,6 +28,7 @@ class Kind(enum.Enum):
 
     # The vault shows these.
     REPLACE_STOLEN_KEY = "replace stolen key"
+    CONFIRM_REPLACEMENT = "confirm replacement"
     REVOKE_STOLEN_KEY = "revoke stolen key"
     REPLACE_AGENT = "replace agent"
     REBUILD_HOST = "rebuild host"

@@ -4,7 +4,8 @@
 
 """Derive from the vault the open obligations of incidents (obligations.py).
 
-- Only notes that incidents have always written are read. So the answer covers earlier releases and killed runs.
+- The notes that are read are those that incidents have always written, so the answer covers earlier releases and killed
+  runs. The exception is an unfinished switch, which shows once a rotation has recorded it.
 - The status asks about all incidents, and a playbook about its own. Both use the same functions.
 - The operator records a revocation at a foreign CA in the incident's playbook, with ``revoked_by_hand``.
 - An expired or self-signed certificate needs no revocation.
@@ -35,7 +36,7 @@ from . import (
     unexpired_certificates,
 )
 from .certificate_chains import Leaf
-from .entries import departures, person_notes
+from .entries import departures, observed_keys, person_notes
 from .key_evidence import Archives, KeyEvidence
 from .obligations import Kind, Obligation
 from .unexpired_certificates import Certificate
@@ -71,7 +72,7 @@ def find(
 
 
 def find_for_stolen_keys(vault: Vault, archives: Archives, banned: Set[str], hosts: Set[str]) -> list[Obligation]:
-    """Return an obligation for each valid certificate of these keys, and for each of these hosts that uses one."""
+    """Return an obligation for each valid certificate of these keys, and for each of these hosts that may use one."""
     steps = []
     for certificate in _list_valid_certificates(vault, archives, banned):
         steps.append(Obligation(Kind.REVOKE_STOLEN_KEY, key_id=certificate.key_id, certificate=certificate))
@@ -79,7 +80,17 @@ def find_for_stolen_keys(vault: Vault, archives: Archives, banned: Set[str], hos
     evidence = KeyEvidence(vault, banned & archives.keys(), archives)
     for key_id, sharers in holders.find_sharers(evidence, "", hosts).items():
         steps += [Obligation(Kind.REPLACE_STOLEN_KEY, host, key_id) for host in sharers.using]
-    return steps
+    return steps + list(_find_unconfirmed_replacements(vault, banned, hosts))
+
+
+def _find_unconfirmed_replacements(vault: Vault, banned: Set[str], hosts: Set[str]) -> Iterator[Obligation]:
+    """Yield a step for each stolen key whose switch is unfinished, because its services are not confirmed."""
+    users = hosts & holders.list_past_users(KeyEvidence(vault, banned)) if banned else set()
+    if not users:
+        return
+    for host, keys in observed_keys.read_all(vault, sorted(users)).items():
+        for key_id in sorted(banned & {observed.replaced_key for observed in keys.values()}):
+            yield Obligation(Kind.CONFIRM_REPLACEMENT, host, key_id)
 
 
 def find_for_agents(agents: Mapping[str, str], banned: Set[str]) -> list[Obligation]:

@@ -30,7 +30,9 @@ def describe(variables: Mapping[str, Any]) -> dict[str, object]:
     references = {key: outcome.get("awaited_request") for key, outcome in outcomes.items() if outcome["error"]}
     if references and all(references.values()):
         members["awaited_requests"] = references
-    if doubts := (rotation.get("services") or {}).get("_doubts"):
+    doubts = {key: outcome["doubt"] for key, outcome in outcomes.items() if outcome.get("doubt")}
+    doubts.update((rotation.get("services") or {}).get("_doubts", {}))
+    if doubts:
         members["doubts"] = doubts
     return members
 

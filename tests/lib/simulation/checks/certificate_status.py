@@ -187,15 +187,19 @@ def _check_host(step: Transition, host: Host, rows: dict[str, dict]) -> Iterator
         yield f"3: the status has a certificate that is {row['state']}"
 
 
+def _has_service(item: dict) -> bool:
+    return any(item.get(option) for option in ("reload", "restart", "verify"))
+
+
 def _is_unobservable(host: Host, item: dict) -> bool:
     """Return whether a key's service is stopped or not configured for it yet, so that no run can see it served."""
     serving = [host.items.get(name) for name, service in host.list_services().items() if service.state == "active"]
-    return bool(item.keys() & {"reload", "restart", "verify"}) and item not in serving
+    return _has_service(item) and item not in serving
 
 
 def _awaits_rotate(step: Transition, item: dict) -> bool:
     """Return whether a key without services still has its predecessor beside it, so that only rotate can verify it."""
-    if step.run.includes("rotate") or item.keys() & {"reload", "restart", "verify"}:
+    if step.run.includes("rotate") or _has_service(item):
         return False
     return any(copy.is_predecessor and locations.belongs_to(copy.path, item) for copy in step.after.copies)
 

@@ -21,6 +21,7 @@ _MODULES = {"compromise": "key_compromise", "retire_host": "host_retirement"}
 _PROBLEMS = {
     "compromise": {
         "a stolen key in use": r"(?P<subject>\S+) still uses the stolen key (?P<incident>\w+)",
+        "an unconfirmed service": r"a service on (?P<subject>\S+) may still use the stolen key (?P<incident>\w+)",
         "a stolen key's certificate": r"the stolen key (?P<incident>\w+) is not revoked: (?P<subject>serial \w+)",
         "a compromised host": r"(?P<subject>(?P<incident>\S+)) is compromised",
         "a departure": r"(?P<incident>\S+) has left\. Finish revoking the (?P<subject>certificate)",

@@ -82,6 +82,7 @@ class ObservedKey:
         crls: By key identifier, the CRLs in the item's ``crl_file``.
         held: The request for its next certificate, if the CA holds it for approval or has denied it.
         vanished_keys: The IDs of the latest certified keys that were gone when a run generated a key in their place.
+        replaced_key: The ID of the key that an unfinished switch has replaced. Its services may still use that.
         is_missed_now: This run has not found the key. It is not stored.
     """
 
@@ -99,6 +100,7 @@ class ObservedKey:
     crls: dict[str, CrlDates] = field(default_factory=dict)
     held: HeldRequest | None = None
     vanished_keys: list[str] = field(default_factory=list)
+    replaced_key: str = ""
     is_missed_now: bool = field(default=False, compare=False)
 
     @property
@@ -124,6 +126,8 @@ class ObservedKey:
 
     def set_found(self, key_id: str | None) -> None:
         """Take over which key this run has found, if any."""
+        if key_id and not (self.certificate and self.certificate.key_id == key_id):
+            self.replaced_key = ""  # the switch was that of another key
         self.is_missed_now = not key_id
         self.seen_key = key_id or ""
         if not key_id:
@@ -159,6 +163,7 @@ _KEY_FIELDS = {
     "seen_key": str,
     "crls": dict,
     "vanished_keys": list,
+    "replaced_key": str,
 }
 _CERTIFICATE_FIELDS = {**get_type_hints(Certificate), "chain": list}
 
@@ -287,6 +292,8 @@ def _dump(observed: ObservedKey) -> dict[str, Any]:
         del members["held"]
     if not observed.vanished_keys:
         del members["vanished_keys"]
+    if not observed.replaced_key:
+        del members["replaced_key"]
     del members["is_missed_now"]
     return members
 
@@ -303,13 +310,14 @@ def _parse_table(table: journal.Table) -> ObservedKeys:
 
 def _parse_key(stored: Mapping[str, Any]) -> ObservedKey:
     members = {"seen": "", "missing_after": 0, "is_reassigned": False, "former_ca": "", **stored}  # optional members
-    members = {"certified_key": "", "seen_key": "", "crls": {}, "vanished_keys": [], **members}
+    members = {"certified_key": "", "seen_key": "", "crls": {}, "vanished_keys": [], "replaced_key": "", **members}
     restored = members.pop("restored", None)
     held = _parse_held(members.pop("held")) if "held" in members else None
     canonical.check_fields(members, _KEY_FIELDS, "a key")
     if not periods.is_period(members["ahead"]):
         raise FormatError("ahead is not a period")
-    for key_id in (*filter(None, (members["certified_key"], members["seen_key"])), *members["vanished_keys"]):
+    optional_ids = (members["certified_key"], members["seen_key"], members["replaced_key"])
+    for key_id in (*filter(None, optional_ids), *members["vanished_keys"]):
         check_digest(key_id)
     if members["seen"]:
         times.parse(members["seen"])

@@ -106,3 +106,20 @@ def test_an_action_parses_each_item_once(tmp_path):
     parsed = list_parsed(bench, "rotate", **options)
     assert len(parsed) == len(set(parsed))
     assert set(parsed) - {"mail.key.next", "www.key.next"} == {"mail.key", "www.key"}
+
+
+@pytest.mark.parametrize(
+    ("options", "expected"),
+    [
+        ({"purpose": "tls_server"}, True),
+        ({"purpose": "tls_server", "reload": ["nginx"]}, True),
+        ({"usage": "authentication", "certificate": "/a.pem"}, True),
+        ({"usage": "authentication"}, False),
+        ({"purpose": "tls_client"}, False),
+        ({"purpose": "tls_server", "verify": False}, False),
+        ({"purpose": "tls_server", "verify": {"port": 443}}, False),
+        ({"usage": "certificate_signing", "request": {"extended_key_usage": ["serverAuth"]}}, False),
+    ],
+)
+def test_only_a_tls_servers_key_without_verify_is_an_unverified_server(options, expected):
+    assert Declaration({"key": "/a.key", **options}).is_unverified_server == expected

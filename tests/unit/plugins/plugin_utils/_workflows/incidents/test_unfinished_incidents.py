@@ -20,6 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger.ent
     bans,
     departures,
     host_states,
+    observed_keys,
 )
 
 
@@ -67,6 +68,23 @@ def test_a_ban_alone_shows_the_certificate_until_it_expires(site, monkeypatch):
         bans.add(vault, {key_id: ""}, "stolen")
     assert len(list_unfinished(site)) == 1
     advance_clock(monkeypatch, 21 * 86400)
+    assert list_unfinished(site) == []
+
+
+def test_an_unfinished_switch_is_shown_only_if_the_old_key_is_stolen(site):
+    key_id, serial = add_certified_key(site)
+
+    def record_switch(replaced_key):
+        with site.open_vault() as vault:
+            entry = observed_keys.ObservedKey(replaced_key=replaced_key)
+            observed_keys.update(vault, site.host.name, lambda keys: keys.update({"/tls.key": entry}))
+
+    record_switch(key_id)
+    assert list_unfinished(site) == []
+    site.compromise(key_ids=[key_id], revoked_by_hand=[serial])
+    (step,) = list_unfinished(site)
+    assert "may still use the stolen key" in step and f"compromise -e keyops_compromised_keys={key_id} " in step
+    record_switch("")
     assert list_unfinished(site) == []
 
 
