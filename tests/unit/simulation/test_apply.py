@@ -144,8 +144,7 @@ def test_a_move_to_a_new_ca_with_new_names_takes_one_order(site, ca_host):
     site.succeed()
 
     assert site.count_orders() - orders == 1
-    is_kept = key_id(Path(site.www["key"])) == old_id
-    assert is_kept == (ca_host is None)  # the exception in docs/reference/apply.md
+    assert key_id(Path(site.www["key"])) != old_id
     assert verifies(site.www, second)
     assert list_names(Path(site.www["certificate"])) == ["shop.example.com"]
     assert not site.succeed().changed
