@@ -95,6 +95,21 @@ def read(ca: str) -> tuple[list[str], Subject | None]:
     return list(lineage), Subject(*subject)
 
 
+def announce_keys(ca: str, identifiers: Iterable[str]) -> None:
+    """Note the identifiers of the present and former keys that a CA's host has reported."""
+    for identifier in identifiers:
+        run_notes.add(_name_keys_topic(ca), identifier[:MAX_IDENTIFIER_DIGITS])
+
+
+def list_keys(ca: str) -> set[str]:
+    """Return the identifiers of all keys that a CA's host has reported for it in this run."""
+    identifiers = run_notes.read(_name_keys_topic(ca))
+    for note in run_notes.read(_name_topic(ca)):
+        _number, lineage, _subject = json.loads(note)
+        identifiers.update(lineage[:1])
+    return identifiers
+
+
 def announce_coming_change() -> None:
     """Note that this run is going to renew or replace a CA."""
     run_notes.add(_CHANGES_TOPIC, "any")
@@ -117,3 +132,7 @@ def has_overdue_renewal(ca: str) -> bool:
 
 def _name_topic(ca: str) -> str:
     return f"lineage {ca}"
+
+
+def _name_keys_topic(ca: str) -> str:
+    return f"keys of {ca}"

@@ -39,6 +39,7 @@ from ...module_utils._pki.discovery import describe
 from ...module_utils._pki.keys import certificate_parts, root_certificates
 from ...module_utils._pki.usage import ca_limits
 from ...module_utils._pki.usage.csr_profiles import Content
+from .._state.ledger.certificate_chains import read_ca_id
 from . import issued, reorders, server_names
 from .issued import IssuedCertificate
 
@@ -58,11 +59,13 @@ class TrustedRoots:
 
     Attributes:
         certificates: The roots that the controller can read, in PEM.
-        has_remote_cas: It also lists CAs on hosts, whose certificates the controller does not have.
+        ca_ids: The key identifiers of the listed CAs on hosts, as far as they are known, including their former keys.
+        unknown_cas: The listed CAs on hosts of which no key is known.
     """
 
     certificates: tuple[str, ...] = ()
-    has_remote_cas: bool = False
+    ca_ids: frozenset[str] = frozenset()
+    unknown_cas: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -109,6 +112,12 @@ def compare(new: Candidate, in_use: IssuedCertificate | None, roots: TrustedRoot
         defects += _compare_trust(new, in_use, roots)
     key_id = new.certificate.facts.key_id
     return [replace(defect, message=replace(defect.message, place=new.place, key_id=key_id)) for defect in defects]
+
+
+def has_other_cas(new: Candidate, in_use: IssuedCertificate) -> bool:
+    """Return whether the chains name different CA keys. Otherwise ``compare`` needs no ``TrustedRoots.ca_ids``."""
+    new_ders, old_ders = _list_installed_chains(new, in_use)
+    return list(map(read_ca_id, new_ders)) != list(map(read_ca_id, old_ders))
 
 
 def find_refusal(defects: Iterable[Defect], is_ordered: bool) -> CertificateRefused | None:
@@ -220,13 +229,17 @@ def _list_algorithms(certificate: IssuedCertificate) -> set[str]:
     return {part.signature_algorithm_oid.dotted_string for part in certificate.chain}
 
 
+def _list_installed_chains(new: Candidate, in_use: IssuedCertificate) -> tuple[list[bytes], list[bytes]]:
+    """Return the new and the old chain in DER. A leaf that comes alone keeps the old chain if that verifies it."""
+    old_ders = [part.der for part in in_use.parts]
+    return kept_chains.complete_chain([part.der for part in new.certificate.parts], old_ders), old_ders
+
+
 def _compare_trust(new: Candidate, in_use: IssuedCertificate, roots: TrustedRoots) -> Iterator[Defect]:
-    """Compare the chains as they are installed: a leaf that comes alone keeps the old chain if that verifies it."""
     if root_certificates.is_root(new.certificate.facts.der) and root_certificates.is_root(in_use.facts.der):
         return  # nobody can list a new root before it exists
-    old_ders = [part.der for part in in_use.parts]
-    new_ders = kept_chains.complete_chain([part.der for part in new.certificate.parts], old_ders)
-    if _is_under(roots.certificates, new_ders):
+    new_ders, old_ders = _list_installed_chains(new, in_use)
+    if _is_under(roots, new_ders):
         return
 
     if len(old_ders) > 1 and len(new_ders) == 1 and not _needs_no_chain(new):
@@ -235,10 +248,12 @@ def _compare_trust(new: Candidate, in_use: IssuedCertificate, roots: TrustedRoot
         remedy += ". If a root has issued it, list that in keyops_trusted_roots"
         yield Defect(Message("certificate-lacks-chain", cause, remedy), is_loss=True)
 
-    may_be_listed = roots.has_remote_cas and new.is_from_own_ca
-    if not may_be_listed and _is_under(roots.certificates, old_ders):
+    if _is_under(roots, old_ders):
         cause = f"{new.path}: unlike the one in use, the certificate does not verify against keyops_trusted_roots"
         remedy = offer("Add its root to keyops_trusted_roots once its peers trust it, or correct the issuer", "correct")
+        if roots.unknown_cas:
+            unknown = " or ".join(roots.unknown_cas)
+            remedy += f". If its root is {unknown}, which this run has not seen, also list a copy of that as a file"
         yield Defect(Message("certificate-outside-trusted-roots", cause, remedy), is_loss=True)
 
 
@@ -249,13 +264,18 @@ def _needs_no_chain(new: Candidate) -> bool:
     return new.issued_by is not None and root_certificates.is_root(issued.read(new.issued_by).facts.der)
 
 
-def _is_under(roots: Sequence[str], ders: Sequence[bytes]) -> bool:
-    """Return whether signatures lead from the first certificate, through the others, to one of the roots."""
-    if not roots:
+def _is_under(roots: TrustedRoots, ders: Sequence[bytes]) -> bool:
+    """Return whether signatures lead from the first certificate, through the others, to one of the roots.
+
+    A CA on a host is recognized by its key identifier. That detects a wrong CA, and makes no peer trust anything.
+    """
+    from_listed_cas = [der for der in ders if read_ca_id(der) in roots.ca_ids]
+    if not (roots.certificates or from_listed_cas):
         return False
     try:
         with x509_loading.translate_errors():
             chain = [x509_loading.load_certificate(der) for der in ders]
-            return chain[0] in trusted_cas.list_under(trusted_cas.load(roots), chain)
+            anchors = [*trusted_cas.load(roots.certificates), *map(x509_loading.load_certificate, from_listed_cas)]
+            return chain[0] in trusted_cas.list_under(anchors, chain)
     except FormatError:  # a certificate that cannot be parsed proves nothing
         return False

@@ -52,7 +52,7 @@ def compare(host: ManagedHost, plan: CertificatePlan) -> CertificatePlan:
         issued_by=plan.reply.issued_by if plan.reply else item["issued_by"],
     )
     in_use = _get_certificate_in_use(plan, csr)
-    roots = listed_roots.read_known(host.read_trusted_roots) if in_use else replacements.TrustedRoots()
+    roots = listed_roots.read_for_comparison(candidate, in_use, host.read_trusted_roots, host.vault)
     defects = replacements.compare(candidate, in_use, roots)
     refusal = replacements.find_refusal(defects, is_ordered=True)
     if refusal is None or _must_be_replaced(host, plan, csr):
@@ -114,7 +114,7 @@ def _is_overdue(plan: CertificatePlan, csr: HostCsr, criteria: Criteria | None) 
 
 def _compute_order(host: ManagedHost, plan: CertificatePlan, csr: HostCsr) -> str:
     """Return a digest of the order and of all else that can end its refusal, so that each remedy works at once."""
-    roots = listed_roots.read_known(host.read_trusted_roots)
+    roots = listed_roots.read_entries(host.read_trusted_roots)
     accepted = sorted((entry["id"], entry["place"], entry["key_id"]) for entry in messages.list_accepted())
-    terms = [csr.compute_order_digest(plan.item, plan.inspection), roots.certificates, roots.has_remote_cas, accepted]
+    terms = [csr.compute_order_digest(plan.item, plan.inspection), roots.certificates, roots.host_cas, accepted]
     return canonical.hash_bytes(json.dumps(terms).encode())

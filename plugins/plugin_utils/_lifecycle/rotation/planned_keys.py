@@ -238,7 +238,7 @@ def plan_all(
     keys = _add_noted_issuers(keys, vault)
     banned = {*records.ban_times, *criteria.compromised}
     keys = [replace(key, row=rotation_rows.waive_clock_conflict(key.row, banned)) for key in keys]
-    keys = [_compare_replacement(key, banned, read_trusted_roots) for key in keys]
+    keys = [_compare_replacement(key, banned, read_trusted_roots, vault) for key in keys]
     keys, records = _add_inherited_times(keys, records, criteria, vault)
     keys = [replace(key, row=old_ca_keys.mark_predecessors(key.row, is_issuer)) for key in keys]
     planned = [_plan(key, records, None, criteria) for key in keys]
@@ -278,10 +278,10 @@ def plan_all(
 
 
 def _compare_replacement(
-    key: InspectedKey, banned: Collection[str], read_trusted_roots: Callable[[], object]
+    key: InspectedKey, banned: Collection[str], read_trusted_roots: Callable[[], object], vault: Vault | None
 ) -> InspectedKey:
     is_unusable = key.row["key_id"] in banned or key.revocation is not None
-    return replace(key, row=replacement_rows.compare(key.row, is_unusable, read_trusted_roots))
+    return replace(key, row=replacement_rows.compare(key.row, is_unusable, read_trusted_roots, vault))
 
 
 def _add_inherited_times(

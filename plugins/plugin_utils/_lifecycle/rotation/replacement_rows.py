@@ -13,10 +13,13 @@ from ....module_utils._base.formats import clocks, times
 from ....module_utils._base.remedies import Remedy
 from ..._certificates import listed_roots, replacements
 from ..._certificates.successor_certificates import Verdict
+from ..._state.vault.contract import Vault
 from .rotation_rows import CheckedRow
 
 
-def compare(row: CheckedRow, is_unusable: bool, read_trusted_roots: Callable[[], object]) -> CheckedRow:
+def compare(
+    row: CheckedRow, is_unusable: bool, read_trusted_roots: Callable[[], object], vault: Vault | None
+) -> CheckedRow:
     """Return the row with its next certificate refused, or with the problems that its installation reports.
 
     Args:
@@ -25,7 +28,7 @@ def compare(row: CheckedRow, is_unusable: bool, read_trusted_roots: Callable[[],
     verdict = _get_verdict(row)
     if verdict is None or verdict.candidate is None or verdict.problem:
         return row
-    roots = listed_roots.read_known(read_trusted_roots)
+    roots = listed_roots.read_for_comparison(verdict.candidate, verdict.in_use, read_trusted_roots, vault)
     defects = replacements.compare(verdict.candidate, verdict.in_use, roots)
     refusal = None
     if not (is_unusable or _must_be_replaced(row, verdict)):

@@ -118,7 +118,7 @@ def _check_inspection(job: Switching, reply: _InspectionReply) -> list[CheckedRo
 def _judge_successor(job: Switching, row: CheckedRow) -> CheckedRow:
     """Compare a successor's certificate with the one in use. The vault is asked only if that would stop the switch."""
     host = job.host
-    judged = replacement_rows.compare(row, False, host.read_trusted_roots)
+    judged = replacement_rows.compare(row, False, host.read_trusted_roots, host.vault)
     if not (judged["verdict"].is_less_usable or rotation_rows.has_clock_conflict(row)):
         return judged
     banned = {*job.stolen, *standing.find_banned(host.vault, [str(row["key_id"])])}
@@ -127,7 +127,7 @@ def _judge_successor(job: Switching, row: CheckedRow) -> CheckedRow:
         leaves = {row["key"]: known_revocations.read_leaf(row["leaf"], row["chain"])}
         is_unusable = bool(known_revocations.find(leaves, {}, host.vault))
     row = rotation_rows.waive_clock_conflict(row, banned)
-    return replacement_rows.compare(row, is_unusable, host.read_trusted_roots)
+    return replacement_rows.compare(row, is_unusable, host.read_trusted_roots, host.vault)
 
 
 def agree(job: Switching, reply: _InspectionReply) -> Switched:

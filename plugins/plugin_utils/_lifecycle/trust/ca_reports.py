@@ -20,7 +20,7 @@ from ....module_utils._pki.ca import crl_sets, trusted_cas
 from ....module_utils._protocol.common import ErrorRow, TaskResult
 from ..._ansible.ca_inventory import InventoryCa
 from ..._ansible.failures import Failure
-from ..._certificates import absent_cas, new_ca_keys
+from ..._certificates import absent_cas, ca_lineages, new_ca_keys
 from ..._state.ledger import known_cas, standing
 from ..._state.ledger.entries import ca_copies
 from ..._state.ledger.entries.ca_copies import CaCopy
@@ -87,6 +87,8 @@ def gather(visit: Visit) -> TaskResult:
             report = _ask(visit, result)
         except KeyopsError as error:
             report = _report_absence(visit, Failure.of_error(error).build_row())
+    if not report.is_stored:
+        _announce_keys(ca, report)
     result["report"] = asdict(report)
     return result
 
@@ -94,6 +96,14 @@ def gather(visit: Visit) -> TaskResult:
 def list_identifiers(copy: CaCopy) -> set[str]:
     """Return the key identifiers of a CA's current key, and of the former keys that renew their CRLs."""
     return {copy.id, *(crl["id"] for crl in copy.former)}
+
+
+def _announce_keys(ca: InventoryCa, report: CaReport) -> None:
+    """Note a CA's keys for the comparison of replacements, under each name that a list of roots may give it."""
+    identifiers = [trusted_cas.read_identifier(trusted_cas.load([chain])[0]) for chain in report.chains]
+    for host in filter(None, {ca.host, ca.item_host}):
+        for path in ca.certificates:
+            ca_lineages.announce_keys(ca_lineages.name_ca(host, path), identifiers)
 
 
 def _ask(visit: Visit, result: TaskResult) -> CaReport:

@@ -7,14 +7,16 @@
 from __future__ import annotations
 
 import datetime
+import os
 from collections.abc import Collection
 from dataclasses import replace
 
 from ....module_utils._base.formats import times
+from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._pki.ca import crl_dates
 from ..vault.contract import Vault
-from . import standing
-from .entries import ca_copies, observed_cas
+from . import certificate_chains, signing_register, standing
+from .entries import ca_copies, key_notes, observed_cas
 from .entries.ca_copies import CaCopy
 
 
@@ -46,6 +48,25 @@ def find_due_crls(
 def list_on_host(vault: Vault, host: str) -> list[CaCopy]:
     """Return the copies of a host's CAs, without their banned former keys."""
     return [drop_banned(vault, copy) for copy in ca_copies.read_all(vault) if copy.host == host]
+
+
+def list_identifiers(vault: Vault, host: str, certificate: str) -> set[str]:
+    """Return the key identifiers of the CA with this certificate file, and of the keys that it has replaced."""
+    path = os.path.normpath(certificate)
+    copies = [copy for copy in ca_copies.read_all(vault) if (copy.host, os.path.normpath(copy.path)) == (host, path)]
+    if not copies:
+        return set()
+    identifiers = set()
+    for copy in copies:
+        identifiers.add(copy.id)
+        identifiers.update(crl["id"] for crl in copy.former)
+
+    locations = {copy.key for copy in copies}
+    rotations = key_notes.read_replacements(vault, (), host)
+    replaced = {note.key_id for note in rotations if KeyLocation.parse(note.location).identity in locations}
+    for public_key in signing_register.read_public_keys(vault, replaced):
+        identifiers.update(certificate_chains.compute_identifiers(public_key))
+    return identifiers
 
 
 def find_offline(vault: Vault) -> dict[str, CaCopy]:

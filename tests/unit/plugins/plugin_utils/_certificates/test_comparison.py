@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 from pathlib import Path
+from unittest import mock
 
 import pytest
 from cryptography import x509
@@ -18,6 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._base import mess
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.messages import Message
 from ansible_collections.keyops.lifecycle.plugins.module_utils._lifecycle.certification import refused_certificates
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.ca import trusted_cas
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.usage import csr_profiles
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issued, listed_roots, replacements
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.replacements import TrustedRoots
@@ -42,6 +44,9 @@ class Pki:
         profile.write_text("\n".join(extensions))
         leaf = signed_by_openssl(self.cas[ca], csr or self.csr, "-extfile", profile)
         return issued.read(leaf if is_alone else leaf + self.cas[ca].certificate.read_text())
+
+    def read_identifier(self, ca):
+        return trusted_cas.read_identifier(trusted_cas.parse(self.cas[ca].certificate.read_bytes())[0])
 
     def offer(self, certificate, csr=None):
         requested = csr_profiles.extract_content(x509.load_pem_x509_csr((csr or self.csr).encode()))
@@ -87,11 +92,30 @@ def test_roots_are_compared_only_if_the_certificate_in_use_is_under_them(pki):
     assert list_losses(pki.offer(pki.issue(ca="sub2")), pki.issue(), pki.roots) == {}
 
 
-def test_an_own_ca_may_be_under_a_root_that_is_listed_by_its_host(pki):
-    roots = listed_roots.read_known(lambda: [*pki.roots.certificates, {"host": "ca1", "certificate": "/root.pem"}])
+def test_a_root_on_a_host_is_recognized_by_its_key_identifier(pki):
+    root_id, other_id = (pki.read_identifier(name) for name in ("root", "other"))
+    new = replace(pki.offer(pki.issue(ca="other")), issuer_id="authority ca1:/other.pem")
+    in_use = pki.issue()
+    refused = {"certificate-outside-trusted-roots": True}
+    assert list_losses(new, in_use, TrustedRoots(ca_ids=frozenset([root_id]))) == refused
+    assert list_losses(new, in_use, TrustedRoots(ca_ids=frozenset([root_id, other_id]))) == {}
+    assert list_losses(pki.offer(pki.issue(ca="sub2")), in_use, TrustedRoots(ca_ids=frozenset([root_id]))) == {}
+
+
+def test_a_refusal_names_the_listed_cas_that_are_unknown(pki):
+    listed = [*pki.roots.certificates, {"host": "unseen", "certificate": "/root.pem"}]
     new = pki.offer(pki.issue(ca="other"))
-    assert list_losses(new, pki.issue(), roots) == {"certificate-outside-trusted-roots": True}
-    assert list_losses(replace(new, issuer_id="authority ca1:/root.pem"), pki.issue(), roots) == {}
+    in_use = pki.issue()
+    (defect,) = replacements.compare(new, in_use, listed_roots.read_for_comparison(new, in_use, lambda: listed, None))
+    assert defect.is_loss and "If its root is /root.pem on unseen" in defect.message.remedy.text
+
+
+def test_a_renewal_from_the_same_cas_does_not_read_the_vault(pki):
+    listed = [{"host": "ca1", "certificate": "/root.pem"}]
+    vault = mock.Mock(spec=[])  # any use raises AttributeError
+    for certificate in (pki.issue(), pki.issue(is_alone=True)):
+        roots = listed_roots.read_for_comparison(pki.offer(certificate), pki.issue(), lambda: listed, vault)
+        assert roots == TrustedRoots()
 
 
 @pytest.mark.parametrize(("granted", "is_lacking"), [("", True), (",pathlen:2", True), (",pathlen:0", False)])
