@@ -216,6 +216,29 @@ def test_interrupted_renewal_during_a_waiting_switch_is_completed(simulation, fa
     cluster.assert_replaced(key_id)
 
 
+@pytest.mark.system
+def test_no_host_switches_while_the_certificate_of_one_is_refused(simulation):
+    simulation.world.add_mesh()
+    cluster, key_id = start(simulation, days=61)
+    host = cluster.hosts[1]
+    item = host.items[cluster.name]
+    host.variables["keyops_trusted_roots"] = [simulation.world.authority.root.public_bytes(pki.PEM).decode()]
+    item["issuer"] = simulation.world.mesh.intermediate.build_issuer(days=90)
+    certificate = Path(item["certificate"]).read_bytes()
+
+    outcome = cluster.play("rotate")
+
+    assert not outcome.succeeded and "(certificate-outside-trusted-roots)" in outcome.message
+    assert cluster.read_keys()[cluster.name] == key_id
+    assert [cluster.read_served(host) for host in cluster.hosts] == [key_id, key_id]
+    assert Path(item["certificate"]).read_bytes() == certificate
+    assert cluster.count_days_left(cluster.hosts[0]) > 80
+
+    del item["issuer"]
+    cluster.run("rotate")
+    cluster.assert_replaced(key_id)
+
+
 @pytest.mark.full
 def test_switch_waits_for_a_host_that_is_not_ready(simulation):
     cluster, key_id = start(simulation, days=61)

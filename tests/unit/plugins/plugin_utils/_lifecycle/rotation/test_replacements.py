@@ -8,16 +8,20 @@
 from __future__ import annotations
 
 import datetime
+import ssl
 from functools import partial
 from pathlib import Path
 
 import pytest
 from issuers.authorities import authority, signed_by_openssl
+from issuers.new_fleet import NewFleet
 from plays import story
 from rotation.estate import Estate
 from rotation.renewing import Roles
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys import der
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issued, issuing
 
 pytestmark = pytest.mark.system
@@ -33,10 +37,10 @@ class Site:
         self.scene = scene
         self.host = scene.machine("web1")
         self.ca = authority(scene.folder / "ca", days=900)
-        estate = Estate(scene, self.host, self.ca)
-        self.item = estate.item("www", algorithm="ec-p256", **options)
+        self.estate = Estate(scene, self.host, self.ca)
+        self.item = self.estate.item("www", algorithm="ec-p256", **options)
         self.item["request"].update(subject="CN=www", subject_alt_name=list(NAMES))
-        issuer = {"authority": {**estate.issuer["authority"], "days": 90}}
+        issuer = {"authority": {**self.estate.issuer["authority"], "days": 90}}
         self.settings = {"issuer": issuer, "key_owner": "web1", "recovery_groups": scene.groups()}
         self.host.run("provision", keys=[self.item], **self.settings)
 
@@ -52,7 +56,7 @@ class Site:
 
     def issue(self, csr):
         profile = self.scene.folder / "profile"
-        profile.write_text(f"subjectAltName={','.join(self.granted)}")
+        profile.write_text(f"subjectAltName={','.join(self.granted)}" if self.granted else "")
         return signed_by_openssl(self.ca, csr, "-extfile", profile, "-days", "400")
 
     def rotate(self, day, **options):
@@ -61,6 +65,12 @@ class Site:
         result = Roles(self.host).rotate([self.item], **{**self.settings, **options})
         error = result["outcomes"].get(self.item["key"], {}).get("error")
         return error and error["message"]
+
+    def revoke(self):
+        ca = {"key": str(self.ca.key), "certificate": str(self.ca.certificate)}
+        certificates = [Path(self.item["certificate"]).read_text()]
+        controller = self.scene.machine("controller")
+        controller.run("revoked_certificates", **ca, certificates=certificates, reason="cessationOfOperation")
 
     def read_pair(self):
         return Path(self.item["key"]).read_bytes(), Path(self.item["certificate"]).read_bytes()
@@ -134,6 +144,52 @@ def test_a_banned_key_gets_a_successor_that_is_younger_than_the_ban(tmp_path, ag
     assert site.list_names() == NAMES[1:] and site.read_pair()[0] != refused_key
 
 
+def test_a_revoked_certificate_is_replaced_anyway(site, reported):
+    assert "(certificate-lacks-names)" in site.rotate(DUE)
+    site.revoke()
+    reported.clear()
+
+    assert site.rotate(DUE + 0.1) is None
+    assert site.list_names() == NAMES[1:]
+    assert "certificate-lacks-names" in [message.id for message in reported]
+
+
+def test_a_revoked_certificate_is_replaced_anyway_by_one_for_the_same_key(tmp_path, agents, monkeypatch):
+    site = Site(story.Scene(tmp_path, agents), monkeypatch)
+    (order,) = site.estate.list_orders([site.item])
+    order.update(renew=True, issued=site.issue(Path(site.item["request"]["path"]).read_text()))
+    with pytest.raises(KeyopsError, match="certificate-lacks-names"):
+        site.host.run("key_certificate", keys=[order])
+    site.revoke()
+
+    site.host.run("key_certificate", keys=[order])
+
+    assert site.list_names() == NAMES[1:]
+
+
+def test_a_certificate_with_only_a_common_name_is_refused(site):
+    pair = site.read_pair()
+    site.item["request"].update(subject="CN=www.example.com", subject_alt_name=[])
+    site.granted = []
+    assert "(no-alternative-name)" in site.rotate(DUE)
+    assert site.read_pair() == pair
+
+
+def test_a_signature_of_an_unknown_algorithm_is_refused(site, monkeypatch):
+    issue = site.issue
+
+    def issue_with_unknown_algorithm(csr):
+        leaf = ssl.PEM_cert_to_DER_cert(issue(csr))
+        leaf = leaf.replace(der.oid("1.2.840.10045.4.3.2"), der.oid("1.2.840.10045.4.3.9"))
+        return ssl.DER_cert_to_PEM_cert(leaf) + site.ca.certificate.read_text()
+
+    monkeypatch.setattr(site, "issue", issue_with_unknown_algorithm)
+    site.granted = NAMES
+    pair = site.read_pair()
+    assert "(unverified-signature)" in site.rotate(DUE)
+    assert site.read_pair() == pair
+
+
 def test_a_supplied_certificate_is_compared_too(tmp_path, agents, monkeypatch):
     site = Site(story.Scene(tmp_path, agents), monkeypatch, reuse_key=True)
     pair = site.read_pair()
@@ -147,3 +203,22 @@ def test_a_supplied_certificate_is_compared_too(tmp_path, agents, monkeypatch):
     supplied.write_text(site.issue(csr))
     assert site.rotate(1, issuer=None) is None
     assert site.read_pair() != pair
+
+
+def test_a_ca_certificate_without_its_path_length_is_not_installed(tmp_path, monkeypatch):
+    root = authority(tmp_path / "root", days=900)
+    profile = tmp_path / "profile"
+    profile.write_text("basicConstraints=critical,CA:TRUE")
+
+    def submit(_issuer, orders, _context):
+        return [issuing.IssuerReply(signed_by_openssl(root, orders[0]["request"], "-extfile", profile, "-days", "400"))]
+
+    monkeypatch.setattr(issuing, "submit", submit)
+    fleet = NewFleet(tmp_path, "ca1")
+    issuer = {"authority": {"key": str(root.key), "certificate": str(root.certificate)}}
+    item = fleet.declare("ca1", "issuing", "ca", issuer, path_length=0)
+
+    outcome = fleet.provision()
+
+    assert not outcome.succeeded and "(certificate-lacks-ca-limits)" in outcome.message
+    assert not Path(item["certificate"]).exists()
