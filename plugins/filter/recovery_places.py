@@ -113,7 +113,9 @@ def _declare_matches(
     matches: dict[str, Mapping[str, Any]] = {}
     for row in rows if patterns else ():
         for location in (row.get("requested_place"), *(revision["place"] for revision in row["revisions"])):
-            item = key_patterns.find_item(location, patterns) if location else None
+            if not location:
+                continue
+            item = key_patterns.find_item(location, patterns)
             if item:
                 path = age_locations.get_file(location)
                 matches[normalize_location(path)] = {"key": path, **derived_items.select_match_options(item)}

@@ -103,6 +103,6 @@ class _Definition:
             if words & _INDIRECT:
                 self.is_complete = False
         if value is None or isinstance(value, (str, int, float)):
-            return type(value), value
+            return type(value).__name__, value
         self.is_complete = False  # for example, an encrypted value
         return None

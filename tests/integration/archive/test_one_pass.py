@@ -68,7 +68,7 @@ class Fleet:
                 "key": f"{home}/{key}.key",
                 "usage": usage,
                 "algorithm": "ec-p256",
-                "request": {"path": f"{home}/{key}.csr", "subject": f"CN={key}.{name}"},
+                "request": {"path": f"{home}/{key}.csr", "subject": f"CN={key} of {name}"},
             }
             for key, usage in (("mail", "key_agreement"), ("login", "authentication"))
         ]

@@ -17,6 +17,7 @@ import signal
 import socket
 import subprocess
 import sys
+import sysconfig
 import tempfile
 import time
 from collections.abc import Callable, Iterator
@@ -148,7 +149,9 @@ class Store:
 
     def _environment(self) -> dict[str, str]:
         """Return the environment for a child process, with the PKCS#11 library's variables and this Python path."""
-        paths = os.pathsep.join(path for path in sys.path if path)
+        # The child may be another version of Python, which has its own libraries.
+        libraries = (sysconfig.get_path("stdlib"), sysconfig.get_path("purelib"))
+        paths = os.pathsep.join(path for path in sys.path if path and not path.startswith(libraries))
         return {**os.environ, **self.environment, "PYTHONPATH": paths}
 
     def run(self, command: list[str], stdin: str = "") -> subprocess.CompletedProcess[str]:
