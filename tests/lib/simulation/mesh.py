@@ -186,6 +186,7 @@ def _declare_member(host: Host) -> None:
     item = _build_item(host, MEMBER_KEY, "authentication")
     item.update(purpose=["tls_server", "tls_client"], names=[f"{host.name}.example.com"])
     item.update(ca_file=str(host.keys_dir / "roots.pem"), crl_file=str(host.keys_dir / "peers.crl"))
+    item["verify"] = False  # its service has no socket, so no search could confirm its reload in an incident
     host.declare(MEMBER_KEY, item)
 
     service = host.manager.read(MEMBER_SERVICE)

@@ -71,7 +71,7 @@ def _is_predictable(predicted: Transition, real: Transition) -> bool:
         return False
     if ca_answer.startswith("denied") and "the CA has denied request" in real.outcome.message:
         return False  # the denial is new; once a run has recorded it, check mode must predict it
-    has_service_failed = "ServiceError" in real.outcome.output
+    has_service_failed = "ServiceError" in real.outcome.output or "(old-certificate-served)" in real.outcome.message
     has_remote_ca_failed = "the CA on " in real.outcome.message or "cannot renew its CRL" in real.outcome.message
     has_ca_refused = "is never certified again" in real.outcome.message
     # Only the certificate that a CA has issued shows whether the host's clock accepts it.

@@ -211,6 +211,7 @@ def test_rotation_does_not_obtain_a_first_certificate(site: Site, replaces_key: 
 
 
 def test_compromised_key_is_replaced_even_without_a_certificate(site: Site) -> None:
+    site.item["verify"] = False  # no server uses it
     result = site.rotate(compromised=[site.create_key_only()])
     assert result["outcomes"][site.item["key"]]["outcome"] == "rotated"
     assert count_citations(result) == 1

@@ -499,6 +499,7 @@ def test_a_successor_from_before_the_theft_is_not_used(site):
     item = site.item("www")
     site.provision(item)
     site.estate.prepare(item, key_ids=[read_id(item)])
+    item["verify"] = False  # no server uses it
     stolen_ids = [read_id(item), key_id(Path(f"{item['key']}.next"))]
     site.ban(item)
     assert list_outcomes(site.rotate(item, compromised=stolen_ids[:1])) == {"www": "rotated"}
