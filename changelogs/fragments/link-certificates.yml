@@ -1,3 +1,4 @@
+---
 bugfixes:
   - >-
     A link certificate, with which a CA's old key certifies its new key under the same name, is no longer taken for a root. It stays in the chains

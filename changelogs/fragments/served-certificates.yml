@@ -1,3 +1,4 @@
+---
 breaking_changes:
   - >-
     ``verify`` is repeated in every run until it has passed for the installed certificate, so a service that never served it is noticed. The first run after

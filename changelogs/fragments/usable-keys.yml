@@ -1,3 +1,4 @@
+---
 breaking_changes:
   - >-
     A rotation is refused if SSH or TLS 1.3 could not use the new key, so a working key is no longer lost. A due certificate is renewed with the

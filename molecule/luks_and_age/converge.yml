@@ -8,7 +8,7 @@
   tasks:
     - name: Encrypt a backup to the recipient that provision returned
       ansible.builtin.command:
-        argv: [age, --recipient, "{{ keyops_age_recipients['/etc/backup-keys.txt'] | first }}", --output, backup.age, ledger.txt]
+        argv: [age, --recipient, "{{ ansible_facts.keyops_age_recipients['/etc/backup-keys.txt'] | first }}", --output, backup.age, ledger.txt]
         chdir: "{{ work_folder }}"
       changed_when: true
       delegate_to: localhost

@@ -110,8 +110,8 @@ def test_a_stopped_service_keeps_its_old_key_and_is_still_renewed(simulation):
     assert not _list_old_keys(item)
 
 
-@pytest.mark.parametrize("remedy", ["restart", "verify: false"])
-def test_a_reload_alone_does_not_close_an_incident(simulation, remedy):
+def _steal_reloaded_key(simulation):
+    """Return the host, the item and the run of compromise for a server's key whose service is only reloaded."""
     host = _provision(simulation, "api")
     item = host.items["api"]
     (name,) = item["reload"]
@@ -119,7 +119,24 @@ def test_a_reload_alone_does_not_close_an_incident(simulation, remedy):
     del item["verify"]
     simulation.run(Run("status"))
     (row,) = drill.read_status_file(simulation.world)["certificates"]["unchecked"]
-    compromise = Run("compromise", {"keyops_compromised_keys": [row["key_id"]], "keyops_reason": "stolen"})
+    return host, item, Run("compromise", {"keyops_compromised_keys": [row["key_id"]], "keyops_reason": "stolen"})
+
+
+def test_an_unconfirmed_reload_does_not_hold_back_the_next_renewal(simulation):
+    _host, item, compromise = _steal_reloaded_key(simulation)
+    assert not simulation.run(compromise).succeeded
+    certificate = Path(item["certificate"]).read_bytes()
+
+    simulation.world.clock.advance(days=70)
+
+    assert "reload-not-confirmed" in simulation.run(Run("apply")).screen
+    assert Path(item["certificate"]).read_bytes() != certificate
+
+
+@pytest.mark.parametrize("remedy", ["restart", "verify: false"])
+def test_a_reload_alone_does_not_close_an_incident(simulation, remedy):
+    host, item, compromise = _steal_reloaded_key(simulation)
+    (name,) = item["reload"]
 
     for _run in range(2):
         outcome = simulation.run(compromise)

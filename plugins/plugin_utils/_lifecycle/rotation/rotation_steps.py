@@ -128,8 +128,11 @@ def finish(state: RotationState) -> bool:
         if state.progress.of(key).has_stopped_services and not planned.plan.reasons:
             _keep_old_key(state, key)
         elif has_no_audience or state.progress.of(key).is_confirmed:
-            if _has_unknown_server(state, planned):
+            has_unknown_server = _has_unknown_server(state, planned)
+            if has_unknown_server:
                 _report_unknown_server(state, planned)
+            if has_unknown_server or state.progress.of(key).is_only_reloaded:
+                _await_confirmation(state, planned)
             if not state.progress.of(key).is_stopped:
                 keys.append(key)
     if not keys or state.host.check_mode:
@@ -139,6 +142,7 @@ def finish(state: RotationState) -> bool:
         progress = state.progress.of(row["key"])
         progress.is_confirmed = False
         progress.has_stopped_services = False
+        progress.is_only_reloaded = False
         progress.is_served = False
         state.switched.discard(row["key"])
         if row["changed"]:
@@ -167,18 +171,22 @@ def _has_unknown_server(state: RotationState, planned: PlannedKey) -> bool:
 
 
 def _report_unknown_server(state: RotationState, planned: PlannedKey) -> None:
-    """Report that problem, and leave the switch unfinished, so that a service is notified once the item names it.
-
-    A new key that has become due itself is not held back, because a server that has loaded it needs its renewal.
-    """
+    """Report that problem, and keep it for the report of the incident."""
     key = planned.key
     cause = f"{key}: its item names no service, so a server may still have the stolen key in memory"
     remedy = offer("Name the server in the item's restart or reload, or give the item verify", "correct")
     remedy += ". If you have restarted it yourself, or none uses the key, set verify: false. Then run this again"
     doubt = Message("service-not-named", cause, remedy, place=key)
     messages.report(doubt)
-    progress = state.progress.of(key)
-    progress.doubt = doubt.dump()
+    state.progress.of(key).doubt = doubt.dump()
+
+
+def _await_confirmation(state: RotationState, planned: PlannedKey) -> None:
+    """Leave a switch unfinished, so that later runs ask again whether a server has stopped using the old key.
+
+    A new key that has become due itself is not held back, because a server that has loaded it needs its renewal.
+    """
+    progress = state.progress.of(planned.key)
     if progress.is_replaced or not planned.plan.reasons:
         progress.outcome = "unconfirmed"
         progress.is_stopped = True
