@@ -48,6 +48,7 @@ MAY_TEST_ISSUER = {
     "_certificates/current_certificates.py": "supplies the issuer_id of a CA whose certificate does not exist yet",
     "_certificates/issuers.py": BARE_NAME,
     "_certificates/placeholders.py": "hosts store the issuer_id self_signed",
+    "_certificates/replacements.py": "the stored issuer_id shows whether a certificate needs a chain",
     "_certificates/server_names.py": "recognizes the subjects that release 1.2.0 wrote for ACME",
     "_items/typed.py": BARE_NAME,
     "_roles/errands/kinds.py": ERRANDS,
