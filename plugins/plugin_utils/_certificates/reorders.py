@@ -20,8 +20,8 @@ _WAITS = tuple(datetime.timedelta(days=days) for days in (1, 2, 4))
 _TOLERANCE = datetime.timedelta(hours=1)
 
 EXPLANATION = (
-    "Another is ordered after 1, 2 and 4 days, in every run once the one in use is overdue, and at once after an edit "
-    "of the item or with keyops_renew_before"
+    "Another is ordered after 1, 2 and 4 days, after an edit of the item, and in every run once the one in use is "
+    "overdue"
 )
 
 

@@ -39,6 +39,7 @@ from ...module_utils._pki.discovery import describe
 from ...module_utils._pki.keys import certificate_parts, root_certificates
 from ...module_utils._pki.usage import ca_limits
 from ...module_utils._pki.usage.csr_profiles import Content
+from .._state.ledger import commands
 from .._state.ledger.certificate_chains import read_ca_id
 from . import issued, reorders, server_names
 from .issued import IssuedCertificate
@@ -124,10 +125,12 @@ def find_refusal(defects: Iterable[Defect], is_ordered: bool) -> CertificateRefu
     """Return the refusal for the first loss that is not accepted. ``is_ordered`` is true if the key has an issuer."""
     for defect in defects:
         if defect.is_loss and not messages.is_accepted(defect.message):
-            cause = f"{defect.message.cause}, so it is not used"
+            message = replace(defect.message, cause=f"{defect.message.cause}, so it is not used")
             if is_ordered:
-                cause += f". {reorders.EXPLANATION}"
-            return replace(defect.message, cause=cause).build_acceptable_error(CertificateRefused)
+                options = commands.format_renewal_options(message.place)
+                remedy = message.remedy + f". Then, to order another at once, repeat this run with {options}"
+                message = replace(message, cause=f"{message.cause}. {reorders.EXPLANATION}", remedy=remedy)
+            return message.build_acceptable_error(CertificateRefused)
     return None
 
 

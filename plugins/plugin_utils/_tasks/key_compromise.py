@@ -28,6 +28,7 @@ from typing import cast
 from ...module_utils._base import messages, remedies
 from ...module_utils._base.errors import AlgorithmUnavailable, FormatError, OptionError, StateError
 from ...module_utils._base.fs import safe_files
+from ...module_utils._base.locations import spellings
 from ...module_utils._base.messages import Message
 from ...module_utils._base.remedies import offer
 from ...module_utils._pki.keys import certificate_parts
@@ -290,6 +291,20 @@ def _read_doubts(task: ControllerTask[protocol.Options], host: str) -> list[Mess
     result = (task.params["found"] or {}).get(host)
     doubts = result.get("doubts") if isinstance(result, Mapping) else None
     return [Message.load(row) for row in doubts.values()] if isinstance(doubts, Mapping) else []
+
+
+def _read_failed_keys(task: ControllerTask[protocol.Options], host: str) -> list[str]:
+    """Return the keys whose replacement has failed; none if the host has not failed, or not only for some keys."""
+    result = (task.params["found"] or {}).get(host)
+    keys = result.get("failed_keys") if isinstance(result, Mapping) else None
+    return list(map(str, keys)) if isinstance(keys, list) else []
+
+
+def _may_have_failed(task: ControllerTask[protocol.Options], host: str, location: str) -> bool:
+    """Return whether the failure of a host may concern the key at a location."""
+    failed = _read_failed_keys(task, host)
+    unconfirmed = [*failed, *(doubt.place for doubt in _read_doubts(task, host))]
+    return not failed or spellings.choose(location, unconfirmed) is not None
 
 
 def _run_departure(
@@ -714,6 +729,7 @@ def _list_for_hosts(
     steps += compromise_steps.list_for_failures(failed)
     for host in copies:
         steps = compromise_steps.add_for_services(steps, host, _read_doubts(task, host))
+        steps = compromise_steps.omit_predecessors(steps, host, _read_failed_keys(task, host))
     steps += compromise_steps.list_for_unreadable_keys(copies)
     if any(host_copies.needing_library for host_copies in copies.values()):
         algorithms = None if unknown else _collect_algorithms(task, survey, key_ids, copies)
@@ -793,7 +809,8 @@ def _write_report(
             continue
         if on_host.may_have_copy_at(rotation.location):
             continue  # a backup may have brought the stolen key back
-        if on_host.problem or rotation.host in failure_by_host:
+        has_failed = rotation.host in failure_by_host and _may_have_failed(task, rotation.host, rotation.location)
+        if on_host.problem or has_failed:
             unconfirmed.append(description)
         else:
             replaced.append(description)

@@ -8,7 +8,7 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from simulation import drill
+from simulation import drill, sockets
 from simulation.player.runs import Run
 
 pytestmark = pytest.mark.system
@@ -131,6 +131,37 @@ def test_an_unconfirmed_reload_does_not_hold_back_the_next_renewal(simulation):
 
     assert "reload-not-confirmed" in simulation.run(Run("apply")).screen
     assert Path(item["certificate"]).read_bytes() != certificate
+
+
+def test_a_banned_key_is_replaced_while_its_service_still_serves_the_one_before(simulation):
+    host = _provision(simulation, "api")
+    item = host.items["api"]
+    (name,) = item["reload"]
+    del item["verify"]
+    simulation.world.clock.advance(days=70)
+    with sockets.listen(host, name):
+        host.set_service_fault(name, "ignores")
+        assert "old-certificate-served" in simulation.run(Run("apply")).screen
+        key_id = simulation.state.find_key(item["key"]).key_id
+
+        outcome = simulation.run(Run("compromise", {"keyops_compromised_keys": [key_id], "keyops_reason": "stolen"}))
+
+    assert not outcome.succeeded and simulation.state.find_key(item["key"]).key_id != key_id
+
+
+def test_one_failing_service_leaves_the_other_keys_of_an_incident_replaced(simulation):
+    host = _provision(simulation, "www", "shop")
+    items = [host.items["www"], host.items["shop"]]
+    key_ids = [simulation.state.find_key(item["key"]).key_id for item in items]
+    host.set_service_fault("haproxy", "fails")
+
+    outcome = simulation.run(Run("compromise", {"keyops_compromised_keys": key_ids, "keyops_reason": "stolen"}))
+
+    assert not outcome.succeeded and "Remove " not in outcome.message
+    report = outcome.screen.rpartition("Replaced:")[2].partition("Failures:")[0]
+    replaced, _heading, unconfirmed = report.partition("a service may still use the stolen key:")
+    assert [item["key"] in replaced for item in items] == [True, False]
+    assert [item["key"] in unconfirmed for item in items] == [False, True]
 
 
 @pytest.mark.parametrize("remedy", ["restart", "verify: false"])

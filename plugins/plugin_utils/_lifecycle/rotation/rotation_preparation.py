@@ -161,9 +161,9 @@ def _evaluate_tasks(state: RotationState, key: PlannedKey) -> None:
     successor_problem = None if key.plan.step is NextStep.CERTIFY else key.row["problem"]
     problem = successor_problem or f"{key.inspected.item['certificate']} is unchanged"
     message = f"Its issuer left no usable certificate: {problem}. The old key stays in use"
-    remedy = rotation_rows.get_problem_remedy(key.row) + offer(
-        "Get a valid certificate from the CA and run again", "repeat"
-    )
+    remedy = rotation_rows.get_problem_remedy(key.row)
+    if not rotation_rows.awaits_next_order(key.row):
+        remedy += offer("Get a valid certificate from the CA and run again", "repeat")
     state.progress.fail(key.key, IssuerRefused(message, remedy))
 
 

@@ -89,7 +89,7 @@ class KeyProgress:
         awaited_request: The reference of that request, if the key has failed only because it cannot wait for it.
         is_confirmed: Its services have been observed with the key in use.
         has_stopped_services: That is only because they are stopped, and may yet need the old key.
-        is_only_reloaded: That is only presumed from a reload, although they must stop using the old key.
+        may_serve_old_key: They have been notified without a failure, but may still use the old key.
         doubt: Why a service that its item does not name may still use the stolen key that it has replaced.
         is_served: The role services has been asked to bring the key's present files into service.
         served_key_id: The ID of the key that was in use then.
@@ -112,7 +112,7 @@ class KeyProgress:
     awaited_request: str = ""
     is_confirmed: bool = False
     has_stopped_services: bool = False
-    is_only_reloaded: bool = False
+    may_serve_old_key: bool = False
     doubt: MessageRow | None = None
     is_served: bool = False
     served_key_id: str | None = None
@@ -271,9 +271,9 @@ def _apply_notification(
         elif key in notification["confirmed"]:
             progress.of(key).is_confirmed = True
             progress.of(key).has_stopped_services = key in notification["stopped"]
-        elif key in requests.announced and _is_only_reloaded(notification, key):
+        elif key in notification["doubts"] and key in requests.announced:
             progress.of(key).is_confirmed = True
-            progress.of(key).is_only_reloaded = True
+            progress.of(key).may_serve_old_key = True
         elif key in notification["doubts"]:
             progress.of(key).outcome = "unconfirmed"
             progress.of(key).is_stopped = True
@@ -292,11 +292,6 @@ def _apply_notification(
     if suspects:
         middle = len(suspects) // 2
         progress.retries += [suspects[:middle], suspects[middle:]]
-
-
-def _is_only_reloaded(notification: Notification, key: str) -> bool:
-    doubt = notification["doubts"].get(key)
-    return doubt is not None and doubt["id"] == "reload-not-confirmed"
 
 
 def _select_sharing(keys: list[str], services: Mapping[str, Collection[str]]) -> list[str]:

@@ -94,9 +94,9 @@ def _settle_waiting(state: RotationState, key: PlannedKey) -> None:
         message = f"There is no usable certificate: {row['problem']}. The old key stays in use"
         if key.plan.is_urgent:
             message += f", although {key.plan.describe_reasons()}"
-        remedy = rotation_rows.get_problem_remedy(row) + _offer_certification(
-            "Get a valid certificate and run again", key
-        )
+        remedy = rotation_rows.get_problem_remedy(row)
+        if not rotation_rows.awaits_next_order(row):
+            remedy += _offer_certification("Get a valid certificate and run again", key)
         state.progress.fail(key.key, CertificateRefused(message, remedy))
     elif rotation_observations.is_rolled_back(state, row):
         message = f"Its last change was rolled back, and its successor waits: {row['problem']}"

@@ -237,3 +237,8 @@ def _check_members(row: Any, fields: Mapping[str, type], nullable_strings: Itera
 def get_problem_remedy(row: CheckedRow) -> Remedy:
     """Return the steps that the problem of a successor's certificate offers."""
     return row["verdict"].remedy if "verdict" in row else remedies.NONE
+
+
+def awaits_next_order(row: CheckedRow) -> bool:
+    """Return whether an issuer's certificate was refused as less usable, so that just repeating a run orders none."""
+    return "verdict" in row and row["verdict"].is_less_usable and row["verdict"].ordered is not None

@@ -131,7 +131,7 @@ def finish(state: RotationState) -> bool:
             has_unknown_server = _has_unknown_server(state, planned)
             if has_unknown_server:
                 _report_unknown_server(state, planned)
-            if has_unknown_server or state.progress.of(key).is_only_reloaded:
+            if has_unknown_server or state.progress.of(key).may_serve_old_key:
                 _await_confirmation(state, planned)
             if not state.progress.of(key).is_stopped:
                 keys.append(key)
@@ -142,7 +142,7 @@ def finish(state: RotationState) -> bool:
         progress = state.progress.of(row["key"])
         progress.is_confirmed = False
         progress.has_stopped_services = False
-        progress.is_only_reloaded = False
+        progress.may_serve_old_key = False
         progress.is_served = False
         state.switched.discard(row["key"])
         if row["changed"]:
@@ -184,7 +184,7 @@ def _report_unknown_server(state: RotationState, planned: PlannedKey) -> None:
 def _await_confirmation(state: RotationState, planned: PlannedKey) -> None:
     """Leave a switch unfinished, so that later runs ask again whether a server has stopped using the old key.
 
-    A new key that has become due itself is not held back, because a server that has loaded it needs its renewal.
+    A new key that is due or banned itself is not held back, because a server may have loaded it, or may yet do so.
     """
     progress = state.progress.of(planned.key)
     if progress.is_replaced or not planned.plan.reasons:

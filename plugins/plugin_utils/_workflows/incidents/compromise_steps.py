@@ -6,6 +6,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 
@@ -155,14 +156,26 @@ def add_for_services(steps: list[Obligation], host: str, doubts: Iterable[Messag
     That step replaces the removal of the key's predecessor, which the next run does once the doubt has ended.
     """
     for doubt in doubts:
-        location = KeyLocation.parse(doubt.place)
-        removals = [step for step in steps if step.kind is Kind.REMOVE_COPY and step.host == host]
-        covered = [step for step in removals if step.location == location.locate_predecessor(step.key_id)]
-        steps = [step for step in steps if step not in covered]
+        steps = omit_predecessors(steps, host, [doubt.place])
         cause = f"{host}:{doubt.cause}"
         remedy = doubt.remedy + "."
         steps.append(Obligation(Kind.FINISH_REPLACEMENT, host, location=doubt.place, cause=cause, remedy=remedy))
     return steps
+
+
+def omit_predecessors(steps: list[Obligation], host: str, keys: Iterable[str]) -> list[Obligation]:
+    """Return the steps without the removal of these keys' predecessors, which is part of finishing their switch."""
+    removals = [step for step in steps if step.kind is Kind.REMOVE_COPY and step.host == host]
+    covered = []
+    for location in map(KeyLocation.parse, keys):
+        covered += [step for step in removals if _is_predecessor(step, location)]
+    return [step for step in steps if step not in covered]
+
+
+def _is_predecessor(removal: Obligation, key: KeyLocation) -> bool:
+    """Return whether a copy has the name of a key's predecessor, beside that key or in its ``rotation_dir``."""
+    directories = (None, os.path.dirname(removal.location))
+    return removal.location in [key.locate_predecessor(removal.key_id, directory) for directory in directories]
 
 
 def list_for_failures(hosts: Collection[str]) -> Iterator[Obligation]:

@@ -23,6 +23,7 @@ def describe(variables: Mapping[str, Any]) -> dict[str, object]:
 
     ``awaited_requests`` has the CA's reference by key, if all keys that have failed only wait for an approval.
     ``doubts`` has a message for each key whose services may still use the stolen one.
+    ``failed_keys`` lists the keys that have failed, if the work on all others has reached its end.
     """
     members = {"failure": read(variables)}
     rotation = variables.get("keyops_rotation") or {}
@@ -34,6 +35,10 @@ def describe(variables: Mapping[str, Any]) -> dict[str, object]:
     doubts.update((rotation.get("services") or {}).get("_doubts", {}))
     if doubts:
         members["doubts"] = doubts
+    failed = {key for key, outcome in outcomes.items() if outcome["error"]}
+    failed.update((rotation.get("services") or {}).get("errors", ()))
+    if failed and rotation.get("fails_later"):
+        members["failed_keys"] = sorted(failed)
     return members
 
 

@@ -67,7 +67,7 @@ def check_old_key_stays_while_served(step: Transition) -> Iterator[str]:
             if not (item and service.state == "active" and service.is_stale and _is_observable(host, name, service)):
                 continue
             key_id = pki.compute_key_id(read_served_chain(host, name)[0].public_key())
-            if _has_key_file(step.before, host, key_id):
+            if _has_key_file(step.before, host, key_id) and not _is_replaced_twice(step, item, key_id):
                 detail = f"the run has removed the key that the service of {name} on {host.name} still presents"
                 require(_has_key_file(step.after, host, key_id), "3: old key removed", detail)
                 yield "3: a key stays while a service that has ignored its reload presents it"
@@ -76,6 +76,12 @@ def check_old_key_stays_while_served(step: Transition) -> Iterator[str]:
 def _is_observable(host: Host, name: str, service: Service) -> bool:
     """Return whether a run can see which certificate a service presents for a key."""
     return bool(host.items[name].get("verify")) or service.has_sockets
+
+
+def _is_replaced_twice(step: Transition, item: dict, key_id: str) -> bool:
+    """Return whether the run has replaced the successor of a key too, after which nothing can restore that key."""
+    before, after = (state.find_key(item["key"]) for state in (step.before, step.after))
+    return before is not None and after is not None and before.key_id not in (key_id, after.key_id)
 
 
 def _has_key_file(state: State, host: Host, key_id: str) -> bool:
