@@ -54,10 +54,10 @@ class Site:
     def environment(self) -> dict[str, str]:
         return {"PATH": os.defpath, "LD_LIBRARY_PATH": ":".join(str(self.tree / path) for path in LIBRARIES)}
 
-    def replace_certificate(self) -> bytes:
+    def replace_certificate(self, names: str = "DNS:mail.example.test") -> bytes:
         """Write a new key and its certificate, and return the latter as DER."""
         command = ["openssl", "req", "-x509", "-nodes", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256"]
-        command += ["-subj", "/CN=test", "-addext", "subjectAltName=DNS:mail.example.test"]
+        command += ["-subj", "/CN=test", "-addext", f"subjectAltName={names}"]
         subprocess.run([*command, "-keyout", "tls.key", "-out", "tls.pem"], cwd=self.home, check=True)
         shutil.chown(self.home / "tls.key", USER)
         return ssl.PEM_cert_to_DER_cert((self.home / "tls.pem").read_text())
@@ -314,3 +314,18 @@ def test_nginx_with_its_old_configuration_fails_and_no_other_socket_is_contacted
         other.setblocking(False)
         with pytest.raises(BlockingIOError):
             other.accept()
+
+
+def test_nginx_with_its_old_configuration_does_not_know_a_new_name(site, monkeypatch) -> None:
+    listen = f"listen 127.0.0.2:{site.port} ssl"
+    files = f"ssl_certificate {site.home}/tls.pem; ssl_certificate_key {site.home}/tls.key;"
+    sites = f"server {{ {listen} default_server; ssl_reject_handshake on; }}"
+    sites += f"server {{ {listen}; server_name mail.example.test; {files} }}"
+    monkeypatch.setitem(WEB_SERVERS, "nginx", lambda site, has_tls: configure_nginx(site, has_tls, sites))
+    leaf = site.replace_certificate()
+    with serve(site, "nginx", has_tls=True) as process:
+        renewal = Renewal(site, "nginx", process, leaf)
+        site.replace_certificate("DNS:added.example.test,DNS:mail.example.test")
+        configure_nginx(site, True, "mistake;")
+
+        assert renewal.reload()["doubt"]["id"] == "old-certificate-served"

@@ -133,6 +133,22 @@ def test_an_unconfirmed_reload_does_not_hold_back_the_next_renewal(simulation):
     assert Path(item["certificate"]).read_bytes() != certificate
 
 
+@pytest.mark.parametrize("is_ca_on_controller", [False, True])
+def test_a_certificate_for_new_names_is_searched_for_too(simulation, is_ca_on_controller):
+    simulation.world.is_ca_on_controller = is_ca_on_controller
+    host = _provision(simulation, "api")
+    item = host.items["api"]
+    (name,) = item["reload"]
+    with sockets.listen(host, name):
+        host.set_service_fault(name, "ignores")
+        item["request"]["subject_alt_name"] = ["DNS:api.example.com", "DNS:other.example.com"]
+        for _run in range(2):
+            assert "old-certificate-served" in simulation.run(Run("apply")).screen
+
+        host.set_service_fault(name, "")
+        assert simulation.run(Run("apply")).succeeded
+
+
 def test_a_banned_key_is_replaced_while_its_service_still_serves_the_one_before(simulation):
     host = _provision(simulation, "api")
     item = host.items["api"]
