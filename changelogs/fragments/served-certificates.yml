@@ -17,3 +17,4 @@ breaking_changes:
     If all services of a rotated key are stopped, its old key stays until they have run with the new one, so that it can be restored. Nothing has to be done.
 bugfixes:
   - The summary names a key for which the run has only completed a pending reload.
+  - Without ``server_name``, ``verify`` asked only for the certificate's first name, and failed for a server that knows only another one. It now tries each.

@@ -82,7 +82,7 @@ options:
             description: The address to connect to. The default is the loopback address.
             type: str
           server_name:
-            description: The name to ask for (SNI). The default is the first DNS name of the certificate.
+            description: The name to ask for (SNI). By default, the DNS names of the certificate are tried in turn.
             type: str
           starttls:
             description: The protocol in which to ask the service to switch to TLS. By default, TLS starts at once.

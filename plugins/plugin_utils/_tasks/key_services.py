@@ -142,7 +142,7 @@ def _record_attempt(task: _Task, notification: Notification, observed: Mapping[s
     for name in request["failed"]:
         if name not in notified and service_outcomes.list_notified(notification):
             messages.report(
-                Message("failed-service-not-started", f"{name} had failed before its key changed, and is not started")
+                Message("failed-service-not-started", f"{name} had failed before this run, and is not started")
             )
     for name in service_outcomes.list_unverified_services(notification):
         if not (service_states.has_process(observed["before"][name]) or notification["parts"].get(name)):

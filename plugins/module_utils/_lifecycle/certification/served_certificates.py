@@ -9,6 +9,7 @@ A reload is asynchronous and a service may start slowly, so the observation is r
 
 from __future__ import annotations
 
+import itertools
 import time
 from collections.abc import Iterator, Mapping, Sequence
 
@@ -36,15 +37,16 @@ def find_problem(verify: VerifyOption, leaf: bytes | None, environment: Mapping[
     # Not at the top: importing ssl is slow.
     from . import tls_probe
 
-    server_name = verify["server_name"] or choose_server_name(tls_probe.list_dns_names(leaf))
-    problem = None
-    for seconds in schedule_attempts(verify["timeout"]):
-        problem = tls_probe.find_problem(
-            verify["address"], verify["port"], server_name, leaf, seconds, verify["starttls"]
-        )
+    names: Sequence[str | None] = [verify["server_name"]]
+    if not verify["server_name"]:
+        names = list_server_names(tls_probe.list_dns_names(leaf)) or names
+    problems = {}
+    for seconds, name in zip(schedule_attempts(verify["timeout"]), itertools.cycle(names)):
+        problem = tls_probe.find_problem(verify["address"], verify["port"], name, leaf, seconds, verify["starttls"])
         if problem is None:
-            break
-    return problem
+            return None
+        problems[name] = problem
+    return next(iter(problems.values()))
 
 
 def is_listening(address: str | None, port: int) -> bool:
@@ -85,10 +87,10 @@ def schedule_attempts(timeout: int) -> Iterator[float]:
         pause = min(2 * pause, _LONGEST_PAUSE)
 
 
-def choose_server_name(dns_names: Sequence[str]) -> str | None:
-    """Return the first exact one of a certificate's DNS names, or else a name that its first wildcard matches."""
+def list_server_names(dns_names: Sequence[str]) -> list[str]:
+    """Return the exact ones of a certificate's DNS names, and then a name that each wildcard matches.
+
+    A server may be configured for only some of them.
+    """
     wildcard_matches = [name.replace("*", "keyops-verify", 1) for name in dns_names]
-    for name in [*dns_names, *wildcard_matches]:
-        if HOST_NAME.fullmatch(name):
-            return name
-    return None
+    return [name for name in dict.fromkeys([*dns_names, *wildcard_matches]) if HOST_NAME.fullmatch(name)]

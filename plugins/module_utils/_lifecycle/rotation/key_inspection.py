@@ -10,12 +10,13 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from ..._base import messages, receipt_files, remedies
+from ..._base.errors import KeyopsError
 from ..._base.formats import times
 from ..._base.locations.location import KeyLocation, normalize
 from ..._base.messages import Message
 from ..._protocol.key_rotation import InspectionRow, KeyItem
 from . import predecessors, replaced_keys, rotation_certificates, rotation_files, switch_obstacles
-from .store import RotatingStore, Rotation
+from .store import Loss, RotatingStore, Rotation
 
 
 def inspect(store: RotatingStore, item: KeyItem, state_dir: str) -> Rotation:
@@ -75,8 +76,7 @@ def _build_row(
     certificate = rotation_certificates.describe_current(item, key_id, state_dir)
     switch_times = [replacement.on_controller for replacement in replacements.values()]
 
-    obstacle = switch_obstacles.find(store, rotation, current) if current and not switch else None
-    loss = store.find_loss(rotation, current) if current and not switch and not obstacle else None
+    obstacle, loss = _find_hindrances(store, rotation)
     hindrance = obstacle or loss
     return {
         "archived": predecessors.read_sealed_key_digest(current.facts, state_dir) if current else None,
@@ -113,6 +113,15 @@ def _build_row(
         "is_ca": unkept is not None and predecessors.inspect_removal(unkept, item, state_dir).is_ca,
         "old": predecessors.build_rows(rotation, old_keys, replacements, state_dir),
     }
+
+
+def _find_hindrances(store: RotatingStore, rotation: Rotation) -> tuple[KeyopsError | None, Loss | None]:
+    """Return what prevents a switch that has not begun, or else what the successor would lose."""
+    current = rotation.current
+    if current is None or rotation.active_switch:
+        return None, None
+    obstacle = switch_obstacles.find(store, rotation, current)
+    return obstacle, None if obstacle else store.find_loss(rotation, current)
 
 
 def needs_archive(rotation: Rotation) -> bool:

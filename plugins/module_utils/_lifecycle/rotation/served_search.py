@@ -58,7 +58,7 @@ def search(units: Sequence[Unit], leaf: bytes, old_key_id: str) -> Sighting | No
 def _find_own_certificates(units: Sequence[Unit], leaf: bytes, old_key_id: str) -> list[Sighting]:
     """Return where the units' present sockets serve the installed certificate or an old one."""
     endpoints = service_sockets.list_endpoints(units)[:_MAX_ENDPOINTS]
-    first_name, *other_names = _list_server_names(leaf)
+    first_name, *other_names = [*served_certificates.list_server_names(tls_probe.list_dns_names(leaf)), None]
     first = itertools.product([first_name], endpoints)
     further = itertools.islice(itertools.product(other_names, endpoints), _MAX_FURTHER_HANDSHAKES)
     for targets in (first, further):
@@ -67,12 +67,6 @@ def _find_own_certificates(units: Sequence[Unit], leaf: bytes, old_key_id: str) 
         if own:
             return own
     return []
-
-
-def _list_server_names(leaf: bytes) -> list[str | None]:
-    """Return a name to send for each of a certificate's DNS names, and then None for a handshake without a name."""
-    names = [served_certificates.choose_server_name([name]) for name in tls_probe.list_dns_names(leaf)]
-    return [*filter(None, names), None]
 
 
 def _fetch_all(targets: Iterable[tuple[str | None, Endpoint]], leaf: bytes) -> list[Sighting]:

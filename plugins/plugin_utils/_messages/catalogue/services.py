@@ -57,7 +57,7 @@ ENTRIES: tuple[Entry, ...] = (
         Kind.ADVICE,
         "`verify.command` was not run, because the key's services are stopped",
     ),
-    Entry("failed-service-not-started", Kind.ADVICE, "A service had failed before its key changed, and is not started"),
+    Entry("failed-service-not-started", Kind.ADVICE, "A service had failed before this run, and is not started"),
     Entry(
         "service-without-process",
         Kind.ADVICE,

@@ -229,6 +229,16 @@ def test_the_default_is_any_loopback_address(server, pairs) -> None:
     assert f"{address} port {server.port} serves another" in server.find_problem(pairs["old"], timeout=1)
 
 
+def test_one_of_the_certificates_names_suffices(monkeypatch, clock) -> None:
+    problems = {"example.test": "serves another certificate", "www.example.test": None}
+    monkeypatch.setattr(tls_probe, "list_dns_names", lambda _leaf: list(problems))
+    monkeypatch.setattr(tls_probe, "find_problem", lambda _address, _port, name, *_more: problems[name])
+    assert served_certificates.find_problem(option(port=443), b"leaf", {}) is None
+
+    problems["www.example.test"] = "completes no TLS handshake"
+    assert served_certificates.find_problem(option(port=443), b"leaf", {}) == "serves another certificate"
+
+
 def test_a_closed_port_is_reported(server, pairs) -> None:
     assert server.find_problem(pairs["new"]) == (
         f"127.0.0.1 port {server.port} accepts no connection (Connection refused)"
