@@ -80,6 +80,11 @@ results:
       description: Whether the services must be notified, or O(keys[].verify) has yet to pass.
       type: bool
       returned: always
+    is_announced:
+      description: Whether the key's rotation is unfinished, although its services need no further notification.
+      type: bool
+      returned: always
+      version_added: 2.0.0
     only_check:
       description: Whether the key is pending only for that check, so that its services need no reload or restart.
       type: bool

@@ -74,6 +74,8 @@ class Row(TypedDict):
     pending: bool
     #: Whether it is pending only because ``verify`` has not passed yet. Its services get no reload or restart.
     only_check: bool
+    #: Whether its rotation is unfinished, although its services need no further notification.
+    is_announced: bool
     #: Why the key's files could not be read or written.
     error: ErrorRow | None
 

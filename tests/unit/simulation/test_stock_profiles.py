@@ -75,7 +75,7 @@ def test_deliver_refuses_a_certificate_without_the_address(simulation, monkeypat
     keys = [{"key": item["key"], "certificate": item["certificate"]}]
     export = {"dest": str(host.disk / "alice.p12"), "profile": "windows", "password": services.PASSPHRASE}
     host.variables["keyops_exports"] = [{**export, "keys": keys}]
-    assert simulation.run(Run("provision")).succeeded
+    assert "certificate-lacks-names" in simulation.run(Run("provision")).message
 
     outcome = simulation.run(Run("deliver"))
 

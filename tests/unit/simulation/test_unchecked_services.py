@@ -102,7 +102,7 @@ def test_a_stopped_service_keeps_its_old_key_and_is_still_renewed(simulation):
         simulation.world.clock.advance(days=days)
         outcome = simulation.run(Run("apply"))
         assert outcome.succeeded and "the old key stays" in outcome.screen
-        assert len(_list_old_keys(item)) == 1
+        assert len(_list_old_keys(item)) == 1 and outcome.changed == is_renewed
         assert (Path(item["certificate"]).read_bytes() != certificate) == is_renewed
 
     host.manager.load(name, is_restart=True)

@@ -23,7 +23,7 @@ _FIRST_FORMAT = "keyops-served/1"
 _FIRST_FIELDS = {"key": str, "key_id": str, "version": str}
 _FIELDS = {**_FIRST_FIELDS, "pending": bool, "running": list}
 _ACTION_FIELDS = {"version": str, "stamp": str, "is_overdue": bool}
-_SIGHTING_FIELDS = {"seen": str, "finding": str, "first_installed": str, "instances": dict}
+_SIGHTING_FIELDS = {"seen": str, "finding": str, "first_installed": str, "instances": dict, "announced": str}
 
 #: The values of ``finding``: ``verify`` has passed, or the search has found the installed or an old certificate.
 VERIFIED = "verified"
@@ -46,6 +46,7 @@ class ServedNote:
         finding: How it was seen; empty if none was.
         first_installed: When they were notified of the key's first certificate, until ``verify`` has passed.
         instances: By unit, the instance that was running when a reload was left unconfirmed.
+        announced: The ID of the key whose switch a rotation has last completed and announced to them.
     """
 
     key_id: str
@@ -57,6 +58,7 @@ class ServedNote:
     finding: str = ""
     first_installed: str = ""
     instances: Mapping[str, str] = field(default_factory=dict)
+    announced: str = ""
 
     def has_verified(self, identity: str) -> bool:
         """Return whether ``verify`` has passed for this value of ``ServedKey.identity``."""
@@ -156,6 +158,7 @@ def _write_file(state_dir: str, location: str, note: ServedNote) -> None:
         "finding": note.finding,
         "first_installed": note.first_installed,
         "instances": dict(note.instances),
+        "announced": note.announced,
     }
     path = _build_path(state_dir, location)
     safe_files.create_private_directory(os.path.dirname(path))

@@ -223,7 +223,7 @@ def _conclude(
 
 def _build_loaded_note(key: ServedKey, old_note: ServedNote, check: _Check) -> ServedNote:
     """Return the note of a key whose services need no further notification."""
-    note = ServedNote(key.key_id, key.version)
+    note = ServedNote(key.key_id, key.version, announced=old_note.announced)
     if check.seen:
         return replace(note, seen=check.seen, finding=check.finding)
     if old_note.seen == key.identity:
@@ -275,7 +275,7 @@ def restore(item: KeyItem, version: str, open_store: StoreOpener, state_dir: str
             raise StateError("another process has changed the key's files meanwhile")
 
         note = served_notes.read(state_dir, item["key"]) or ServedNote("", "")
-        served_notes.write(state_dir, item["key"], replace(note, version=version, pending=True))
+        served_notes.write(state_dir, item["key"], replace(note, version=version, pending=True, announced=""))
         if previous["key_id"] != key.key_id:
             key_restore.restore(open_store(item), item, state_dir)
             if item["certificate"]:

@@ -82,6 +82,8 @@ def _update_key(key: ServedKey, task: _Task, state_dir: str, diff: list[Diff]) -
 
     old_note = served_notes.read(state_dir, location)
     note = _plan_note(key, old_note, bool(copies), task, state_dir)
+    if key.switch and location in task.params["changed_keys"]:
+        note = replace(note, announced=key.key_id)
     if not task.check_mode:
         if note != old_note:
             served_notes.write(state_dir, location, note)
@@ -94,6 +96,7 @@ def _update_key(key: ServedKey, task: _Task, state_dir: str, diff: list[Diff]) -
     row["version"] = key.version or None
     row["changed"] = bool(copies)
     row["only_check"] = bool(key.item["verify"]) and not (note.pending or note.has_verified(key.identity))  # 5
+    row["is_announced"] = key.switch is not None and note.announced == key.key_id and not note.pending
     row["pending"] = row["only_check"] or (note.pending and bool(key.version))
     return row, note == old_note
 
@@ -145,6 +148,7 @@ def _build_row(item: protocol.KeyItem) -> protocol.Row:
         "changed": False,
         "pending": False,
         "only_check": False,
+        "is_announced": False,
         "error": None,
     }
 

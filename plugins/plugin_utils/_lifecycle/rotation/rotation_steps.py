@@ -75,8 +75,18 @@ def switch(state: RotationState) -> bool:
 def _needs_switch(state: RotationState, key: PlannedKey) -> bool:
     if key.plan.step is NextStep.SWITCH and key.key in state.progress.shared and key.key not in state.partners:
         return False
-    was_announced = key.plan.step is NextStep.FINISH and state.progress.of(key.key).is_served
+    was_announced = key.plan.step is NextStep.FINISH and _was_announced(state, key)
     return not (key.key in state.switched or was_announced or state.is_waiting_for_issuer(key.key))
+
+
+def _was_announced(state: RotationState, key: PlannedKey) -> bool:
+    """Return whether a key's switch is complete and recorded, which precedes its announcement in any run.
+
+    Repeating it would report a change in every run while the key's services are stopped.
+    """
+    services = state.service_rows.get(key.key)
+    is_complete = services is not None and services["is_announced"] and not key.inspected.options.is_archived
+    return is_complete or state.progress.of(key.key).is_served
 
 
 def _list_unrecorded(state: RotationState, planned: Sequence[PlannedKey]) -> list[Any]:

@@ -25,7 +25,7 @@ def test_served_note_of_an_earlier_format_is_read(tmp_path: Path, version: int, 
     (path,) = tmp_path.glob("served/*.json")
     stored = json.loads(path.read_bytes())
     assert stored["format"] == "keyops-served/4"
-    for name in ("seen", "finding", "first_installed", "instances", *omitted):
+    for name in ("seen", "finding", "first_installed", "instances", "announced", *omitted):
         del stored[name]
 
     path.write_bytes(canonical.dumps({**stored, "format": f"keyops-served/{version}"}))
