@@ -10,6 +10,6 @@ driver:
 ansible:
   env:
     ANSIBLE_COLLECTIONS_PATH: ${MOLECULE_PROJECT_DIRECTORY}/.build/collections  # make setup links the checkout there
-    XDG_STATE_HOME: ${MOLECULE_PROJECT_DIRECTORY}/.build/state  # not the controller state of the user
+    XDG_STATE_HOME: ${MOLECULE_EPHEMERAL_DIRECTORY}/controller-state  # it must not remember the vault of an earlier test
 verifier:
   name: ansible

@@ -508,8 +508,12 @@ def _find_rollback(task: _Task, acknowledged: Set[str]) -> list[Finding]:
     """
     try:
         lost = {head.digest for head in known_heads.find_missing_heads(task.required_vault)}
+        replacement = known_heads.find_replacement(task.required_vault)
     except StateError as error:
         return [Finding(PLACE_NOT_AUDITED, location=paths.EVENTS, detail=str(error), remedy=REPAIR_STATE)]
+    if replacement:
+        detail, remedy = replacement.cause, replacement.remedy
+        return [Finding(LOG_WENT_BACK, location=paths.EVENTS, detail=detail, subject="replaced", remedy=remedy)]
     if not lost or lost & acknowledged:
         return []
 

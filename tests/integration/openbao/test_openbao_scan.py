@@ -178,3 +178,27 @@ def test_what_an_object_refers_to_is_scanned_after_it(site):
 
     scanned = [path.split("/")[1] for path in site.requests if path.startswith("detailed-metadata/")]
     assert list(dict.fromkeys(scanned)) == list(reversed(paths.PREFIXES))
+
+
+@pytest.mark.parametrize("limit", [1, 2, 4])
+def test_a_policy_that_limits_pages_hides_no_name(cluster, site, limit):
+    policy = WITHOUT_SCANS.format(mount=site.mount) + SCAN.format(mount=site.mount, prefix="")
+    policy = policy.replace('["read", "list"]', f'["read", "list"]\npagination_limit = {limit}')
+    policy = policy.replace('["list", "scan"]', f'["list", "scan"]\npagination_limit = {limit}')
+    cluster.root("PUT", f"sys/policies/acl/{site.mount}", {"policy": policy})
+    token = cluster.root("POST", "auth/token/create", {"policies": [site.mount]})["auth"]["client_token"]
+    expected = ask_without_scan(site)
+
+    with site.open(token) as vault:
+        assert ask_everything(vault) == expected
+    assert ask_with_scan(site, token) == expected
+
+
+def test_an_overwritten_object_exists_and_is_not_intact(site):
+    sealed = ["sealed/1", "sealed/2"]
+    site.change("POST", "data/sealed/1", {"data": {"content": "b3RoZXI="}, "options": {"cas": 1}})
+
+    with site.open() as vault:
+        assert (vault.exists(sealed), vault.find_intact(sealed)) == (set(sealed), {"sealed/2"})
+    with site.open() as vault, vault.scanning(stores_contents=True):
+        assert (vault.exists(sealed), vault.find_intact(sealed)) == (set(sealed), {"sealed/2"})

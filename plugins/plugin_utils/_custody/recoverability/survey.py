@@ -256,7 +256,7 @@ class _ArchiveReader:
         never compared, because only the recovery agent who holds it can verify it.
         """
         if not self._vault.is_local_database:
-            return stored_shares.find(self._vault, parts)
+            return stored_shares.find_intact(self._vault, parts)
         contents = self._vault.read(parts)
         intact = {path for path, content in contents.items() if path.endswith(canonical.hash_bytes(content))}
         return stored_shares.find_layered(self._vault, parts.difference(contents)) | intact

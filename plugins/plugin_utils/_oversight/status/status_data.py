@@ -10,7 +10,7 @@ from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
-from ....module_utils._base.errors import KeyopsError, VaultError, VaultMoved
+from ....module_utils._base.errors import KeyopsError, StateError, VaultError, VaultMoved
 from ....module_utils._base.formats import times
 from ....module_utils._base.remedies import Remedy
 from ....module_utils._pki.statements.event_statement import Event
@@ -368,13 +368,18 @@ def list_causes(assessed: Recoverability, roster: Roster) -> list[str]:
 
 
 def _find_staleness(vault: Vault) -> KeyopsError | None:
-    """Return an error if the vault was migrated or rolled back, or if a rollback cannot be detected."""
+    """Return an error if the vault was migrated, rolled back or replaced, or if a rollback cannot be detected."""
     migration = event_log.find_migration(vault)
     if migration:
         return VaultMoved(migration.explain())
 
     doubts = known_heads.list_doubts(vault)
-    return VaultError(doubts[0].cause, doubts[0].remedy) if doubts else None
+    if doubts:
+        return VaultError(doubts[0].cause, doubts[0].remedy)
+    try:
+        return known_heads.find_replacement(vault)
+    except StateError as error:
+        return error
 
 
 def _collect_holder_ids(assessed: Recoverability) -> set[str]:

@@ -208,7 +208,7 @@ def list_intact(vault: Vault, revisions_or_problems: Iterable[RevisionOrProblem]
     valid = list_valid(revisions_or_problems)
     required = {(revision.key_id, revision.number): list_object_paths(revision) for revision in valid}
     all_paths = set(chain.from_iterable(required.values()))
-    existing = stored_shares.find(vault, all_paths)
+    existing = stored_shares.find_intact(vault, all_paths)
 
     if existing != all_paths:
         # An escrow deposit contains the shares of only one group.

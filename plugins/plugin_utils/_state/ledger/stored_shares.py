@@ -34,6 +34,14 @@ def find(vault: Vault, object_paths: Iterable[str]) -> frozenset[str]:
     return existing | find_layered(vault, unique_paths - existing)
 
 
+def find_intact(vault: Vault, object_paths: Iterable[str]) -> frozenset[str]:
+    """Return the result of ``find`` without the objects that were overwritten, which a recovery cannot use."""
+    unique_paths = set(object_paths)
+    intact = vault.find_intact(unique_paths)
+    plain_by_layered = _map_layered_to_plain(unique_paths - intact)
+    return intact.union(plain_by_layered[path] for path in vault.find_intact(plain_by_layered))
+
+
 def find_layered(vault: Vault, object_paths: Iterable[str]) -> frozenset[str]:
     """Return the given vault paths of secret shares that are stored with an extra layer of ML-KEM encryption."""
     plain_by_layered = _map_layered_to_plain(object_paths)

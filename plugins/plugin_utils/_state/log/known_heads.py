@@ -9,9 +9,9 @@ the receipts of the task's host (``Vault.evidence``). A host can lie, so its hea
 stop only its own task, and have no part in the decision to trust a copy.
 
 A restored backup lacks some of these heads, even after its log has grown past their numbers. A log is identified by its
-first event, so a new vault at an old path starts afresh. A head normally applies only to the vault address at which it
-was observed, because agents' copies and restore exercises have their own events. The head of a hold or a destruction
-applies to every copy of the vault.
+first event, so a new vault at an old address is no rollback; ``find_replacement`` detects it for the reports. A head
+normally applies only to the vault address at which it was observed, because agents' copies and restore exercises have
+their own events. The head of a hold or a destruction applies to every copy of the vault.
 
 Each remembered head is an empty file, so parallel workers need no lock, and a killed run leaves no partial file.
 """
@@ -24,7 +24,7 @@ from collections.abc import Collection, Iterable, Mapping
 from pathlib import Path
 
 from ....module_utils._base import portability
-from ....module_utils._base.errors import OptionError, StateError, VaultRolledBack
+from ....module_utils._base.errors import OptionError, StateError, VaultRolledBack, WrongVault
 from ....module_utils._base.formats import canonical, paths
 from ....module_utils._base.messages import Message
 from ....module_utils._base.remedies import Remedy, offer
@@ -147,6 +147,41 @@ def _find_lost_receipts(vault: Vault) -> VaultRolledBack | None:
         + accept
         + " (docs/how-to/restore-a-backup.md)",
     )
+
+
+def find_replacement(vault: Vault) -> WrongVault | None:
+    """Return an error if this controller has seen another log at the vault's address, unless that was accepted.
+
+    Raises:
+        StateError: The state directory cannot be read.
+    """
+    if not vault.address:
+        return None
+    known_ids = _list_logs_at_address(vault)
+    former_ids = known_ids - {_identify_log(vault)} if known_ids else known_ids
+    if not former_ids or acceptances.is_recorded(vault, [acceptances.NEW_VAULT]):
+        return None
+    text = "run the playbook merge with -e keyops_accept_new_vault=REASON"
+    accept = offer(text, "run", playbook="merge", keyops_accept_new_vault="REASON")
+    return WrongVault(
+        "the vault was created anew or replaced: this controller has seen another event log at its address, so the "
+        "archived keys, bans and holds of that vault may be missing",
+        "Restore the former vault from a backup. If it is lost or was replaced on purpose, "
+        + accept
+        + ", and then the playbook archive (docs/how-to/restore-a-backup.md)",
+    )
+
+
+def _list_logs_at_address(vault: Vault) -> set[str]:
+    """Return the IDs of the logs of which this controller remembers a head at the vault's address."""
+    scopes = [_hash_vault_address(vault)]
+    try:
+        directories = [path for path in (get_state_directory() / "heads").iterdir() if path.is_dir()]
+        return {directory.name for directory in directories if _list_head_files(directory, scopes)}
+    except (FileNotFoundError, NotADirectoryError):
+        return set()
+    except OSError as error:
+        raise _build_state_error(error) from error
 
 
 def list_doubts(vault: Vault) -> list[Message]:

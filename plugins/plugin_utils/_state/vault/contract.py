@@ -137,6 +137,14 @@ class Vault(ABC):
             return self._cache.exists(sorted_paths, self._exists)
         return self._exists(sorted_paths)
 
+    def find_intact(self, paths: Iterable[str]) -> frozenset[str]:
+        """Return the given paths whose objects exist, without those that another program has overwritten.
+
+        This reads no content. An overwritten object still ``exists``: a ban must stay in force, and the first content
+        must still be destroyed when that is due.
+        """
+        return self.exists(paths)
+
     def read(self, paths: Iterable[str]) -> dict[str, bytes]:
         """Return the contents of the given objects by path, omitting objects that do not exist."""
         sorted_paths = _validate_paths(paths)

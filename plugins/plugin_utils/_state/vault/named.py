@@ -10,7 +10,7 @@ Backends always call the option ``vault`` in their messages. If it has another n
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
 
@@ -87,6 +87,11 @@ class NamedVault(Vault):
         """Return the given paths whose objects exist in the wrapped vault."""
         with rename_option_in_errors(self.name, always=True):
             return self._vault.exists(paths)
+
+    def find_intact(self, paths: Iterable[str]) -> frozenset[str]:
+        """Return the given paths whose objects are intact in the wrapped vault."""
+        with rename_option_in_errors(self.name, always=True):
+            return self._vault.find_intact(paths)
 
     def _read(self, paths: Paths) -> dict[str, bytes]:
         """Return the contents of the given objects that exist in the wrapped vault, by path."""

@@ -7,7 +7,7 @@
 from __future__ import annotations
 
 import heapq
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
 
 from .contract import Paths, Vault
@@ -60,6 +60,12 @@ class PredictedVault(Vault):
         """Return the given paths whose objects exist in the real vault or were simulated for check mode."""
         predicted = self._objects.keys() & paths
         return (self._vault.exists(paths) | predicted) - self._destroyed
+
+    def find_intact(self, paths: Iterable[str]) -> frozenset[str]:
+        """Return the given paths whose objects are intact in the real vault or were simulated for check mode."""
+        unique_paths = set(paths)
+        predicted = self._objects.keys() & unique_paths
+        return (self._vault.find_intact(unique_paths) | predicted) - self._destroyed
 
     def _read(self, paths: Paths) -> dict[str, bytes]:
         """Return, by path, the contents of the given objects that are stored or were simulated for check mode."""

@@ -51,6 +51,16 @@ def restore_older_vault(fleet):
     shutil.copy(backup, fleet.world.vault_path)
 
 
+def recreate_vault(fleet):
+    fleet.world.vault_path.unlink()
+    fleet.succeed("vault")
+
+
+def accept_new_vault(fleet):
+    fleet.succeed("merge", keyops_accept_new_vault="the old one is lost")
+    fleet.succeed("archive")
+
+
 def migrate_vault(fleet):
     source = fleet.site.shared["keyops_vault"]
     destination = {"path": str(fleet.world.vault_path.with_name("new.db"))}
@@ -66,6 +76,8 @@ ROWS = {
     "unknown agents": ([remove_agents], "keyops_recovery_groups"),
     "a volume without a working key": ([add_volume(slot_notes.STALE)], "1 volume(s) have no working disk key"),
     "a vault that is older than it was": ([restore_older_vault], "keyops_accept_rollback"),
+    "a vault that was created anew": ([recreate_vault], "keyops_accept_new_vault"),
+    "a new vault that is accepted": ([recreate_vault, accept_new_vault], PASSES),
     "a vault that has been migrated": ([migrate_vault], "migrated"),
 }
 

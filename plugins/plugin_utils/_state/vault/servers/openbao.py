@@ -24,7 +24,7 @@ import json
 import re
 import secrets
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from typing import Any
 
@@ -38,7 +38,7 @@ from .rare_objects import RareObjects
 from .scanned_reads import ScannedReads
 from .server import Server
 from .server_connection import ServerResponse
-from .server_listing import Listing
+from .server_listing import UNREACHABLE_LIMIT, Listing
 from .server_options import ServerOptions
 
 #: The seconds to wait before each attempt to read an object that may have caused a refused ``create``.
@@ -67,6 +67,8 @@ class OpenBaoVault(Vault):
         self._listing = Listing(self._server, self._fetch_names)
         self._rare = RareObjects(self._listing.read_level)
         self._scanned = ScannedReads(self._server, self._qualify(""))
+        #: The paths for which ``_exists`` has seen a second version.
+        self._overwritten: set[str] = set()
         self._mount = options.mount
         self._writable = writable
         self._engine_is_checked = False
@@ -259,12 +261,19 @@ class OpenBaoVault(Vault):
             if response.status != 200 or not isinstance(versions, Mapping):
                 raise self._build_response_error(response, "look up", path)
 
+            if scan.is_overwritten(versions):
+                self._overwritten.add(path)
             return path if scan.is_readable(versions.get("1")) else None
 
         self._prepare_reading()
         existing, unanswered = self._scanned.exists(paths)
+        self._overwritten.update(self._scanned.select_overwritten(existing))
         outcomes = self._server.map_concurrently(confirm_path, self._rare.drop_missing(unanswered))
         return existing.union(path for path in outcomes if path)
+
+    def find_intact(self, paths: Iterable[str]) -> frozenset[str]:
+        """Return the paths whose objects exist, and have no later version that a read would return instead."""
+        return self.exists(paths) - self._overwritten
 
     def _read_metadata(self, path: str) -> ServerResponse:
         """Request the KV version 2 metadata of the object at this path, and return the server's response."""
@@ -310,12 +319,37 @@ class OpenBaoVault(Vault):
         return self._listing.read_level(prefix)
 
     def _fetch_names(self, prefix: str) -> Paths:
-        """Return the names directly below the prefix, from the scan or with one HTTP request."""
+        """Return the names directly below the prefix, from the scan or usually with one HTTP request.
+
+        Under a policy with ``pagination_limit``, OpenBao silently cuts a listing that has no limit, but refuses one
+        that asks for more. So a listing that is accepted with an unreachable limit is complete.
+        """
         scanned_names = self._scanned.list_names(prefix)
         if scanned_names is not None:
             return scanned_names
 
-        response = self._server.request("list", f"{self._mount}/metadata/{prefix}")
+        try:
+            return self._request_names(prefix, {"limit": UNREACHABLE_LIMIT})
+        except VaultForbidden:
+            return self._fetch_names_in_pages(prefix)
+
+    def _fetch_names_in_pages(self, prefix: str) -> Paths:
+        """Return the names directly below the prefix, in pages of the server's size. Only an empty page is the end."""
+        names: Paths = []
+        after = ""
+        while page := self._request_names(prefix, {"after": after}):
+            if max(page) <= after:
+                raise VaultError(
+                    f"the vault cannot list {self._mount}/{prefix[:60]} to its end, because it repeats a page; remove "
+                    "pagination_limit from the credential's policies, or let the proxy pass the parameter after"
+                )
+            names += [name for name in page if name > after]
+            after = max(page)
+        return names
+
+    def _request_names(self, prefix: str, query: Mapping[str, object]) -> Paths:
+        """Send one HTTP request for names directly below the prefix."""
+        response = self._server.request_names(f"{self._mount}/metadata/{prefix}", query)
         if _is_not_found(response):
             return []
 

@@ -22,7 +22,7 @@ from .....module_utils._base.formats import paths
 from ..contract import Paths
 from . import server_expiry
 from .server import Server
-from .server_listing import is_object_prefix
+from .server_listing import UNREACHABLE_LIMIT, is_object_prefix
 
 #: The names in one page of a directory. A reply has about 530 bytes for each.
 _PAGE_SIZE = 50_000
@@ -37,10 +37,12 @@ class ObjectState:
     Attributes:
         exists: Whether the first version, which is the object, is neither deleted nor destroyed.
         version: Identifies the latest version, which a read returns. It is None if that version cannot be read.
+        is_overwritten: Whether there is a later version than the first.
     """
 
     exists: bool
     version: str | None
+    is_overwritten: bool = False
 
 
 _MISSING = ObjectState(exists=False, version=None)
@@ -131,6 +133,11 @@ def is_readable(version: object) -> bool:
     return not version.get("destroyed") and not server_expiry.has_passed(version.get("deletion_time"))
 
 
+def is_overwritten(versions: Mapping[str, object]) -> bool:
+    """Return whether a secret's versions, by number, show a write by another program. This one writes only once."""
+    return any(number != "1" for number in versions)
+
+
 def _read_directory(server: Server, prefix: str) -> _Directory:
     """Return the state of everything below a prefix, by full path."""
     states = _list_in_pages(server, prefix)
@@ -138,7 +145,7 @@ def _read_directory(server: Server, prefix: str) -> _Directory:
     if not subdirectories:
         return states
     if prefix not in _READ_BY_SUBDIRECTORY:
-        return _request_states(server, prefix, {"scan": "true"})
+        return _request_states(server, prefix, {"scan": "true", "limit": UNREACHABLE_LIMIT})
 
     for subdirectory in subdirectories:
         states.update(_read_directory(server, subdirectory))
@@ -195,6 +202,6 @@ def _parse_state(metadata: object) -> ObjectState | None:
     exists = is_readable(versions.get("1"))
     latest = versions[str(number)]
     if not is_readable(latest):
-        return ObjectState(exists, version=None)
+        return ObjectState(exists, None, is_overwritten(versions))
     version = identify_version(number, latest)
-    return ObjectState(exists, version) if version else None
+    return ObjectState(exists, version, is_overwritten(versions)) if version else None

@@ -10,7 +10,7 @@ sees its own writes, and no scan outlives its task.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
 
 from .....module_utils._base import sync_points
@@ -69,6 +69,13 @@ class ScannedReads:
             elif state.exists:
                 existing.add(path)
         return frozenset(existing), unanswered
+
+    def select_overwritten(self, paths: Iterable[str]) -> Iterator[str]:
+        """Yield the paths for which the scan has more than one version."""
+        for path in paths:
+            state = self._scan.find(path)
+            if state and state.is_overwritten:
+                yield path
 
     def read(self, paths: Paths) -> tuple[dict[str, bytes], Paths]:
         """Return the cached contents that are current, and the paths that must be read from the server."""

@@ -151,6 +151,10 @@ class Server:
         """
         return self._send_authenticated(method, path, json=data)
 
+    def request_names(self, path: str, query: Mapping[str, object]) -> ServerResponse:
+        """Request one page of the names below an API path, with the retries and errors of ``request``."""
+        return self._send_authenticated("list", path, params=query)
+
     def request_once(self, path: str, query: Mapping[str, object]) -> ServerResponse:
         """Send an authenticated GET request that only saves time, and do not retry it.
 

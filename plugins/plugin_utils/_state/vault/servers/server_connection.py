@@ -198,7 +198,7 @@ class Connection:
         """
         if method == "list":  # proxies such as Envoy reject the nonstandard method LIST
             method = "get"
-            request_args["params"] = {"list": "true"}
+            request_args["params"] = {"list": "true", **request_args.get("params", {})}
 
         # Wait at least a second, so that one more attempt can find out what a slow server has already done.
         remaining = max(1.0, deadline - time.monotonic())

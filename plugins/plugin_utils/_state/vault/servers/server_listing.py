@@ -20,6 +20,9 @@ from functools import partial
 from ..contract import Paths
 from .server import Server
 
+#: More names than a reply can hold. A policy with ``pagination_limit`` refuses this limit, and would cut the reply to
+#: a request without one.
+UNREACHABLE_LIMIT = 2**31 - 1
 #: A valid segment of an object's path. Prefixes with other names are not entered.
 _SEGMENT_PATTERN = re.compile(r"[0-9a-z]{1,64}")
 #: The number of slashes in the longest valid path (contract.py).

@@ -673,7 +673,18 @@ def test_a_level_is_listed_with_get_and_not_for_each_page(health):
             listed += page
         assert listed == [f"events/{name}" for name in names]
         assert len(server.requests) <= 4
-        assert {(request.method, request.query) for request in server.requests} == {("GET", "list=true")}
+        assert {request.method for request in server.requests} == {"GET"}
+        assert {request.query for request in server.requests} == {"list=true&limit=2147483647"}
+            ("GET", "list=true&limit=2147483647")
+        }
+
+
+def test_a_listing_that_repeats_its_page_is_not_believed():
+    def answer(request):
+        return DENIED if "limit=" in request.query else (200, {"data": {"keys": ["1", "2"]}})
+
+    with ScriptedServer(answer) as server, opened(server) as vault, pytest.raises(VaultError, match="repeats a page"):
+        vault.list("events/")
 
 
 def test_a_search_does_not_reuse_an_earlier_listing():
