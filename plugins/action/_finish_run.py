@@ -17,7 +17,6 @@ from dataclasses import replace
 from functools import partial
 
 from ..module_utils._base import messages
-from ..module_utils._base.messages import Message
 from ..module_utils._protocol._finish_run import Options
 from ..module_utils._protocol.common import TaskResult
 from ..modules._finish_run import ARGUMENT_SPEC
@@ -63,7 +62,7 @@ class ActionModule(InventoryAction):
 
         own = next(host for host in hosts if host.name == own_name)
         if is_last:  # 3
-            self._warn_at_end(hosts, options)  # at once, so that the summary comes last
+            self._report_at_end(hosts, options)  # at once, so that the summary comes last
         if options["steps"]:
             summarized = [own] if runs_alone else hosts
             postponed = planned.postponed_hosts
@@ -97,20 +96,20 @@ class ActionModule(InventoryAction):
             variables = {**variables, "ansible_play_name": options["after_play"]}
         return play_hosts.read(variables, names, options["after_batches"])
 
-    def _warn_at_end(self, hosts: Sequence[Host], options: Options) -> None:
+    def _report_at_end(self, hosts: Sequence[Host], options: Options) -> None:
         with messages.hold() as closing:
             if options["warns_of_mistakes"]:
                 inventory_mistakes.report_at_end(self._read_play_hosts())
-            if unfinished := verdict.describe_unfinished(hosts):
-                messages.report(Message("hosts-ended-by-own-tasks", unfinished))
         self._display_warnings(task_messages.publish({}, closing, self._variables["inventory_hostname"]))
+        for host in hosts:
+            if host.is_unfinished:
+                task_messages.publish({}, [verdict.explain_unfinished()], host.name)
 
     def _publish_result(
         self, playbook: str, hosts: Sequence[Host], own: Host, planned: timetable.Timetable, is_part: bool
     ) -> TaskResult:
         read_variable = partial(evaluate, self._templar, self._variables)
         job = job_result.read(playbook, hosts, own, read_variable)
-        job.add_unfinished(hosts)
         job.add_problems(run_problems.read())
         job.add_postponed(planned.postponed_hosts)
         return job_artifact.finish(job, is_part)

@@ -100,6 +100,8 @@ options:
     description:
       - With V(fail), the task processes all items and then fails if any could not be decrypted. RV(results) lists the
         failures.
+      - With V(fail) and O(seal), the directory is then not sealed, and a recovery request stays open. Only O(report)
+        and O(overview) list the failures. To seal it anyway, add the printed entry to C(keyops_audit_accepted).
       - With V(report), it only warns.
     type: str
     choices: [fail, report]
@@ -220,7 +222,7 @@ EXAMPLES = r"""
 RETURN = r"""
 results:
   description: One item per item of O(sources), in the same order.
-  returned: success, and on failure with O(on_failure=fail)
+  returned: success, and on failure with O(on_failure=fail) and without O(seal)
   type: list
   elements: dict
   contains:

@@ -7,7 +7,31 @@ last_release: "11b9bc5"
 private_names: {}
 
 # The tests and scenarios that must fail (README.md).
-differences: []
+differences:
+  - test: "tests/integration/plays/test_ended_plays.py::test_an_ended_host_is_named_and_the_others_are_done[end_host-False-linear]"
+    fails_with: hosts-ended-by-own-tasks
+    corrects: A run passed although a task of the user had ended an unfinished host.
+  - test: "tests/integration/plays/test_ended_plays.py::test_an_ended_host_is_named_and_the_others_are_done[end_host-False-free]"
+    fails_with: hosts-ended-by-own-tasks
+    corrects: A run passed although a task of the user had ended an unfinished host.
+  - test: "tests/integration/plays/test_ended_plays.py::test_an_ended_host_is_named_and_the_others_are_done[end_host-True-linear]"
+    fails_with: hosts-ended-by-own-tasks
+    corrects: A run passed although a task of the user had ended an unfinished host.
+  - test: "tests/integration/plays/test_ended_plays.py::test_an_ended_host_is_named_and_the_others_are_done[end_batch-True-linear]"
+    fails_with: hosts-ended-by-own-tasks
+    corrects: A run passed although a task of the user had ended an unfinished host.
+  - test: "tests/integration/plays/test_ended_plays.py::test_a_retirement_that_its_own_task_has_ended_is_named"
+    fails_with: hosts-ended-by-own-tasks
+    corrects: A run passed although a task of the user had ended an unfinished host.
+  - test: "tests/integration/plays/test_ended_plays.py::test_an_import_that_is_skipped_only_for_localhost_gives_its_verdict"
+    fails_with: hosts-ended-by-own-tasks
+    corrects: A run passed although a task of the user had ended an unfinished host.
+  - test: tests/integration/plays/test_apply_recovery.py::test_an_overwritten_key_returns_with_its_certificate
+    fails_with: archived-key-overwritten
+    corrects: A run passed although the key of the existing data was on no host.
+  - test: molecule/data_recovery
+    fails_with: data-left-encrypted
+    corrects: A case was sealed and passed, although some of its data was still encrypted.
 
 tests:
   - test_acme_fleet

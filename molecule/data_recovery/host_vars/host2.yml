@@ -13,6 +13,12 @@ keyops_requester_certificate: "{{ keys_folder }}/requester.pem"
 keyops_data_owner: alice@example.com
 keyops_reason: Alice has left, case 4712
 keyops_data_folder: /srv/cases/4712
+# Some of the mail is damaged, or is for another person.
+keyops_audit_accepted:
+  - id: data-left-encrypted
+    place: /srv/cases/4712
+    reason: the overview was read
+    expires: "{{ '%Y' | strftime }}-12-31"
 keyops_data_sources: "{{ mail + files + disk }}"
 mail:
   - src: /srv/evidence/mail/maildir

@@ -14,9 +14,9 @@ Step ``decrypt``:
 3. The recovery request is this host's own copy, and must not have expired. Its keys are recovered with the shares of a
    quorum, and exist only in the memory of this process: no file, result or message ever contains one.
 4. The sources are decrypted (data_recovery.py). After a problem on this host, such as a full disk, the directory is
-   not sealed and the request stays pending, because another run may decrypt everything. Otherwise the directory is
-   sealed, and the summary is written last. After that, the state directory's records of the sources, which include
-   Message-IDs, are removed.
+   not sealed and the request stays pending, because another run may decrypt everything. The same holds if any
+   data stays encrypted, unless the operator has accepted that. Otherwise the directory is sealed, and the summary is
+   written last. After that, the state directory's records of the sources, which include Message-IDs, are removed.
 
 Step ``close`` runs after the controller has written the event. It removes the request's ephemeral key, and those of
 expired requests.
@@ -30,11 +30,21 @@ from dataclasses import dataclass, field, replace
 from typing import Any, cast
 
 from .._base import messages
-from .._base.errors import FormatError, KeyopsError, OptionError, RecoveryError, Refusal, RequestMismatch, StateError
+from .._base.errors import (
+    DataError,
+    FormatError,
+    KeyopsError,
+    OptionError,
+    RecoveryError,
+    Refusal,
+    RequestMismatch,
+    StateError,
+)
 from .._base.formats import times
 from .._base.formats.record import check_id
 from .._base.host_task import AnyFlowResult, FlowResult, HostTask
 from .._base.messages import Message
+from .._base.remedies import offer
 from .._custody.release import approved_keys, archived_certificates, pending_requests
 from .._lifecycle.certification.certificate_option import read_certificate
 from .._lifecycle.key_access.key_files import choose_lock_directory, read_private_key
@@ -144,6 +154,9 @@ def _decrypt_and_seal(
         work.require_no_host_failure()
         case = _collect_summary_facts(task, result, keys, seal)
 
+    if case.failed and task.params["on_failure"] == "fail":
+        messages.refuse(_explain_encrypted_data(case, task_paths), DataError)
+
     digest = ""
     if not task.check_mode:
         inputs = [_describe_input(state_dir, source, row["kind"]) for source, row in zip(sources, result.results)]
@@ -155,6 +168,21 @@ def _decrypt_and_seal(
     messages.report(*advice, *keys.advice)
     extra = {**result.extra, "summary": digest or None}
     return FlowResult(True, result.results, result.diff, relay, extra=extra)
+
+
+def _explain_encrypted_data(case: sealed_directory.SummaryFacts, task_paths: TaskPaths) -> Message:
+    """Return why a directory is not sealed. Sealing is final, and closes the recovery request."""
+    directory = str(task_paths.sealed_directory)
+    count = sum(row["items"] for row in case.sources)
+    first = case.failures[0]
+    cause = (
+        f"{directory} is not sealed, because {case.failed} of {count} items were not decrypted. The first is in "
+        f"{first['source']} ({first['reason']}): {first['detail']}"
+    )
+    reports = task_paths.overview or task_paths.report
+    reading = f"Read the reasons in {reports}. " if reports else ""
+    remedy = offer(f"{reading}Data for another owner's keys needs a case of its own, in another directory", "correct")
+    return Message("data-left-encrypted", cause, remedy, place=directory)
 
 
 def _load_keys(

@@ -167,6 +167,8 @@ class PatternFacts(TypedDict):
     others: list[str]  # the links, directories and devices, and the files with only public data
     errors: dict[str, ErrorRow]  # by path, or by the pattern if its directory cannot be listed
     deeper: str | None  # an example of a pattern with a slash, if this one may have missed keys in subdirectories
+    unreached: list[str]  # the key files behind its links or one level deeper, which no item declares or matches
+    is_missing: bool  # whether its directory does not exist
 
 
 class SigningKeyFacts(TypedDict):

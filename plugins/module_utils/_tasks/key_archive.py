@@ -257,7 +257,13 @@ def _describe_patterns(found: MatchedKeys, keys: list[ExaminedKey]) -> list[prot
         errors = {path: error.build_row() for path, error in matches.errors.items()}
         reports.append(
             protocol.PatternFacts(
-                rows=[], paths=matches.paths, others=matches.others, errors=errors, deeper=matches.deeper
+                rows=[],
+                paths=matches.paths,
+                others=matches.others,
+                errors=errors,
+                deeper=matches.deeper,
+                unreached=matches.unreached,
+                is_missing=matches.is_missing,
             )
         )
     for key in keys:

@@ -56,12 +56,13 @@ def run(task: _Task) -> TaskResult:
 
     if not _has_vault(task) or task.params["seal"] is None:
         raise OptionError("request_id: requires vault, and seal with the directory for the decrypted data")
-    result = _decrypt_with_recovery_request(task, request_id)
-    return _apply_on_failure(task, result)
+    return _decrypt_with_recovery_request(task, request_id)
 
 
 def _apply_on_failure(task: _Task, result: TaskResult) -> TaskResult:
     """Return the task's result, marked as failed if any data was not decrypted and ``on_failure`` is ``fail``."""
+    if task.params["seal"] is not None:  # the host has applied the option before it sealed the directory
+        return result
     rows: list[protocol.Row] = result["results"]
     failed = sum(row["failed"] for row in rows)
     if not failed or task.params["on_failure"] != "fail":

@@ -50,6 +50,7 @@ def run(
             other_files=others,
             patterns=[item for item in items if item.get("match") is not None],
             reports_takeovers=True,
+            requires_directories=declared is not None,
         )
         return archive(job)
 

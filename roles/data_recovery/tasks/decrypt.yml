@@ -40,7 +40,6 @@
         sources: "{{ __keyops_data_sources }}"
         report: "{{ keyops_data_folder }}/report.jsonl"
         overview: "{{ keyops_data_folder }}/overview.txt"
-        on_failure: report
         on_missing_key: "{{ keyops_data_on_missing_key }}"
         seal: *seal
         agent_files: "{{ keyops_agent_files | default(omit) }}"

@@ -194,13 +194,14 @@ def test_an_overwritten_key_returns_with_its_certificate(team):
     call = {"ansible.builtin.include_role": {"name": "keyops.lifecycle.apply"}, "vars": {"keyops_keys": [item]}}
     team.project.write("roles/site/tasks/main.yml", [call])
     certificates = []
-    for _setup in range(2):
+    for is_overwriting in (False, True):
         story.openssl(
             *("req", "-x509", "-newkey", "rsa:2048", "-nodes", "-keyout", key, "-out", certificate, "-subj", "/CN=app"),
             *("-addext", "keyUsage=keyEncipherment", "-addext", "basicConstraints=CA:FALSE", "-days", "3650"),
         )
         certificates.append(certificate.read_bytes())
-        printed = team.play(sites=["shop"]).require_success()
+        result = team.play(sites=["shop"])
+        printed = result.require_failure() if is_overwriting else result.require_success()
     command = re.findall(r"keyops\.lifecycle\.request((?: -e (?:'[^']*'|\S+))+)", printed)[-1]
     requested = team.project.run("request", *shlex.split(command)).require_success()
     for agent in team.agents:

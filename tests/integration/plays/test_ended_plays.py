@@ -73,7 +73,7 @@ def test_an_ended_host_is_named_and_the_others_are_done(tmp_path, action, is_sch
     night = Night(tmp_path, {"meta": action})
     night.project.environment["ANSIBLE_STRATEGY"] = strategy
 
-    output = night.run(is_scheduled=is_scheduled).require_success()
+    output = night.run(is_scheduled=is_scheduled).require_failure()
 
     assert UNFINISHED in output and "FAILED" not in output
     assert night.read_verdict() == {"done": 3, "unfinished": 1}
@@ -121,15 +121,15 @@ def test_a_retirement_that_its_own_task_has_ended_is_named(tmp_path):
     project.variables.update(keyops_keys=[item], keyops_vault={"path": f"{tmp_path}/vault/vault.db", "create": True})
     project.run("provision").require_success()
 
-    output = project.run("retire_host", "-e", "keyops_host=web1 keyops_reason=replaced").require_success()
+    output = project.run("retire_host", "-e", "keyops_host=web1 keyops_reason=replaced").require_failure()
 
-    assert UNFINISHED in output
+    assert "web1: one of your own tasks has ended the play" in output
     assert (project.keys / "www.key").exists()
 
 
 @pytest.mark.full
 def test_an_import_that_is_skipped_only_for_localhost_gives_its_verdict(tmp_path):
     night = Night(tmp_path, {"meta": "end_play"})
-    output = night.run(when="inventory_hostname is match('web')").require_success()
+    output = night.run(when="inventory_hostname is match('web')").require_failure()
     assert UNFINISHED in output
     assert night.read_verdict() == {"done": 3, "unfinished": 1}

@@ -70,7 +70,7 @@ def test_provision_changes_no_adopted_file_and_evaluates_no_text_of_the_host(tmp
     code, text = run(tmp_path, inventory, "keyops.lifecycle.adopt")
     assert code == 0 and "5 key(s) adopted" in text, text
     code, text = run(tmp_path, inventory, "keyops.lifecycle.provision")
-    assert code == 0, text
+    assert code == 2 and "failed=0" in text and "(world-readable-key)" in text, text
     assert {path: (path.read_bytes(), path.stat().st_mode) for path in before} == before
     csr = x509.load_pem_x509_csr((etc / f"{TEMPLATE}.key.keyops.csr").read_bytes())
     assert csr.subject.rfc4514_string() == f"CN={TEMPLATE}" and not list(etc.glob("42*"))

@@ -49,12 +49,45 @@ def test_each_new_match_is_archived_once(app, playbook):
     assert app.list_archived() == ["enc-01.pem", "enc-02.pem"]
 
 
-def test_a_missing_directory_is_reported_and_is_no_failure(app):
+def list_problems(app, playbook="archive"):
+    return [problem.id for problem in app.run(playbook, succeeds=False).problems]
+
+
+def test_a_missing_directory_fails_only_archive(app):
     app.directory.rmdir()
-    screen = app.run("archive", keyops_strict=True).screen
-    assert "enc-*.pem has matched 0 key(s) on 1 host(s)." in screen
-    assert "host(s) had nothing to archive" in screen
-    assert not app.directory.exists()
+    assert "enc-*.pem has matched 0 key(s) on 1 host(s)." in app.run("apply", keyops_strict=True).screen
+    assert list_problems(app) == ["pattern-directory-missing"]
+    app.directory.mkdir()
+    assert "host(s) had nothing to archive" in app.run("archive").screen
+
+
+@pytest.mark.parametrize("playbook", ["archive", "apply"])
+def test_a_link_fails_the_run_until_an_item_has_its_key(app, playbook):
+    (app.directory / "enc-current.pem").symlink_to(app.write("enc-01.pem"))
+    (app.directory / "enc-dangling.pem").symlink_to("nothing")
+    app.run(playbook)
+    (app.directory / "enc-02.pem").symlink_to(app.write("data/key-2.pem"))
+    assert list_problems(app, playbook) == ["pattern-skips-keys"]
+    app.run(playbook, keyops_on_refusal="skip")
+
+    app.other_items.append({**app.item, "key": str(app.directory / "data"), "match": "key-*.pem"})
+    app.run(playbook)
+    assert app.list_archived() == ["enc-01.pem", "key-2.pem"]
+
+
+def test_an_overwritten_match_without_a_wildcard_fails_until_it_is_given_up(app):
+    app.item["match"] = "enc.pem"
+    app.write("enc.pem")
+    app.run("archive")
+    path = app.write("enc.pem")
+    assert list_problems(app) == list_problems(app, "apply") == ["archived-key-overwritten"]
+
+    app.other_items.append(
+        {"key": str(path), "usage": "key_agreement", "accept_declared_usage": True, "lost": "replace"}
+    )
+    app.run("provision")
+    app.other_items.clear()
+    app.run("archive")
 
 
 @pytest.mark.parametrize("on_refusal", ["fail", "skip"])
@@ -266,7 +299,7 @@ def test_a_night_without_new_keys_costs_one_call(app, has_listed_key):
 def test_a_pattern_that_sees_only_subdirectories_shows_one_that_works(app, match, example):
     app.write("key-01/enc.pem")
     app.item["match"] = match
-    assert f"match: '{example}'" in app.run("archive").screen
+    assert f"match: '{example}'" in app.run("archive", succeeds=False).message
     app.item["match"] = example
     app.run("archive")
     assert app.list_archived() == ["enc.pem"]
@@ -277,7 +310,7 @@ def test_only_matching_subdirectories_are_entered_and_no_link(app):
     for name in ("key-01/enc-good.pem", "key-01/deep/enc-deep.pem", "other/enc-other.pem", "enc-top.pem"):
         app.write(name)
     (app.directory / "key-link").symlink_to("other")
-    assert "key-link" in app.run("archive").screen
+    assert "key-link/enc-other.pem" in app.run("archive", succeeds=False).message
     assert app.list_archived() == ["enc-good.pem"]
 
 
@@ -305,7 +338,7 @@ def test_recovery_recreates_the_directories_of_a_match(app, removed):
     app.run("archive")
     shutil.rmtree(app.directory / removed)
 
-    assert "no longer on the host" in app.run("archive").screen
+    assert "no longer on the host" in app.run("archive", succeeds=bool(removed)).screen
     if removed:
         for playbook in ("provision", "audit", "status"):
             assert "keyops_keys__ROLE" not in app.run(playbook).screen

@@ -14,14 +14,23 @@ from simulation.player.runs import Run
 from simulation.remedies import registry
 from simulation.services import OTHER_PASSPHRASE
 
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import location_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.vault.open import open_vault
+
 pytestmark = pytest.mark.system
-WARNING = "was overwritten by"
+CAUSE = "was overwritten by"
 
 
 def succeed(simulation, playbook, **variables):
     outcome = simulation.run(Run(playbook, variables))
     assert outcome.succeeded, outcome.message
     return outcome.screen
+
+
+def fail(simulation, playbook, **variables):
+    outcome = simulation.run(Run(playbook, variables))
+    assert {problem.id for problem in outcome.problems} == {"archived-key-overwritten"}
+    return outcome.message
 
 
 def write_key(item):
@@ -54,8 +63,8 @@ def test_overwritten_key_is_reported_until_it_is_recovered(simulation):
     write_key(item)
     new_content = Path(item["key"]).read_bytes()
     assert audit(simulation) == [("KL064", former_id)]
-    assert WARNING in succeed(simulation, "archive")
-    assert WARNING not in succeed(simulation, "archive")
+    assert CAUSE in fail(simulation, "archive")
+    assert CAUSE in fail(simulation, "apply")
     assert audit(simulation) == [("KL064", former_id)]
 
     remedy = next(remedy for remedy in simulation.last.outcome.remedies if remedy["action"] == "recover")
@@ -71,23 +80,25 @@ def test_overwritten_key_is_reported_until_it_is_recovered(simulation):
 def test_giving_up_the_former_key_keeps_the_new_one_expected(simulation):
     item, _former_id = archive_application_key(simulation)
     write_key(item)
-    assert WARNING in succeed(simulation, "provision")
+    assert CAUSE in fail(simulation, "provision")
     new_id = simulation.state.find_key(item["key"]).key_id
     item["lost"] = "replace"
+    assert simulation.run(Run("provision", check_mode=True)).succeeded
     succeed(simulation, "provision")
     del item["lost"]
+    succeed(simulation, "apply")
     assert audit(simulation) == []
     Path(item["key"]).unlink()
     assert audit(simulation) == [("KL031", new_id)]
 
 
 @pytest.mark.full
-def test_rotation_warns_of_the_overwritten_key_and_does_not_hide_it(simulation):
+def test_rotation_fails_for_the_overwritten_key_and_does_not_hide_it(simulation):
     item, former_id = archive_application_key(simulation)
     write_key(item)
     succeed(simulation, "status")  # the simulation reads its hosts after each run
     new_id = simulation.state.find_key(item["key"]).key_id
-    assert WARNING in succeed(simulation, "rotate", keyops_rotate_key_ids=[new_id])
+    assert CAUSE in fail(simulation, "rotate", keyops_rotate_key_ids=[new_id])
     assert audit(simulation) == [("KL064", former_id)]
 
 
@@ -110,5 +121,8 @@ def test_replacement_that_the_operator_asked_for_is_not_reported(simulation, cha
     item.clear()
     item.update(declared)
     assert simulation.state.find_key(item["key"]).key_id != former_id
-    assert WARNING not in screen
+    assert CAUSE not in screen
+    with open_vault({"backend": "sqlite", "path": str(simulation.world.vault_path)}, False) as vault:
+        expected = location_notes.find_expected(vault, "host1")
+    assert expected and not location_notes.list_superseded(expected), "idle runs would read the whole history"
     assert audit(simulation) == []

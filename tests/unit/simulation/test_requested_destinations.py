@@ -146,7 +146,7 @@ def request_overwritten_key(simulation, key, item):
     former_id = hashlib.sha256(story.openssl("pkey", "-in", key, "-pubout", "-outform", "DER")).hexdigest()
     _key, certificate = create_certified_key(key.parent, key.stem)
     certificate.replace(item["certificate"])
-    assert play(simulation, "archive", {}, [item]).succeeded
+    assert "archived-key-overwritten" in play(simulation, "archive", {}, [item]).message
     former = Path(f"{key}.{former_id[:16]}")
     selection = [{"key_id": former_id, "key": str(former)}]
     assert play(simulation, "request", {**REQUEST, "keyops_request_keys": selection}, [item]).succeeded

@@ -52,20 +52,24 @@ def test_a_host_that_was_never_visited_fails_the_run(fleet, mode):
     assert key_id(Path(last["key"])) == old_id
     failures = list_failures(outcome)
     assert "was not visited" in failures["host4"]
-    assert ("host0" in failures) == (mode == "serial")
+    assert ("ended the play" in failures["host0"]) == (mode == "scheduled")
     assert outcome.artifacts["keyops_result"]["outcome"] == "failed"
 
 
-def test_a_host_that_its_own_task_has_ended_is_named_and_fails_no_run(fleet):
+def test_a_host_that_its_own_task_has_ended_fails_the_run_until_the_task_is_corrected(fleet):
     add_due_keys(fleet, "host0")
     end_play_on(fleet, "host0")
 
     outcome = fleet.measure(Run("rotate", {"keyops_strict": True})).outcome
 
-    assert outcome.succeeded, outcome.message
+    assert [(problem.host, problem.id) for problem in outcome.problems] == [("host0", "hosts-ended-by-own-tasks")]
     assert "1 host(s) UNFINISHED, because your own tasks have ended their play: host0." in outcome.screen
     assert '"verdict": {"done": 5, "failed": 0, "unreachable": 0, "postponed": 0, "unfinished": 1}' in outcome.output
     assert [row["host"] for row in outcome.artifacts["keyops_result"]["failed_keys"]] == ["host0"]
+
+    (fleet.directory / "corrected.yml").write_text(json.dumps([{"ansible.builtin.debug": {}, "when": False}]))
+    fleet.hosts["host0"]["keyops_rotation_notify"] = str(fleet.directory / "corrected.yml")
+    assert fleet.measure(Run("rotate")).outcome.succeeded
 
 
 @pytest.mark.parametrize("playbook", ["rotate", "apply"])
@@ -93,7 +97,7 @@ def test_a_host_that_was_waiting_for_its_turn_fails_the_run(fleet, playbook):
     outcome = fleet.measure(Run(playbook)).outcome
 
     failures = list_failures(outcome)
-    assert list(failures) == ["host0"]
+    assert list(failures) == ["host0", "ca"]
     assert "before its work was done" in failures["host0"]
     assert "ended their play: ca." in outcome.screen
 

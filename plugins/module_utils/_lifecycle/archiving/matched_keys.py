@@ -8,6 +8,7 @@ No file's problem affects another: an unreadable one is reported with its cause,
 
 from __future__ import annotations
 
+import os
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, field, replace
 
@@ -35,6 +36,8 @@ class Matches:
         errors: By the path of a file, or by the pattern itself, why it cannot be read.
         files: How each readable key file stores its key.
         deeper: An example of a pattern with a slash, if this one may have missed keys in subdirectories.
+        unreached: The key files behind its links or one level deeper, which no item declares or matches.
+        is_missing: Whether its directory does not exist.
     """
 
     paths: list[str] = field(default_factory=list)
@@ -42,6 +45,8 @@ class Matches:
     errors: dict[str, KeyopsError] = field(default_factory=dict)
     files: list[file_forms.KeyFile] = field(default_factory=list)
     deeper: str | None = None
+    unreached: list[str] = field(default_factory=list)
+    is_missing: bool = False
 
 
 @dataclass
@@ -80,6 +85,7 @@ def examine(
                     existing += _read_keys(key_item, stores, matches)
         found.keys, unexamined = examine_existing_keys(subtask, stores, existing)
         found.opened = stores.collect_certificates().opened
+    _find_unreached(patterns, found, declared)
     messages.report(*unexamined)
     return found
 
@@ -116,7 +122,24 @@ def _list_matches(pattern: KeyPattern, declared: Collection[str]) -> Matches:
         deeper = pattern.suggest_deeper(listing)
     except KeyopsError as error:
         return Matches(errors={pattern.text: error})
-    return Matches(listing.files, listing.others, dict(listing.errors), deeper=deeper)
+    is_missing = not os.path.exists(pattern.directory)
+    return Matches(listing.files, listing.others, dict(listing.errors), deeper=deeper, is_missing=is_missing)
+
+
+def _find_unreached(patterns: Sequence[KeyItem], found: MatchedKeys, declared: Collection[str]) -> None:
+    """Add the key files that each pattern misses. All patterns come first, since a link may lead to any match."""
+    doubtful = [
+        (item, matches) for item, matches in zip(patterns, found.by_pattern) if matches.others or matches.deeper
+    ]
+    if not doubtful:
+        return
+    handled = {os.path.realpath(path) for path in (*declared, *found.pattern_indexes)}
+    for item, matches in doubtful:
+        pattern = KeyPattern(normalize_location(item["key"]), str(item.get("match")))
+        try:
+            matches.unreached = pattern.list_unreached(key_patterns.Listing(matches.paths, matches.others), handled)
+        except KeyopsError as error:
+            matches.errors[pattern.text] = error
 
 
 def _read_keys(item: KeyItem, stores: OpenStores, matches: Matches) -> list[tuple[KeyItem, KeyFacts]]:

@@ -3,7 +3,7 @@
 
 """Describe the properties of a key file that a rotation cannot safely give its successor, and therefore refuses.
 
-Provisioning and adoption warn in the words in which the rotation refuses (_lifecycle/rotation/switch_obstacles.py).
+Provisioning and adoption report them in the words of that refusal (_lifecycle/rotation/switch_obstacles.py).
 """
 
 from __future__ import annotations

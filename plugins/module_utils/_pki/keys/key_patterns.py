@@ -3,8 +3,8 @@
 
 """The option ``match`` of an item, which selects the files that an application writes to a directory.
 
-A pattern selects regular files directly in its directory or, if it has a slash, one level below. It follows no link,
-and leaves out the files of other items.
+A pattern selects regular files directly in its directory or, if it has a slash, one level below. It selects nothing
+through a link, and leaves out the files of other items.
 """
 
 from __future__ import annotations
@@ -147,6 +147,26 @@ class KeyPattern:
         has_matches = any(any(_scan(path, self.names)) for path in readable)
         return deeper.names if has_matches else None
 
+    def list_unreached(self, listing: Listing, handled: Collection[str]) -> list[str]:
+        """Return the key files that this pattern misses because they are behind a link, or one level deeper.
+
+        Args:
+            handled: The real paths of the files that the host's items declare or match.
+        """
+        paths = []
+        for path in listing.others:
+            if not os.path.isdir(path):
+                paths.append(path)
+            elif not self.subdirectory_names:
+                paths += filter(_has_private_pem, _list_readable(path, "*"))
+            elif not self.covers(path):  # a link in place of a subdirectory
+                paths += _list_readable(path, self.file_names)
+        if not listing.files and not self.subdirectory_names:
+            for subdirectory in KeyPattern(self.directory, f"*/{self.names}").list_subdirectories():
+                paths += _list_readable(subdirectory, self.names)
+        unhandled = {path for path in paths if os.path.isfile(path) and os.path.realpath(path) not in handled}
+        return sorted(_escape_invalid(path) for path in unhandled if not _has_only_public_data(os.path.realpath(path)))
+
     def _add_subdirectories(self, listing: Listing, declared: Collection[str]) -> None:
         """Add the matches in each matching subdirectory. One that cannot be read affects no other."""
         for entry in _scan(self.directory, self.subdirectory_names):
@@ -225,6 +245,19 @@ def _scan(directory: str, names: str) -> Iterator[os.DirEntry[str]]:
     except OSError as error:
         remedy = offer("with match, give a directory that the task's user can read", "correct")
         raise FileError(f"{_escape_invalid(directory)}: {error.strerror}", remedy) from None
+
+
+def _list_readable(directory: str, names: str) -> list[str]:
+    """Return the paths with matching names in a directory that no pattern selects; none if it cannot be read."""
+    return [entry.path for entry in _scan(directory, names)] if os.access(directory, os.R_OK) else []
+
+
+def _has_private_pem(path: str) -> bool:
+    """Return whether a path is a readable regular file with a private key in PEM."""
+    try:
+        return os.path.isfile(path) and b"PRIVATE KEY-----" in safe_files.read_file(path)
+    except FileError:  # nothing suggests that it is a key
+        return False
 
 
 def _escape_invalid(path: str) -> str:

@@ -81,12 +81,14 @@ class ExpectedKeys:
             file stands for the locations of all its identities.
         noted_at: By the task's key reference, its spelling in ``on_host``.
         banned: The locations of ``in_task`` whose keys are missing, but not lost, because they are banned.
+        superseded: By key ID, the normalized locations of the host's keys that may have been overwritten earlier.
     """
 
     on_host: Mapping[str, str] = field(repr=False)
     in_task: Mapping[str, str]
     noted_at: Mapping[str, str] = field(default_factory=dict, repr=False)
     banned: frozenset[str] = frozenset()
+    superseded: Mapping[str, str] = field(default_factory=dict, repr=False)
 
     def merge_receipts(self, expected_by_receipts: Mapping[str, str]) -> ExpectedKeys:
         """Return a copy that also expects the keys which the host's own archive receipts name but the vault does not.
@@ -190,9 +192,10 @@ def find_expected_keys(host: ManagedHost, keys: Iterable[str], placement: Placem
         return ExpectedKeys({}, {})
     placement = placement or Placement()
     noted = location_notes.find_expected(host.vault, host.name)
+    superseded = location_notes.list_superseded(noted)
     if placement.corrections:
         noted = {location: key_id for location, key_id in {**noted, **placement.corrections}.items() if key_id}
-    return select_expected_keys(noted, keys, placement.other_locations)
+    return replace(select_expected_keys(noted, keys, placement.other_locations), superseded=superseded)
 
 
 def select_expected_keys(expected: Mapping[str, str], keys: Iterable[str], others: Iterable[str] = ()) -> ExpectedKeys:

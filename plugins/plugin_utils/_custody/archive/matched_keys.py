@@ -5,7 +5,7 @@
 """Report what the patterns of an archiving have matched (the option ``match``; module_utils/_pki/keys/key_patterns.py).
 
 A match that is refused or unreadable stops no other key, and is a failure only after they are archived. One that has
-vanished is a warning, because applications prune their keys.
+vanished is a warning, because applications prune their keys. A key behind a link, or one level deeper, is a problem.
 """
 
 from __future__ import annotations
@@ -81,7 +81,7 @@ def report(
         count = len(facts["rows"]) + sum(map(pattern.covers, facts["errors"]))
         counts.append(protocol.MatchRow(key=pattern.directory, match=pattern.names, count=count))
         matched_paths.update(facts["errors"], (row["key"] for row in facts["rows"]))
-        _report_skipped(pattern, facts)
+        _report_skipped(pattern, facts, must_fail)
         _report_odd_paths(pattern, facts["rows"])
         unseen = [path for path in expected if posixpath.dirname(path) in facts["errors"]]
         _report_vanished(pattern, expected, {*present, *facts["paths"], *unseen})
@@ -99,6 +99,17 @@ def report(
     return replace(outcome, rows=rows, matches=counts, failure=Failure.join(failures))
 
 
+def report_missing_directories(patterns: Sequence[protocol.KeyItem], reports: Sequence[protocol.PatternFacts]) -> None:
+    """Report each pattern whose directory does not exist."""
+    for pattern, facts in zip(key_patterns.list_patterns(patterns), reports):
+        if facts["is_missing"]:
+            cause = f"{pattern.text}: nothing was archived, because its directory does not exist"
+            remedy = offer(
+                "Correct key in the item, or start the application. If the keys are lost, recover them", "correct"
+            )
+            messages.report(Message("pattern-directory-missing", cause, remedy, place=pattern.directory))
+
+
 def _build_unreadable_row(path: str, error: ErrorRow) -> protocol.Row:
     return protocol.Row(
         key=path,
@@ -114,13 +125,20 @@ def _build_unreadable_row(path: str, error: ErrorRow) -> protocol.Row:
     )
 
 
-def _report_skipped(pattern: KeyPattern, facts: protocol.PatternFacts) -> None:
+def _report_skipped(pattern: KeyPattern, facts: protocol.PatternFacts, must_fail: bool) -> None:
     """Report if a pattern has matched something that is no key file, or may have missed subdirectories."""
     remedy = remedies.NONE
     if facts["deeper"]:
         advice = f"For keys in subdirectories, give both levels, as in match: '{facts['deeper']}'"
         remedy = Remedy(escape_controls(advice))
-    if facts["others"]:
+    if facts["unreached"] and must_fail:
+        unreached = join_first(facts["unreached"], _MAX_NAMED_FILES)
+        cause = f"{pattern.text}: keys behind a link or in a subdirectory are not archived: {unreached}"
+        remedy = offer(
+            remedy.text or "Add an item whose key and match select the files that the links lead to", "correct"
+        )
+        messages.report(Message("pattern-skips-keys", escape_controls(cause), remedy, place=pattern.text))
+    elif facts["others"]:
         others = join_first(facts["others"], _MAX_NAMED_FILES)
         cause = f"{pattern.text}: not archived, because it is a link, or no file with a private key: {others}"
         messages.report(Message("match-is-no-key-file", escape_controls(cause), remedy, place=pattern.text))
@@ -157,8 +175,11 @@ def _report_vanished(pattern: KeyPattern, expected: Mapping[str, str], present: 
 def _report_overwritten(
     pattern: KeyPattern, rows: Sequence[protocol.FactsRow], expected: Mapping[str, str], present: Collection[str | None]
 ) -> None:
-    """Report the archived matches that have given way to other keys. Their paths no longer select them."""
-    former = {row["key"]: expected[row["key"]] for row in rows if row["key"] in expected}
+    """Report the archived matches that have given way to other keys. Their paths no longer select them.
+
+    A pattern without a wildcard names one file, which overwritten_keys.py reports like a declared key.
+    """
+    former = {row["key"]: expected[row["key"]] for row in rows if row["key"] in expected and row["key"] != pattern.text}
     gone = [f"{path} was {key_id}" for path, key_id in former.items() if key_id not in present]
     if gone:
         cause = (

@@ -2,14 +2,14 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Warn of a declared, archived key that an unknown key has overwritten (_state/ledger/overwrites.py), or give it up.
+"""Report a declared, archived key that an unknown key has overwritten, until it is recovered or given up.
 
 The new key stays in use and is archived. The former key is recovered under the name of an old key, next to the new one.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 
 from ....module_utils._base import messages
@@ -26,14 +26,17 @@ from ..._state.log import event_log
 from . import lost_keys
 
 
-def report(host: ManagedHost, found: Mapping[str, str], gone: Mapping[str, str]) -> None:
+def report(host: ManagedHost, found: Mapping[str, str], gone: Mapping[str, str], matches: Collection[str]) -> None:
     """Report each expected key that an unknown key has overwritten. Only a difference causes a read.
 
     Args:
         found: By declared location, the IDs of the host's keys.
-        gone: By declared location, the IDs of the keys that the vault expects and that the host lacks.
+        gone: By key ID, the declared locations of the expected or superseded keys that the host lacks.
+        matches: The locations that a pattern declares. Its item cannot have ``lost``.
     """
-    replaced = {key: gone[key] for key in gone if key in found and not KeyLocation.parse(key).is_successor}
+    replaced = {
+        key_id: key_id for key_id, key in gone.items() if key in found and not KeyLocation.parse(key).is_successor
+    }
     former_ids = set(differences.select_lost(host.vault, replaced).values())
     if not former_ids:
         return
@@ -46,7 +49,7 @@ def report(host: ManagedHost, found: Mapping[str, str], gone: Mapping[str, str])
 
     for key in overwritten:
         if revisions[key.former_id]:
-            remedy = offer_recovery(key, revisions[key.former_id], host.name, host.inventory)
+            remedy = offer_recovery(key, revisions[key.former_id], host.name, host.inventory, key.location in matches)
             remedy = replace(remedy, text=escape_controls(remedy.text))
             cause = escape_controls(f"{key.location}: {describe(key)} Its archive stays")
             messages.report(Message("archived-key-overwritten", cause, remedy, key.location, key.former_id))
@@ -57,11 +60,14 @@ def describe(overwrite: Overwrite) -> str:
     return f"the archived key {overwrite.former_id[:16]}... was overwritten by the key {overwrite.new_id[:16]}..."
 
 
-def offer_recovery(overwrite: Overwrite, revisions: Sequence[Record], host: str, inventory: Sequence[str]) -> Remedy:
+def offer_recovery(
+    overwrite: Overwrite, revisions: Sequence[Record], host: str, inventory: Sequence[str], is_match: bool = False
+) -> Remedy:
     """Return the advice on an overwritten key, which ends in the command that requests it."""
     location = KeyLocation.parse(overwrite.location)
     request = lost_keys.offer_request_as_predecessor(host, inventory, location, overwrite.former_id, revisions)
+    item = "an item for this file, without match," if is_match else "its item"
     return (
-        f"If its data is not needed, set 'lost: replace' in its item for one run of {PROVISION.name}. "
+        f"If its data is not needed, set 'lost: replace' in {item} for one run of {PROVISION.name}. "
         "To get the former key back next to the new one, "
     ) + request

@@ -42,6 +42,10 @@ class Archiving(KeyJob[protocol.KeyItem]):
         patterns: The items with ``match``, which are not among ``items``.
         reports_takeovers: Whether a key that stays another person's is a problem, because no other step replaces or
             refuses it.
+        requires_directories: Whether a pattern's missing directory is a problem. It is none for a role that may run
+            before its application's first start.
+        settled: The locations at which no key counts as overwritten: the item has ``lost: replace``, or this run has
+            generated the key.
     """
 
     settings: protocol.ArchiveSettings = field(repr=False)
@@ -54,6 +58,8 @@ class Archiving(KeyJob[protocol.KeyItem]):
     other_files: Mapping[str, str | None] = field(default_factory=dict, repr=False)
     patterns: Sequence[protocol.KeyItem] = field(default=(), repr=False)
     reports_takeovers: bool = False
+    requires_directories: bool = False
+    settled: Collection[str] = ()
 
 
 @dataclass(frozen=True)

@@ -15,8 +15,10 @@ from functools import cache, partial
 
 from ....module_utils._base import messages
 from ....module_utils._base.formats import canonical
+from ....module_utils._base.locations import spellings
 from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._base.messages import Message
+from ....module_utils._pki.keys import key_patterns
 from ....module_utils._protocol import key_archive as protocol
 from ..._ansible import agent_doubts
 from ..._ansible.managed_host import ManagedHost
@@ -279,7 +281,7 @@ def check_locations(job: Archiving, report: HostReport, in_vault: KeysInVault, p
     with messages.hold() as warnings:
         displaced = _find_displaced(host, plan.located, in_vault, report.expected)
         if not job.owners:
-            _report_overwritten(host, report)
+            _report_overwritten(job, report)
         if not report.expected.on_host and not job.owners:
             replaced_hosts.report(host, plan.decisions)
     return LocationCheck(displaced, warnings)
@@ -300,10 +302,22 @@ def _find_displaced(
     return displaced.keys()
 
 
-def _report_overwritten(host: ManagedHost, report: HostReport) -> None:
-    """Report each declared key that an unknown key has overwritten. Matches have their own message."""
-    declared = report.keys.rows[: report.keys.declared_count]
-    found = {row["key"]: row["key_id"] for row in declared if row["key_id"]}
-    present_ids = {row["key_id"] for row in report.keys.rows}
-    gone = {location: key_id for location, key_id in report.expected.in_task.items() if key_id not in present_ids}
-    overwritten_keys.report(host, found, gone)
+def _report_overwritten(job: Archiving, report: HostReport) -> None:
+    """Report each declared key that an unknown key has overwritten. A wildcard's matches have their own message."""
+    rows = report.keys.rows
+    named = {pattern.text for pattern in key_patterns.list_patterns(job.patterns)}
+    matches = {row["key"] for row in rows if row["key"] in named}
+    watched = {row["key"] for row in rows[: report.keys.declared_count]}.union(matches).difference(job.settled)
+    found = {row["key"]: row["key_id"] for row in rows if row["key_id"] and row["key"] in watched}
+
+    expected = report.expected
+    former = [*expected.in_task.items(), *((key, expected.on_host[key]) for key in matches if key in expected.on_host)]
+    if expected.superseded:
+        noted_at = spellings.match(found, expected.on_host)
+        declared_as = {noted: key for key, noted in noted_at.items()}
+        former += [
+            (declared_as[noted], key_id) for key_id, noted in expected.superseded.items() if noted in declared_as
+        ]
+    present_ids = {row["key_id"] for row in rows}
+    gone = {key_id: location for location, key_id in former if key_id not in present_ids}
+    overwritten_keys.report(job.host, found, gone, matches)

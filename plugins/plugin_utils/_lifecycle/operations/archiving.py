@@ -191,5 +191,7 @@ def _report_failures(job: Archiving, report: HostReport, plan: TaskPlan, outcome
     if not job.patterns:
         return outcome
     pattern_facts = report.reply.relay.get("patterns", [])
+    if job.requires_directories:
+        matched_keys.report_missing_directories(job.patterns, pattern_facts)
     fails_on_refusal = job.settings["on_refusal"] == "fail"
     return matched_keys.report(outcome, job.patterns, pattern_facts, report.expected.on_host, fails_on_refusal)

@@ -326,6 +326,8 @@ class ProvisioningPass:
         all_items = self._items["key_archive"]
         facts = self._inspections.facts.take()
         absent = {row["key"] for row in self._outcome.generated.rows if row["state"] == "absent"}
+        settled = {item["key"] for item in self._items["private_key"] if item["lost"] == "replace"}
+        settled.update(row["key"] for row in self._outcome.generated.rows if row["action"] == "created")
 
         def archive(items: Sequence[key_archive.KeyItem]) -> Archived:
             job = archiving.Archiving(
@@ -337,6 +339,7 @@ class ProvisioningPass:
                 new_keys=self._list_predicted_keys(),
                 certified_ids=certified_ids,
                 absent=absent,
+                settled=settled,
             )
             return archiving.archive(job, facts if len(items) == len(all_items) else None)
 

@@ -55,7 +55,7 @@ ENTRIES = (
     ),
     Entry(
         "archived-key-overwritten",
-        Kind.ADVICE,
+        Kind.PROBLEM,
         "An unknown key has overwritten a declared, archived key",
         "Recover the former key, or set `lost: replace` for one run",
     ),
@@ -107,14 +107,26 @@ ENTRIES = (
         "Keep that content in a separate file, or in your configuration management",
     ),
     Entry(
+        "pattern-skips-keys",
+        Kind.PROBLEM,
+        "A key is not archived, because it is behind a link that a pattern matches, or one level deeper",
+        "Give both levels in `match`, or add an item for the files that the links lead to",
+    ),
+    Entry(
+        "pattern-directory-missing",
+        Kind.PROBLEM,
+        "`archive` does not find the directory of a pattern",
+        "Correct `key` in the item, or start the application. If the keys are lost, recover them",
+    ),
+    Entry(
         "match-is-no-key-file",
         Kind.ADVICE,
-        "A pattern matches a link, a directory or a file without a private key",
+        "A pattern matches a link, a directory or a public file, which hides no key or is skipped on purpose",
     ),
     Entry(
         "matches-only-in-subdirectories",
         Kind.ADVICE,
-        "A pattern matches no key, but would match in subdirectories",
+        "A pattern would match only in subdirectories, whose files have other items or are skipped on purpose",
         "Give both levels in `match`",
     ),
     Entry(
@@ -138,7 +150,7 @@ ENTRIES = (
     Entry(
         "matched-keys-overwritten",
         Kind.ADVICE,
-        "Other keys have overwritten archived keys that a pattern had matched",
+        "Other keys have overwritten archived keys that a wildcard had matched",
         "To recover one, request it with keyops_request_key_ids, and recover it with keyops_recover_into, which "
         "needs a passphrase of its own",
     ),

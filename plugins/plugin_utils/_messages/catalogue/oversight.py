@@ -25,7 +25,7 @@ ENTRIES: tuple[Entry, ...] = (
     ),
     Entry(
         "key-mode-violates-policy",
-        Kind.ADVICE,
+        Kind.PROBLEM,
         "The mode of an existing key file violates the policy, and the task leaves it unchanged",
         "Set `mode` in the key's item",
     ),

@@ -16,6 +16,12 @@ ENTRIES = (
         "Let the run's user read and write `requests` in the state directory",
     ),
     Entry(
+        "data-left-encrypted",
+        Kind.REFUSAL,
+        "A directory is not sealed, and its recovery request stays open, because some of its data was not decrypted",
+        "Read the reasons in the overview. Data for another owner's keys needs a case of its own",
+    ),
+    Entry(
         "request-is-incomplete",
         Kind.ADVICE,
         "Keys with a certificate for the owner's address are archived for other owners, and were not requested",

@@ -254,8 +254,9 @@ ENTRIES: tuple[Entry, ...] = (
     ),
     Entry(
         "hosts-ended-by-own-tasks",
-        Kind.ADVICE,
-        "Your own tasks have ended the play of some hosts. The playbook's verdict counts them as unfinished",
-        is_about_host=False,
+        Kind.PROBLEM,
+        "Your own tasks have ended a host's play, so its work is unfinished",
+        "Use `when` instead of `meta: end_play`, `end_batch` or `end_host` in your tasks, and run again",
+        is_acceptable=False,
     ),
 )

@@ -11,7 +11,7 @@ from .entry import Entry, Kind
 ENTRIES: tuple[Entry, ...] = (
     Entry(
         "world-readable-key",
-        Kind.ADVICE,
+        Kind.PROBLEM,
         "Every user can read a key file, so a rotation refuses it",
         "Set `mode` in the item",
     ),

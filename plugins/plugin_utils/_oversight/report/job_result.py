@@ -27,7 +27,7 @@ from ..._ansible.run_problems import Problem
 from ..audit.finding_kinds import HOST_NOT_AUDITED, SEVERITIES
 from ..status import screen
 from ..status.volume_states import FAILING
-from . import causes, unreachable_hosts, verdict
+from . import causes, unreachable_hosts
 from .failure_lines import shorten
 from .key_outcomes import KeyOutcome, read_outcomes
 from .play_hosts import Host
@@ -79,13 +79,6 @@ class JobResult:
         if hosts:
             self.outcome = "failed"
             self.failures.append(("", Failure(describe_postponed(hosts))))
-
-    def add_unfinished(self, hosts: Iterable[Host]) -> None:
-        """Count the playbook as failed if the user's own tasks have ended a host, although the run exits with 0."""
-        for host in hosts:
-            if message := verdict.describe_unfinished([host]):
-                self.outcome = "failed"
-                self.failures.append((host.name, Failure(message, HostError.__name__)))
 
     def add_problems(self, problems: Iterable[Problem]) -> None:
         """Count the playbook as failed for the problems that will fail the run when Ansible ends."""

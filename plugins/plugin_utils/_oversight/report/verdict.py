@@ -18,6 +18,7 @@ from typing import Final
 
 from ....module_utils._base.errors import HostError
 from ....module_utils._base.formats.names import escape_controls, join_first
+from ....module_utils._base.messages import Message
 from ....module_utils._base.remedies import offer
 from ..._ansible.failures import Failure
 from . import unreachable_hosts
@@ -67,6 +68,12 @@ def _explain(progress: Progress) -> Failure:
         "Correct the cause above, such as a task of yours with 'meta: end_play', and run this again", "correct"
     )
     return Failure.of_error(HostError(causes[progress], remedy + "."))
+
+
+def explain_unfinished() -> Message:
+    """Return the problem of a host that the user's own tasks have ended."""
+    cause = "one of your own tasks has ended the play before the host's work was done"
+    return Message("hosts-ended-by-own-tasks", cause, offer(_REMEDY, "correct"))
 
 
 def describe_unfinished(hosts: Sequence[Host]) -> str | None:

@@ -17,8 +17,8 @@ A key that is missing from its location is lost. Code that is about to generate 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
 from functools import lru_cache, partial
 from typing import Any
 from weakref import WeakKeyDictionary
@@ -70,11 +70,13 @@ class _Locations:
 
     Attributes:
         unsummarized: The number of those notes that no summary covers.
+        superseded: The result of ``list_superseded``.
     """
 
     expected: KeyIdsByLocation
     last_note: int
     unsummarized: int = 0
+    superseded: Mapping[str, str] = field(default_factory=dict)
 
 
 @dataclass(frozen=True)
@@ -105,6 +107,15 @@ def find_expected(vault: Vault, host: str) -> KeyIdsByLocation:
     if locations.last_note or has_notes(vault):
         return _KeyIdsWithOrigin(locations)
     return _KeyIdsWithOrigin(_Locations(_create_notes_from_records(vault).get(host, {}), last_note=0))
+
+
+def list_superseded(expected: KeyIdsByLocation) -> Mapping[str, str]:
+    """Return, by key ID, the location of each key that another has directly followed, and that was not noted again.
+
+    Only these keys can have been overwritten (overwrites.py). ``expected`` is a result of ``find_expected``, so this
+    costs no request.
+    """
+    return expected.origin.superseded if isinstance(expected, _KeyIdsWithOrigin) else {}
 
 
 def find_expected_by_host(vault: Vault, hosts: Iterable[str]) -> dict[str, KeyIdsByLocation]:
@@ -234,7 +245,7 @@ def _summarize_if_due(vault: Vault, host: str, locations: _Locations) -> None:
         "host": host,
         "created": times.format_time(times.now()),
         "last_note": locations.last_note,
-        "keys": _build_entries(locations.expected),
+        "keys": _build_summary_entries(locations),
     }
     content = canonical.dumps(summary)
     if len(content) > CONTENT_LIMIT:
@@ -243,6 +254,18 @@ def _summarize_if_due(vault: Vault, host: str, locations: _Locations) -> None:
     name = _hash_host_name(host)
     ends = numbered.find_ends(vault, paths.location_summary, [name])
     vault.create({paths.location_summary(name, ends[name] + 1): content})  # a concurrent run's summary is as good
+
+
+def _build_summary_entries(locations: _Locations) -> list[dict[str, str]]:
+    """Return the expected keys, after the superseded keys of their locations. The last entry of a location counts."""
+    former_ids: dict[str, list[str]] = {}
+    for key_id, location in locations.superseded.items():
+        former_ids.setdefault(location, []).append(key_id)
+    return [
+        {"place": location, "key_id": key_id}
+        for location, expected_id in locations.expected.items()
+        for key_id in (*former_ids.get(location, ()), expected_id)
+    ]
 
 
 def derive_from_records(vault: Vault) -> dict[str, KeyIdsByLocation]:
@@ -317,7 +340,7 @@ def _read_locations(vault: Vault, hosts: Iterable[str]) -> dict[str, _Locations]
 
     other_names = hosts_by_name.keys() - locations_by_name.keys()
     for name, notes in numbered.read(vault, paths.key_locations, other_names).items():
-        locations_by_name[name] = _Locations(_merge_notes({}, notes), len(notes), unsummarized=len(notes))
+        locations_by_name[name] = _advance(_Locations({}, last_note=0), notes)
     return {host: locations_by_name[name] for name, host in hosts_by_name.items()}
 
 
@@ -335,17 +358,23 @@ def _read_summarized(vault: Vault, names: Iterable[str]) -> dict[str, _Locations
     for name, notes in numbered.read(vault, paths.key_locations, summaries, starts).items():
         if not notes:
             continue
-        later_notes = notes[1:]
-        summarized = {entry["place"]: entry["key_id"] for entry in summaries[name]["keys"]}
-        expected = _merge_notes(summarized, later_notes)
-        locations_by_name[name] = _Locations(expected, starts[name] + len(later_notes), len(later_notes))
+        entries = [(entry["place"], entry["key_id"]) for entry in summaries[name]["keys"]]
+        expected = dict(entries)
+        superseded = {key_id: location for location, key_id in entries if key_id and expected[location] != key_id}
+        locations_by_name[name] = _advance(_Locations(expected, starts[name], superseded=superseded), notes[1:])
     return locations_by_name
 
 
 def _merge_notes(initial: KeyIdsByLocation, notes: Iterable[bytes]) -> KeyIdsByLocation:
     """Apply a host's location notes to the ``initial`` key IDs, in order, and return the key IDs by path or URI."""
-    expected = dict(initial)
-    locations_by_key_id = {key_id: location for location, key_id in initial.items()}
+    return _advance(_Locations(initial, last_note=0), list(notes)).expected
+
+
+def _advance(initial: _Locations, notes: Sequence[bytes]) -> _Locations:
+    """Return the result after the notes that follow those of ``initial``."""
+    expected = dict(initial.expected)
+    superseded = dict(initial.superseded)
+    locations_by_key_id = {key_id: location for location, key_id in expected.items()}
     for content in notes:
         for location, key_id in _parse_note(content):
             # A key that is noted at another location has moved there.
@@ -353,10 +382,14 @@ def _merge_notes(initial: KeyIdsByLocation, notes: Iterable[bytes]) -> KeyIdsByL
             if key_id and expected.get(previous_location) == key_id:
                 del expected[previous_location]
 
+            if key_id and expected.get(location):
+                superseded[expected[location]] = location
+            superseded.pop(key_id, None)
             expected[location] = key_id
             locations_by_key_id[key_id] = location
 
-    return {location: key_id for location, key_id in expected.items() if key_id}
+    expected = {location: key_id for location, key_id in expected.items() if key_id}
+    return _Locations(expected, initial.last_note + len(notes), len(notes), superseded)
 
 
 @lru_cache(maxsize=256)  # each operation of a task asks for the same host's notes

@@ -317,7 +317,7 @@ def test_no_host_gets_policy_code() -> None:
         assert "plugin_utils._policy" not in path.read_text(), path
 
 
-def test_a_mode_that_nobody_named_stays_and_is_told(scene: story.Scene) -> None:
+def test_a_mode_that_nobody_named_stays_and_is_a_problem(scene: story.Scene, reported: list) -> None:
     host = scene.machine("mail1")
     item = key(host)
     host.run("private_key", keys=[item])
@@ -327,4 +327,6 @@ def test_a_mode_that_nobody_named_stays_and_is_told(scene: story.Scene) -> None:
     for regenerate in ("fail", "never"):
         result = host.run("private_key", keys=[{**item, "regenerate": regenerate}], policy=policy)
         assert not result["changed"] and path.stat().st_mode & 0o777 == 0o660
-        assert any("usages.signature.maximum_mode" in warning for warning in result["warnings"])
+        (problem,) = [message for message in reported if message.id == "key-mode-violates-policy"]
+        assert "usages.signature.maximum_mode" in problem.cause
+        reported.clear()

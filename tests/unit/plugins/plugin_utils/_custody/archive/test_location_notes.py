@@ -68,3 +68,22 @@ def test_the_end_of_a_series_of_any_length_is_found() -> None:
     assert numbered.find_ends(vault, paths.key_locations, lengths) == lengths
     recent = numbered.read_backward(vault, paths.key_locations, lengths, lambda content: content[0] < 7)
     assert recent == {name: [bytes([number]) for number in range(7, end + 1)] for name, end in lengths.items()}
+
+
+def test_a_superseded_key_outlasts_summaries_until_it_is_released() -> None:
+    vault = MemoryVault()
+    former_id, new_id = "a" * 64, "b" * 64
+
+    def note(location: str, key_id: str) -> None:
+        location_notes.record_changes(vault, "mail1", {location: key_id}, location_notes.find_expected(vault, "mail1"))
+
+    note("/mail.key", former_id)
+    note("/mail.key", new_id)
+    for number in range(20):
+        note(f"/other-{number}.key", f"{number:064x}")
+    assert len(vault.list("places/summary/")) > 1
+    assert location_notes.list_superseded(location_notes.find_expected(vault, "mail1")) == {former_id: "/mail.key"}
+
+    location_notes.record_release(vault, "mail1", "/mail.key", former_id)
+    expected = location_notes.find_expected(vault, "mail1")
+    assert expected["/mail.key"] == new_id and not location_notes.list_superseded(expected)

@@ -20,7 +20,9 @@ from encrypted_data.departed import Case
 from faults import broken_objects, killing
 from plays import story
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import messages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import (
+    DataError,
     FileError,
     FormatError,
     HostError,
@@ -794,3 +796,20 @@ def test_a_directory_sealed_without_nameless_files_verifies(case: Case, monkeypa
     case.approve(request_id)
     case.recover(request_id)
     assert sealed_directory.verify(str(case.folder), None).problems == ()
+
+
+def test_data_that_stays_encrypted_is_sealed_only_once_that_is_accepted(case: Case) -> None:
+    damaged = case.worker.folder / "mid.p7m"
+    damaged.write_bytes(damaged.read_bytes()[:-40])
+    request_id = case.ask()
+    case.approve(request_id)
+
+    with pytest.raises(DataError, match=r"1 of 3 items.*data-left-encrypted"):
+        case.recover(request_id, on_failure="fail")
+
+    assert case.requests() and not sealed_directory.is_sealed(str(case.folder))
+    assert sum(outputs(case).get(name) == content for name, content in case.contents.items()) == 2
+    with messages.collect([messages.Accepted(id="data-left-encrypted", place=str(case.folder), key_id="")]):
+        assert not case.recover(request_id, on_failure="fail").get("failed")
+    assert sealed_directory.verify(str(case.folder), None).summary["failed"] == 1
+    assert not case.recover(request_id, on_failure="fail").get("failed")

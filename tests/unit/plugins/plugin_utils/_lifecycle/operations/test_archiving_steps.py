@@ -596,11 +596,13 @@ def test_a_former_key_that_is_back_does_not_hide_the_loss_of_its_successor(scene
     assert list(location_notes.find_expected(vault, host.name).values()) == [new_id]
 
 
-def test_an_overwritten_key_causes_a_warning(scene, archive, host, key_id):
+def test_an_overwritten_key_is_a_problem_in_each_run(scene, archive, host, key_id, reported):
     archive(host)
     scene.generate(host, "new.key")
     (host.folder / "new.key").rename(host.folder / "mail.key")
-    assert has_warning(archive(host), f"the archived key {key_id[:16]}... was overwritten")
+    archive(host)
+    archive(host)
+    assert [message.key_id for message in reported if message.id == "archived-key-overwritten"] == [key_id] * 2
 
 
 def test_a_run_that_is_cut_off_has_recorded_the_locations_of_its_stored_matches(scene, archive, host, vault):
