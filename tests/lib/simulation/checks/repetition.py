@@ -64,6 +64,8 @@ def _is_predictable(predicted: Transition, real: Transition) -> bool:
         return False
     if "a task of the issuer failed" in real.outcome.message:
         return False  # check mode does not run the user's tasks
+    if "(certificate-outside-trusted-roots)" in real.outcome.message and real.list_new_certificates():
+        return False  # only the CA's answer shows its root; once that is on the host, check mode must predict this
     if _has_only_split_a_new_address(real):
         return False  # addresses are compared in certificates, and check mode obtains none
     ca_answer = real.world.variables.get("ca_answer", "")
