@@ -45,7 +45,7 @@ class RestoredFleet(Fleet):
 def write_lost_bans() -> None:
     """Merge the copy without vouching for it, accept the rollback, and dismiss the first ban."""
     fleet = RestoredFleet("lost-bans")
-    fleet.play("merge", keyops_vault_copy=fleet.copy)
+    fleet.play("merge", succeeds=False, keyops_vault_copy=fleet.copy)
     fleet.play("merge", keyops_accept_rollback="disk failure")
     fleet.play("merge", keyops_dismiss_bans=fleet.banned[0])
     fleet.finish()

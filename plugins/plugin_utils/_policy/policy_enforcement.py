@@ -21,6 +21,7 @@ from ...module_utils._base.errors import PolicyRefused
 from ...module_utils._base.locations.capabilities import Capabilities
 from ...module_utils._base.locations.location import KeyLocation
 from ...module_utils._base.messages import Message
+from ...module_utils._base.remedies import offer
 from ...module_utils._custody.sealing.sealed_keys import RecoveryGroup
 from ...module_utils._pki.usage import usages
 from ...module_utils._protocol import csr, private_key
@@ -114,7 +115,9 @@ def check_existing_modes(
         for violation in policy_evaluation.evaluate_file(policy, row["usage"], mode=_parse_mode(row["mode"])):
             explained = replace(violation, remedy="name the mode in the task")
             if violation.enforced:
-                found.append(Message("key-mode-violates-policy", *explained.explain(row["key"]), place=row["key"]))
+                cause, remedy = explained.explain(row["key"])
+                step = offer(remedy.text, "correct")
+                found.append(Message("key-mode-violates-policy", cause, step, place=row["key"]))
             else:
                 found.append(_describe_advisory(row["key"], explained))
     return found

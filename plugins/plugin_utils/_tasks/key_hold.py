@@ -49,7 +49,7 @@ def _add_holds(task: ControllerTask[protocol.Options]) -> protocol.Result:
     key_owner = params["key_owner"]
     if key_owner:
         key_owner = owner_names.replace_former_owner(task.vault, key_owner)
-    chosen = key_history.read_selected_keys(task.vault, params["keys"], key_owner)
+    chosen = key_history.read_selected_keys(task.vault, params["keys"], key_owner, hold_reason=params["reason"])
     destroyed = destroyed_archives.find(task.vault, chosen)
     if params["keys"] and destroyed:
         remedy = offer("Leave such keys out", "correct")

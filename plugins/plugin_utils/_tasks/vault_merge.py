@@ -22,7 +22,7 @@ from ...module_utils._base import messages, remedies
 from ...module_utils._base.errors import OptionError
 from ...module_utils._base.formats import paths
 from ...module_utils._base.messages import Message
-from ...module_utils._base.remedies import Remedy
+from ...module_utils._base.remedies import Remedy, offer
 from ...module_utils._custody.sealing.groups import parse_groups
 from ...module_utils._protocol import vault_merge as protocol
 from ...module_utils._protocol.common import TaskResult
@@ -108,7 +108,7 @@ def _report_incomplete_copy(vault: Vault, copy: Vault, result: protocol.Result) 
         "incomplete-vault-copy",
         f"The copy lacks the lost event {max(head.number for head in lost)} too, so it is an older file or another "
         "vault's, and keys, bans and holds may still be missing",
-        Remedy("If there is a newer copy, keep it, and repeat this command with it."),
+        offer("If there is a newer copy, keep it, and repeat this command with it.", "correct"),
     )
     messages.report(message)
     result["summary"].append(f"INCOMPLETE: {message.format()}")

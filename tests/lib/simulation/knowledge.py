@@ -33,7 +33,8 @@ def record(step: Transition) -> None:
         _record_refusals(step)
     if step.run.playbook in ("recover", "restore_host"):
         _record_unknown_chains(step)
-    if step.is_success_of("merge"):
+    is_real = not step.run.check_mode and not step.is_mistyped
+    if is_real and step.run.includes("merge") and not step.outcome.has_failed_task:  # a problem undoes nothing
         _record_merge(step)
 
 

@@ -118,13 +118,14 @@ def test_a_lost_device_includes_the_keys_that_a_merge_has_brought_back(staff_sit
     order = staff_site.order(person, "lost_device")
     assert staff_site.run(**(order if is_repeated else {})).succeeded
     merged = run(staff_site, "merge", keyops_vault_copy=str(newer), keyops_accept_rollback="found")
-    assert merged.succeeded
+    assert [problem.id for problem in merged.problems] == ["merged-keys-not-revoked"] * is_repeated
     assert (f"at once with keyops_people_lost_device={person.id}" in merged.screen) == is_repeated
 
     outcome = run(staff_site, "people", **order)
 
     assert outcome.succeeded, outcome.message
     assert list_revoked(staff_site, person) == [True, True]
+    assert run(staff_site, "merge", keyops_vault_copy=str(newer), keyops_accept_rollback="found").succeeded
 
 
 @pytest.mark.full

@@ -48,9 +48,10 @@ def test_a_stolen_key_that_the_backup_never_knew_stays_banned_and_revoked(simula
     succeed(world, "compromise", keyops_compromised_certificate=item["certificate"], keyops_reason="stolen")
     newer = restore(world, backup)
 
-    warned = succeed(world, "merge", keyops_vault_copy=newer)
-    assert "NOT restored: ban of key" in warned.screen
-    assert any(remedy["action"] == "repeat" and "keyops_accept_rollback" in remedy for remedy in warned.remedies)
+    untrusted = play(world, "merge", keyops_vault_copy=newer)
+    assert [problem.id for problem in untrusted.problems] == ["merge-leaves-keys-out"]
+    assert "NOT restored: ban of key" in untrusted.screen
+    assert any(remedy["action"] == "repeat" and "keyops_accept_rollback" in remedy for remedy in untrusted.remedies)
     succeed(world, "merge", keyops_accept_rollback="disk failure")
     succeed(world, "merge", keyops_vault_copy=newer, keyops_accept_rollback="disk failure")
 

@@ -40,7 +40,7 @@ def explain_public_mode(path: str, mode: int) -> Message:
         f"{path}: its mode {mode:04o} gives every user access to the private key. A new key does not inherit that, and "
         f"a service may rely on it, so {choose('rotate', 'a rotation')} refuses this key until its item has a mode"
     )
-    remedy = Remedy("give mode: '0600', or mode: '0640' with the service's group as group")
+    remedy = offer("give mode: '0600', or mode: '0640' with the service's group as group", "correct")
     return Message("world-readable-key", cause, remedy, place=path)
 
 

@@ -21,7 +21,7 @@ from ....module_utils._base.formats.record import Record
 from ....module_utils._base.messages import Message
 from ....module_utils._base.remedies import Remedy, offer
 from ..._certificates import email_addresses
-from ..._state.ledger import owner_names, owner_spellings, records
+from ..._state.ledger import decisions, destroyed_archives, owner_names, owner_spellings, records
 from ..._state.ledger.commands import format_assignment, format_option, format_owner_option
 from ..._state.ledger.owner_names import Owner
 from ..._state.ledger.records import RevisionsByKey
@@ -111,11 +111,31 @@ class KeyHistory:
             found.append(Message("address-has-other-owner", cause, remedy, place=self.owner.name))
         return found
 
+    @property
+    def uncovered_ids(self) -> set[str]:
+        """The IDs of the other owners' keys that may be the person's."""
+        return set(self.other_key_ids).union(*self.namesakes.values())
+
     def list_uncovered(self) -> list[Message]:
-        """Name the keys that may be the person's, and that a hold or a decision does not cover."""
-        key_ids = set(self.other_key_ids).union(*self.namesakes.values())
+        """Name the keys that may be the person's, and that a decision does not cover."""
+        if not self.uncovered_ids:
+            return list(self.owner.advice)
+        cause, remedy = self._explain_uncovered(self.uncovered_ids)
+        return [*self.owner.advice, Message("selection-is-incomplete", cause, remedy, place=self.owner.name)]
+
+    def list_unheld(self, vault: Vault, reason: str) -> list[Message]:
+        """Name the keys that may be the person's, and that still lack a hold with this reason."""
+        key_ids = self.uncovered_ids
+        if key_ids:
+            active = decisions.find_active_holds(vault, sorted(key_ids))
+            key_ids -= {key_id for key_id, holds in active.items() if any(hold["reason"] == reason for hold in holds)}
+            key_ids.difference_update(destroyed_archives.find(vault, sorted(key_ids)))
         if not key_ids:
             return list(self.owner.advice)
+        cause, remedy = self._explain_uncovered(key_ids)
+        return [*self.owner.advice, Message("hold-is-incomplete", cause, remedy, place=self.owner.name)]
+
+    def _explain_uncovered(self, key_ids: set[str]) -> tuple[str, Remedy]:
         names = self.other_owners.union(key_owner for key_owner, _address in self.namesakes)
         owners = join_first([repr(name) for name in sorted(names)], _MAX_NAMED_OWNERS)
         cause = (
@@ -123,8 +143,9 @@ class KeyHistory:
             f"archived for {owners}"
         )
         option = format_option("keyops_decision_keys", sorted(key_ids))
-        remedy = Remedy(f"If they are the same person's, repeat this with {option}")
-        return [*self.owner.advice, Message("selection-is-incomplete", cause, remedy, place=self.owner.name)]
+        return cause, offer(
+            f"If they are the same person's, repeat this without the owner, and with {option}", "correct"
+        )
 
     def _explain_former_owner(self, key_owner: str) -> Message:
         cause = (
@@ -261,10 +282,12 @@ def list_owners_to_request(vault: Vault, name: str) -> list[str]:
     return [name, *former_owners] if history.revisions or not former_owners else former_owners
 
 
-def read_selected_keys(vault: Vault, key_ids: Iterable[str] | None, key_owner: str | None) -> RevisionsByKey:
+def read_selected_keys(
+    vault: Vault, key_ids: Iterable[str] | None, key_owner: str | None, hold_reason: str = ""
+) -> RevisionsByKey:
     """Return, by key ID, all revisions of the keys in ``key_ids`` or of an owner's whole history.
 
-    Other owners' keys that may belong to that history are reported.
+    Other owners' keys that may belong to that history are reported. A hold fails until they have it too.
 
     Raises:
         OptionError: Both ``key_ids`` and ``key_owner`` are given, or neither; or the owner is ambiguous.
@@ -279,7 +302,7 @@ def read_selected_keys(vault: Vault, key_ids: Iterable[str] | None, key_owner: s
         for revisions_by_key in history.former.values():
             selected.update(revisions_by_key)
         if selected:
-            messages.report(*history.list_uncovered())
+            messages.report(*(history.list_unheld(vault, hold_reason) if hold_reason else history.list_uncovered()))
             return selected
         if history.other_key_ids:
             raise history.explain_selection_by_id(history.owner.name)

@@ -43,9 +43,15 @@ ENTRIES = (
         is_about_host=False,
     ),
     Entry(
+        "hold-is-incomplete",
+        Kind.PROBLEM,
+        "A hold leaves out other owners' keys for the person's addresses",
+        "If they are the same person's, run `hold` with their IDs in `keyops_decision_keys`",
+    ),
+    Entry(
         "selection-is-incomplete",
         Kind.ADVICE,
-        "A hold or a decision does not cover other owners' keys for the person's addresses",
+        "A decision does not cover other owners' keys for the person's addresses",
         "If they are the same person's, name them in `keyops_decision_keys`",
         is_about_host=False,
     ),

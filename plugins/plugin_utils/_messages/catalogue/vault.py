@@ -177,18 +177,23 @@ ENTRIES: tuple[Entry, ...] = (
         is_about_host=False,
     ),
     Entry(
+        "merge-leaves-keys-out",
+        Kind.PROBLEM,
+        "Archived keys, bans or other notes about incidents are not restored, because the copy is not trusted",
+        "If the copy has stayed in your custody, repeat the merge with the variable that the message names",
+    ),
+    Entry(
         "untrusted-copy-not-merged",
         Kind.ADVICE,
-        "A copy has objects that cannot be verified, and the operator has not vouched for it",
+        "An untrusted copy has notes that cannot be verified, but no further archived key and no incident",
         "If the copy has stayed in your custody, repeat the merge with the variable that the message names",
         is_about_host=False,
     ),
     Entry(
         "incomplete-vault-copy",
-        Kind.ADVICE,
+        Kind.PROBLEM,
         "The merged copy lacks a lost event too",
         "If there is a newer copy, merge that",
-        is_about_host=False,
     ),
     Entry(
         "unknown-objects-not-merged",
@@ -262,17 +267,15 @@ ENTRIES: tuple[Entry, ...] = (
     ),
     Entry(
         "merged-keys-not-revoked",
-        Kind.ADVICE,
+        Kind.PROBLEM,
         "A copy has keys of a person that the order for a lost device has not revoked",
         "Repeat the order with the same reason",
-        is_about_host=False,
     ),
     Entry(
         "unfinished-order-not-merged",
-        Kind.ADVICE,
+        Kind.PROBLEM,
         "An order of the playbook `people` is only in a copy, and its revocations are unfinished",
         "Repeat the order",
-        is_about_host=False,
     ),
     Entry(
         "finished-order-not-merged",

@@ -103,7 +103,7 @@ def describe_orders(people: Iterable[DivergedOrders]) -> Iterator[Message]:
                 f"Run people at once with {format_assignment('keyops_people_lost_device', name)} "
                 f"and the same keyops_reason, {person.incomplete.reason!r}"
             )
-            yield Message("merged-keys-not-revoked", cause, Remedy(remedy), place=name)
+            yield Message("merged-keys-not-revoked", cause, offer(remedy, "correct"), place=name)
         for order in person.forgotten:
             cause = (
                 f"{name}: the order keyops_people_{order.kind.value} with the reason {order.reason!r} is only in the "
@@ -111,7 +111,7 @@ def describe_orders(people: Iterable[DivergedOrders]) -> Iterator[Message]:
             )
             if person.was_revoking:
                 remedy = "Repeat it nevertheless, because the copy had not finished this person's revocations"
-                yield Message("unfinished-order-not-merged", cause, Remedy(remedy), place=name)
+                yield Message("unfinished-order-not-merged", cause, offer(remedy, "correct"), place=name)
             else:
                 remedy = (
                     "Do not repeat it. If a device still lacks keys, order keyops_people_add_device with a new reason"
@@ -178,19 +178,20 @@ def _explain_distrust(untrusted: Sequence[str], incidents: Sequence[str], origin
     variable = f"keyops_{origin.option}"
     text = f"repeat this command with {format_option(variable, 'REASON')}"
     if origin.option == acceptances.ROLLBACK and not origin.is_rollback_known:
-        restore = Remedy(
+        restore = offer(
             f"{text} on a controller that has seen its events, or with XDG_STATE_HOME set to an empty directory: this "
-            "controller knows of no rollback"
+            "controller knows of no rollback",
+            "correct",
         )
     else:
         restore = offer(text, "repeat", **{variable: "REASON"})
     source = "this vault's newer file" if origin.option == acceptances.ROLLBACK else "the vault that this one replaces"
     otherwise = "Otherwise find out who changed the copy, and repeat only the runs that your own records confirm."
-    return Message(
-        "untrusted-copy-not-merged",
-        f"{problem}. They cannot be verified, and a ban is permanent",
-        f"If the copy is {source} and has stayed in your custody, " + restore + f". {otherwise}",
-    )
+    cause = f"{problem}. They cannot be verified, and a ban is permanent"
+    remedy = f"If the copy is {source} and has stayed in your custody, " + restore + f". {otherwise}"
+    if incidents or any(path.startswith(paths.RECORDS) for path in untrusted):
+        return Message("merge-leaves-keys-out", cause, remedy)
+    return Message("untrusted-copy-not-merged", cause, remedy)
 
 
 def _select(plan: Plan, reason: Reason, prefixes: str | tuple[str, ...]) -> list[str]:

@@ -33,7 +33,7 @@ class Difference:
 
 
 def check_differences_are_named(step: Transition) -> Iterator[str]:
-    """Require the holders, standing and recoverability of both vaults, except what a successful merge has named.
+    """Require the holders, standing and recoverability of both vaults, except what a finished merge has named.
 
     What the vault itself had must also survive a merge that fails or is killed.
     """
@@ -45,11 +45,11 @@ def check_differences_are_named(step: Transition) -> Iterator[str]:
         topic = difference.subject.topic
         detail = f"{difference.subject}: {difference.detail}"
         require(not difference.is_own, f"merge: {topic} overwritten", detail)
-        if step.outcome.succeeded:
+        if not step.outcome.has_failed_task:
             is_named = any(path.startswith(difference.subject.series) for path in _list_named(step))
             require(is_named, f"merge: {topic} lost", detail)
             yield f"merge: a difference in {topic} is named"
-    if not step.outcome.succeeded:
+    if step.outcome.has_failed_task:
         yield "merge: an unfinished merge keeps what the vault had"
     elif not differences:
         yield "merge: holders, standing and recoverability are as before"
@@ -128,7 +128,7 @@ def check_nothing_comes_back(step: Transition) -> Iterator[str]:
         yield "merge: nothing that was destroyed comes back"
 
     revived = {path for path in copy.destroyed & vault.objects.keys() if path.startswith(_SECRETS)}
-    if revived and step.outcome.succeeded:
+    if revived and not step.outcome.has_failed_task:
         require(revived <= _list_named(step), "merge: destroyed, and not named", str(sorted(revived)))
         yield "merge: what the backup has brought back is named"
 

@@ -125,6 +125,11 @@ class Outcome:
     artifacts: dict = field(default_factory=dict)
 
     @property
+    def has_failed_task(self) -> bool:
+        """Whether the run has left work undone. A problem fails the run only after all its tasks."""
+        return len(self.failures) > len(self.problems) or not (self.succeeded or self.problems)
+
+    @property
     def message(self) -> str:
         """The messages of all failures."""
         return " | ".join(str(failure.get("msg")) for failure in self.failures)

@@ -115,7 +115,7 @@ def _vouch_for_newer_vault(simulation: Simulation, manner: Manner) -> None:
         outcome = simulation.run(merge)
         simulation.world.controller = controller
     is_trusted = '"reason": "untrusted"' not in outcome.output
-    require(outcome.succeeded and is_trusted, "merge: the newer file is refused", outcome.screen)
+    require(not outcome.has_failed_task and is_trusted, "merge: the newer file is refused", outcome.screen)
 
 
 @step("backups", weight=0.5)

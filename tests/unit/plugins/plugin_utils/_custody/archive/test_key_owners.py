@@ -131,7 +131,7 @@ def hold(station, key_owner):
     return {row["key_id"] for row in result["results"]}, " ".join(result.get("warnings", []))
 
 
-def test_keys_with_the_owners_other_address_are_named_with_a_remedy(scene, station):
+def test_keys_with_the_owners_other_address_are_named_with_a_remedy(scene, station, reported):
     old = add_key(scene, station, "old", MAIDEN, key_owner=MAIDEN)
     new = add_key(scene, station, "new", f"{ALICE},email:{MAIDEN}", key_owner=ALICE)
 
@@ -139,9 +139,13 @@ def test_keys_with_the_owners_other_address_are_named_with_a_remedy(scene, stati
     (warning,) = result["warnings"]
     assert key_ids == [new] and old in warning
     assert f"-e keyops_key_owner={MAIDEN} -e keyops_request_email={MAIDEN}" in warning
-    held, warning = hold(station, ALICE)
-    assert held == {new} and warning.endswith(f"keyops_decision_keys={old}")
-    assert hold(station, MAIDEN)[1].endswith(f"keyops_decision_keys={new}")
+    assert hold(station, ALICE)[0] == {new}
+    (problem,) = [message for message in reported if message.id == "hold-is-incomplete"]
+    assert problem.remedy.text.endswith(f"keyops_decision_keys={old}")
+
+    reported.clear()
+    station.run("key_hold", keys=[old], reason="lawsuit")
+    assert hold(station, ALICE) == ({new}, "") and not reported
 
 
 def test_an_address_that_only_one_person_has_had_means_their_id(scene, station):
@@ -183,15 +187,15 @@ def test_an_address_with_a_damaged_note_selects_nobody(scene, station):
     assert hold(station, "E1")[0] == {key_id}
 
 
-def test_an_address_that_owns_keys_keeps_its_meaning_and_the_id_is_named(scene, station):
+def test_an_address_that_owns_keys_keeps_its_meaning_and_the_id_is_named(scene, station, reported):
     imported = add_key(scene, station, "old", ALICE, key_owner=ALICE)
     new = add_key(scene, station, "new", ALICE, key_owner="E1")
     list_person(scene, "E1", ALICE)
 
     held, warning = hold(station, ALICE)
     assert held == {imported} and "the ID 'E1'" in warning
-    held, warning = hold(station, "E1")
-    assert held == {new} and imported in warning
+    assert station.run("key_hold", key_owner="E1", reason="another lawsuit")["results"][0]["key_id"] == new
+    assert imported in reported[-1].remedy.text
 
 
 def test_a_history_includes_the_former_owners_until_the_list_is_corrected(scene, station):

@@ -329,7 +329,7 @@ def test_agents_work_with_a_copy_while_the_vault_is_in_use(office):
     assert office.recover([successor, third])["changed"]
 
 
-def test_of_a_copy_only_what_known_agents_signed_is_taken(office):
+def test_of_a_copy_only_what_known_agents_signed_is_taken(office, reported):
     first = office.scene.agents[0]
     mallory = story.make_agent(office.scene.folder / "agents", "mallory", "EC:P-256")
     copy = office.scene.folder / "copy" / "vault.db"
@@ -340,7 +340,8 @@ def test_of_a_copy_only_what_known_agents_signed_is_taken(office):
         vault.create({f"approvals/handover/{'0' * 64}/{'1' * 64}/1": b"{}", f"records/{'0' * 64}/1": b"{}"})
     merged = office.scene.machine("controller").run("vault_merge", copy=str(copy))
     assert [row["agent"] for row in merged["results"]] == [first.name]
-    statements, records_left = merged["warnings"]
+    (statements,) = merged["warnings"]
+    (records_left,) = [message.cause for message in reported if message.id == "merge-leaves-keys-out"]
     assert len(merged["rejected"]) == 2 and "2 statements" in statements and "records/" in records_left
 
 

@@ -15,6 +15,7 @@ import pytest
 from issuers.authorities import authority
 from rotation.removal_site import Site
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._base import messages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._pki.keys import identity
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._state.ledger import (
@@ -65,11 +66,13 @@ def editing(path):
 
 
 def merge(site, copy, **options):
-    return site.firm.controller.run("vault_merge", copy=copy, recovery_groups=site.firm.groups(), **options)
+    with messages.hold() as reported:
+        result = site.firm.controller.run("vault_merge", copy=copy, recovery_groups=site.firm.groups(), **options)
+    return {**result, "reported": reported}
 
 
 def list_losses(result):
-    return [warning for warning in result["warnings"] if "note(s) about incidents" in warning]
+    return [message.format() for message in result["reported"] if message.id == "merge-leaves-keys-out"]
 
 
 RESTRICTIONS = {
@@ -101,14 +104,14 @@ RESTRICTIONS = {
 
 
 @pytest.mark.parametrize("description", RESTRICTIONS)
-def test_a_restriction_causes_a_warning_until_the_operator_vouches_for_the_copy(site, copy, description):
+def test_a_restriction_is_a_problem_until_the_operator_vouches_for_the_copy(site, copy, description):
     add, applies = RESTRICTIONS[description]
     with editing(copy) as vault:
         add(vault)
 
     merged = merge(site, copy)
-    (warning,) = list_losses(merged)
-    assert description in warning and "-e keyops_accept_rollback=REASON" in warning
+    (problem,) = list_losses(merged)
+    assert description in problem and "-e keyops_accept_rollback=REASON" in problem
     assert merged["left"] == [], "a play of 1.1.0 merges the copy first, and then repeats the incident's run"
     predicted = merge(site, copy, accept_rollback="disk failure", check_mode=True)
     assert predicted["changed"] and f"Would be restored: {description}" in predicted["summary"]
@@ -121,7 +124,7 @@ def test_a_restriction_causes_a_warning_until_the_operator_vouches_for_the_copy(
         assert applies(vault)
         assert event_log.verify(vault).events[-2].keys == (("", description),)
     repeated = merge(site, copy)
-    assert not repeated["changed"] and not repeated["left"] and not repeated["warnings"]
+    assert not repeated["changed"] and not repeated["left"] and not repeated["reported"]
 
 
 @pytest.mark.parametrize("description", RESTRICTIONS)
@@ -139,9 +142,9 @@ def test_notes_that_forbid_nothing_by_themselves_are_restored_too(site, copy):
         departures.add_keys(vault, OWNER, [DIGEST])
         reported_revocations.record(vault, [DIGEST])
     result = merge(site, copy)
-    assert result["left"] == [] and result["warnings"][0].startswith("3 note(s) about incidents")
+    assert result["left"] == [] and list_losses(result)[0].startswith("3 note(s) about incidents")
     merge(site, copy, accept_rollback="disk failure")
-    assert merge(site, copy)["warnings"] == []
+    assert merge(site, copy)["reported"] == []
 
 
 @pytest.mark.parametrize(
@@ -218,6 +221,6 @@ def test_a_rollback_does_not_vouch_for_the_file_of_another_vault(site, tmp_path)
     site.firm.controller.run("vault_merge", vault={"path": other}, accept_new_vault="a test")
     with editing(other) as vault:
         bans.add(vault, {DIGEST: ""}, "stolen")
-    (warning,) = list_losses(merge(site, other, accept_rollback="disk failure"))
-    assert "-e keyops_accept_new_vault=REASON" in warning
+    (problem,) = list_losses(merge(site, other, accept_rollback="disk failure"))
+    assert "-e keyops_accept_new_vault=REASON" in problem
     assert f"Restored: ban of key {DIGEST}" in merge(site, other, accept_new_vault="vault lost")["summary"]

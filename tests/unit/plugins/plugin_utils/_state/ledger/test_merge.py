@@ -331,7 +331,7 @@ def test_a_merge_that_is_killed_after_any_write_is_completed_by_a_controller_wit
     assert step > 10
 
 
-def test_accept_rollback_is_void_on_a_controller_that_misses_nothing(site, tmp_path, monkeypatch):
+def test_accept_rollback_is_void_on_a_controller_that_misses_nothing(site, tmp_path, monkeypatch, reported):
     site.company.archive("second")
     site.roll_back()
     site.merge()  # an acceptance from before the copy was made
@@ -340,7 +340,7 @@ def test_accept_rollback_is_void_on_a_controller_that_misses_nothing(site, tmp_p
         bans.add(copy, {FIRST: ""}, "a rehearsal")
 
     refused = site.merge()
-    assert list_named(refused) == {("ban", "untrusted")} and "XDG_STATE_HOME" in refused["warnings"][0]
+    assert list_named(refused) == {("ban", "untrusted")} and "XDG_STATE_HOME" in reported[-1].remedy.text
     assert not refused["changed"] and site.read_staleness() is None
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "empty"))
     assert site.merge()["restored"] == [{"kind": "ban", "count": 1}]
