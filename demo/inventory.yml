@@ -4,7 +4,6 @@
 ---
 all:
   vars:
-    keyops_strict: true                  # a mistyped variable is an error
     keyops_vault: {path: "{{ inventory_dir }}/vault/vault.db"}
     keyops_recovery_groups:
       - name: office

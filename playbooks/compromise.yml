@@ -21,6 +21,8 @@
   tasks:
     - name: Read the inventory
       ansible.builtin.import_tasks: tasks/sample_hosts.yml
+      vars:
+        __keyops_refuses_mistakes: false  # no mistake stops a ban; the last play reports them
 
     - name: Check the required variables
       ansible.builtin.assert:

@@ -7,4 +7,4 @@ minor_changes:
     apply, provision, rotate - An idle host costs the controller one of Ansible's workers, and a host with new or due keys three.
   - >-
     apply, provision, rotate - The roles' first task validates their variables and checks the inventory. Its errors show no value. Without
-    ``keyops_strict``, the warnings about the inventory follow the recap.
+    ``keyops_strict``, the messages about the inventory follow the recap.

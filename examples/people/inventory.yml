@@ -5,7 +5,6 @@ all:
       ansible_host: station.example.com
       ansible_become: true
   vars:
-    keyops_strict: true
     keyops_vault:
       path: "{{ lookup('ansible.builtin.env', 'HOME') }}/people-vault/vault.db"
     keyops_recovery_groups:

@@ -31,4 +31,4 @@ validate:
     - chmod -R go-w .  # Ansible ignores ansible.cfg in a directory that all users can write
     - python3 -m pip install -r requirements.txt
     - ansible-galaxy collection install --force -r requirements.yml
-    - ansible-playbook keyops.lifecycle.validate -e person=alice  # with a person, a card's keys are checked too
+    - ansible-playbook keyops.lifecycle.validate -e keyops_strict=true -e person=alice  # with a person, a card's keys are checked too

@@ -3,10 +3,10 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
 # One pass over the variables of all hosts. The later tasks evaluate those of the few hosts that differ (vars/samples.yml).
-# With keyops_strict, this task also refuses mistakes in the inventory.
+# This task also refuses an unknown extra variable and, with keyops_strict, mistakes in the inventory.
 - name: Read the inventory
   keyops.lifecycle._sample_hosts:
     strict: "{{ keyops_strict | default(false, true) }}"
-    refuses_mistakes: true
+    refuses_mistakes: "{{ __keyops_refuses_mistakes | default(true) }}"
   register: __keyops_sampled
   run_once: true

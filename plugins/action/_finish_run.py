@@ -99,7 +99,7 @@ class ActionModule(InventoryAction):
     def _report_at_end(self, hosts: Sequence[Host], options: Options) -> None:
         with messages.hold() as closing:
             if options["warns_of_mistakes"]:
-                inventory_mistakes.report_at_end(self._read_play_hosts())
+                inventory_mistakes.report(self._read_play_hosts())
         self._display_warnings(task_messages.publish({}, closing, self._variables["inventory_hostname"]))
         for host in hosts:
             if host.is_unfinished:

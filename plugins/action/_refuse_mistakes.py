@@ -12,7 +12,6 @@ from ..modules._refuse_mistakes import ARGUMENT_SPEC
 from ..plugin_utils._ansible import batch_sizes, guards
 from ..plugin_utils._ansible.controller_task import ControllerTask
 from ..plugin_utils._oversight.report import roll_call
-from ..plugin_utils._workflows.validation import inventory_mistakes
 from ..plugin_utils._workflows.validation.inventory_action import InventoryAction
 
 
@@ -25,7 +24,7 @@ class ActionModule(InventoryAction):
     def _run_entry_file(self, task: ControllerTask[Options]) -> TaskResult:
         hosts = self._read_play_hosts()
         batch_sizes.require_unset({host.name: host.variables for host in hosts})
-        result = inventory_mistakes.check(hosts, task.params["strict"], only_if_strict=True)
+        result = self._check_before_work(hosts, task.params["strict"])
 
         # A "when" on the user's import may have skipped the first play, which runs on localhost, but not this one.
         if not roll_call.load().is_open:

@@ -12,7 +12,6 @@ from ..modules._sample_hosts import ARGUMENT_SPEC
 from ..plugin_utils._ansible import guards, host_samples
 from ..plugin_utils._ansible.ansible_internals import read_host_variables
 from ..plugin_utils._ansible.controller_task import ControllerTask
-from ..plugin_utils._workflows.validation import inventory_mistakes
 from ..plugin_utils._workflows.validation.inventory_action import InventoryAction
 
 
@@ -23,8 +22,7 @@ class ActionModule(InventoryAction):
     declared_guards = guards.Guards(destroys=(), policy=())
 
     def _run_entry_file(self, task: ControllerTask[Options]) -> TaskResult:
-        may_be_strict = task.params["strict"] or len(self._variables["ansible_play_hosts_all"]) > 1
-        if task.params["refuses_mistakes"] and may_be_strict:
-            inventory_mistakes.check(self._read_play_hosts(), task.params["strict"], only_if_strict=True)
+        if task.params["refuses_mistakes"]:
+            self._check_before_work(self._read_play_hosts(), task.params["strict"])
         samples = host_samples.select((name, read_host_variables(name, self._variables)) for name in task.hosts)
         return {"changed": False, "samples": samples}

@@ -6,12 +6,14 @@
 
 from __future__ import annotations
 
+from ..module_utils._base import messages
 from ..module_utils._protocol.common import TaskResult
 from ..module_utils._protocol.inventory_check import Options
 from ..modules.inventory_check import ARGUMENT_SPEC
 from ..plugin_utils._ansible import guards
 from ..plugin_utils._ansible.audit_variables import AuditVariables
 from ..plugin_utils._ansible.controller_task import ControllerTask
+from ..plugin_utils._workflows.validation import hidden_lists, inventory_mistakes
 from ..plugin_utils._workflows.validation.inventory_action import InventoryAction
 
 
@@ -24,4 +26,16 @@ class ActionModule(InventoryAction):
     def _run_entry_file(self, task: ControllerTask[Options]) -> TaskResult:
         if task.params["_for_audit"]:
             AuditVariables(self._templar, self._variables).validate_fleet_settings()
-        return self._check_inventory(task.params["strict"], task.params["only_if_strict"])
+        if self._is_in_own_role():
+            return {"changed": False, "results": []}
+
+        is_first_check = task.params["only_if_strict"]
+        if is_first_check and not self._runs_once:
+            hosts = list(self._read_hosts([self._variables["inventory_hostname"]]))
+        else:
+            hosts = self._read_play_hosts()
+        self._report_hiding_roles(hosts)
+        messages.report(*hidden_lists.describe_unpassed_list(self._variables))
+        if is_first_check:
+            return self._check_before_work(hosts, task.params["strict"])
+        return inventory_mistakes.check(hosts, task.params["strict"], spared=self._list_spared())

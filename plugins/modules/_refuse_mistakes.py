@@ -13,8 +13,8 @@ short_description: "Private: Refuse mistakes before a play without batches"
 version_added: 1.4.0
 description:
   - Only the collection's roles and playbooks use this module. Its options and return values may change in any release.
-  - It fails if a host has C(keyops_serial), which Ansible has not seen while it loaded the playbook. With
-    C(keyops_strict), it also fails on the mistakes that M(keyops.lifecycle.inventory_check) finds.
+  - It fails if a host has C(keyops_serial), which Ansible has not seen while it loaded the playbook. It also
+    refuses what M(keyops.lifecycle.inventory_check) refuses before the work.
 options:
   strict:
     description: The first host's C(keyops_strict).

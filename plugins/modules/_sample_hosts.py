@@ -16,7 +16,7 @@ description:
   - Later tasks then evaluate these variables only for the few hosts that differ.
 options:
   refuses_mistakes:
-    description: Whether to fail on a mistake in the inventory first, if a host of the play has C(keyops_strict).
+    description: Whether to refuse an unknown name in C(-e) first, and the mistakes of hosts with C(keyops_strict).
     type: bool
     default: false
   strict:

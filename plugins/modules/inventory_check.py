@@ -12,14 +12,15 @@ module: inventory_check
 short_description: "Internal: Find mistakes in the variables of a play's hosts"
 version_added: 1.0.0
 description:
-  - Warns about unknown variables with the prefix C(keyops_), and suggests the closest known name. Also warns about
-    a value of C(-e) that was cut at a space.
+  - Reports unknown variables with the prefix C(keyops_), with the closest known name, and lists of keys that others
+    hide. These fail the run at its end. Also warns about a value of C(-e) that was cut at a space.
   - Runs on the controller only, and never shows the values of variables. Run it once for all hosts (C(run_once)).
-  - The collection's roles and playbooks run this check last. If any host has C(keyops_strict), they run it first and
-    fail on a mistake before anything changes. It is skipped in a role that another role of the collection includes.
+  - The collection's roles and playbooks run this check last. If any host has C(keyops_strict), they also run it
+    first, and such a host fails for its own mistakes before anything changes.
+  - It is skipped in a role that another role of the collection includes.
 options:
   strict:
-    description: Whether a mistake is an error, with the class C(InventoryMistake), instead of a warning.
+    description: Whether an unknown variable fails this task, with the class C(InventoryMistake).
     type: bool
     default: false
   _for_audit:
@@ -28,7 +29,9 @@ options:
     default: false
     version_added: 1.7.0
   only_if_strict:
-    description: Check nothing unless O(strict) is true, or one of the hosts has C(keyops_strict).
+    description:
+      - Whether this is the check before the work. It stops a run by hand for an unknown name in C(-e).
+      - It checks nothing else unless a host has C(keyops_strict), whose value O(strict) then is.
     type: bool
     default: false
     version_added: 1.0.0

@@ -87,7 +87,7 @@ class AlgorithmError(OptionError):
 
 
 class InventoryMistake(OptionError):
-    """A playbook has no host to work on, or the hosts' variables contain mistakes and keyops_strict is set."""
+    """A playbook has no host to work on, or the hosts' variables contain a mistake that stops a host or a first key."""
 
 
 class PolicyError(OptionError):

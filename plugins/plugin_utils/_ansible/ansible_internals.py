@@ -65,6 +65,12 @@ def read_host_variables(host: str, task_vars: Mapping[str, Any]) -> dict[str, An
     return {**read_unevaluated(host), "hostvars": hostvars}
 
 
+def read_extra_variables(task_vars: Mapping[str, Any]) -> Mapping[str, Any]:
+    """Return the unevaluated variables of ``-e``."""
+    extra: Mapping[str, Any] = private_names.read(task_vars["hostvars"], "_variable_manager").extra_vars
+    return extra
+
+
 def read_inventory_variables(variables: Mapping[str, Any], reads_playbook_dir: bool = True) -> dict[str, Any]:
     """Return a host's unevaluated variables without those of the play, of ``set_fact`` and of ``include_vars``.
 

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
 from ...module_utils._base.errors import NotOnOwnMachine, OptionError
 from ...module_utils._base.host_task import OptionsT_co
+from ...module_utils._base.messages import Message
 from ...module_utils._protocol.step import ReplyT, RequestT, RowT, Step
 from .._state.log.task_log import TaskLog
 from .._state.vault.contract import Vault
@@ -73,6 +74,7 @@ class ControllerTask(Generic[OptionsT_co, VaultT_co]):
         read_default_issuer: Returns ``keyops_issuer`` with its members unevaluated, or None.
         read_trusted_roots: Returns the unvalidated value of ``keyops_trusted_roots``, or None.
         explain_unreadable_lists: Returns why a list is missing from those keys; None if they are complete.
+        find_unknown_variables: Returns the problems of the misspelt variables that are not accepted.
         transport: Ansible's connection type; ``local`` is this machine.
         show: Displays a line to the user immediately, while the task continues.
         playbook_dir: The playbook's directory, in which a CA's files may be.
@@ -107,6 +109,7 @@ class ControllerTask(Generic[OptionsT_co, VaultT_co]):
     read_default_issuer: Callable[[], object] = field(default=lambda: None, repr=False)
     read_trusted_roots: Callable[[], object] = field(default=lambda: None, repr=False)
     explain_unreadable_lists: Callable[[], OptionError | None] = field(default=lambda: None, repr=False)
+    find_unknown_variables: Callable[[], Sequence[Message]] = field(default=tuple, repr=False)
     transport: str = ""
     show: Callable[[str], None] = field(default=_show_nothing, repr=False)
     playbook_dir: str = ""
@@ -164,6 +167,7 @@ class ControllerTask(Generic[OptionsT_co, VaultT_co]):
             read_trusted_roots=self.read_trusted_roots,
             show=self.show,
             explain_unreadable_lists=self.explain_unreadable_lists,
+            find_unknown_variables=self.find_unknown_variables,
         )
 
     def require_own_machine(self, module: str) -> None:

@@ -59,7 +59,6 @@ from ...module_utils._base.errors import (
     explain_lack_of_memory,
     require_libraries,
 )
-from ...module_utils._base.messages import Message
 from ...module_utils._lifecycle.key_access.key_files import read_private_key
 from ...module_utils._module import compute_result_digest
 from ...module_utils._protocol.common import ArgumentSpec, TaskResult
@@ -87,6 +86,7 @@ from . import (
     id_file,
     key_lists,
     log_signers,
+    misspelt_variables,
     named_hosts,
     omitted_options,
     run_heads,
@@ -301,6 +301,8 @@ class LifecycleAction(ModuleRunner):
                 require_libraries()
                 if self._requires_connection:
                     self._require_pipelining()
+                    if not (self.is_called or self._runs_once):
+                        misspelt_variables.require_no_refusal(self._variables)
                 self._lock_shared_hsms(resources)
                 run_entry = self.entry or self._run_entry_file
                 return self._finish(run_entry(self._build_controller_task(resources)))
@@ -349,7 +351,7 @@ class LifecycleAction(ModuleRunner):
         return self.may_make_vault
 
     def _add_failure_context(self, failure: TaskResult) -> TaskResult:
-        """Add the changes that the host had already made to a failed result, and warn of mistyped variables.
+        """Add the changes that the host had already made to a failed result, and report mistyped variables.
 
         A mistyped variable leaves a setting missing, which may have caused the failure.
         """
@@ -360,8 +362,7 @@ class LifecycleAction(ModuleRunner):
             failure.pop("exception", None)
         if "msg" in failure:
             failure["msg"] = blank_variables.explain(str(failure["msg"]), self._variables)
-        for name in variable_names.find_unknown(self._variables):
-            messages.report(Message("unknown-variable", variable_names.describe_unknown(name), place=name))
+        messages.report(*misspelt_variables.find(self._variables))
         return failure
 
     def _mask(self, options: dict[str, Any]) -> dict[str, Any]:
@@ -444,6 +445,7 @@ class LifecycleAction(ModuleRunner):
             unencrypted_keys=unencrypted_keys,
             read_default_issuer=self._read_default_issuer,
             read_trusted_roots=cache(self._read_trusted_roots),
+            find_unknown_variables=partial(misspelt_variables.find, self._variables),
             explain_unreadable_lists=cache(self._explain_unreadable_lists),
             transport=self._transport,
             show=self._show,

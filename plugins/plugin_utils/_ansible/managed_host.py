@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 from typing import Any, Generic, Optional, TypeVar
 
 from ...module_utils._base.errors import OptionError
+from ...module_utils._base.messages import Message
 from ...module_utils._protocol.step import ReplyT, RequestT, RowT, Step
 from .._state.ledger.undeclared_keys import Coverage
 from .._state.log.task_log import TaskLog
@@ -51,6 +52,7 @@ class ManagedHost:
     is_issuer: Callable[[str], bool] = field(repr=False)
     show: Callable[[str], None] = field(repr=False)
     explain_unreadable_lists: Callable[[], OptionError | None] = field(default=lambda: None, repr=False)
+    find_unknown_variables: Callable[[], Sequence[Message]] = field(default=tuple, repr=False)
     has_fixed_crl_url: Callable[[str], bool] = field(default=lambda _location: False, repr=False)
     read_trusted_roots: Callable[[], object] = field(default=lambda: None, repr=False)
     list_absent_keys: Callable[[str], Sequence[str]] = field(default=lambda _host: (), repr=False)

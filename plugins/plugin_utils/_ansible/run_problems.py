@@ -35,7 +35,7 @@ _last_reporters: list[Callable[[], None]] = []
 
 @dataclass(frozen=True)
 class Problem:
-    """A problem of one host.
+    """A problem of one host, or of the whole run if ``host`` is empty.
 
     Attributes:
         place: The key or file that it is about; empty for a whole host.
@@ -123,5 +123,6 @@ def _format(alike: list[Problem]) -> str:
     first = alike[0]
     hosts = join_first([problem.host for problem in alike], _MAX_NAMED_HOSTS)
     cause, *remedy = first.lines
-    lines = [f"{hosts}: {cause} ({first.id})", *remedy, first.acceptance]
+    prefix = f"{hosts}: " if hosts else ""
+    lines = [f"{prefix}{cause} ({first.id})", *remedy, first.acceptance]
     return "\n  ".join(line for line in lines if line)

@@ -15,7 +15,7 @@ from __future__ import annotations
 
 import contextlib
 import contextvars
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
@@ -41,6 +41,14 @@ def collect(templar: Any, variables: Mapping[str, Any]) -> Iterator[list[Message
         if variables.get(_VARIABLE):
             collector.accepted = _read_accepted(templar, variables, str(variables.get("inventory_hostname")))
         yield collector.reported
+
+
+def omit_accepted(templar: Any, variables: Mapping[str, Any], host: str, found: Sequence[Message]) -> list[Message]:
+    """Return the messages about any host, given with its variables, that this host has not accepted."""
+    if not found:
+        return []
+    with collect(templar, {**variables, "inventory_hostname": host}):  # the host's own tasks report an invalid list
+        return [message for message in found if not messages.is_accepted(message)]
 
 
 def publish(result: TaskResult, reported: Iterable[Message], host: str, is_hidden: bool = False) -> TaskResult:

@@ -7,11 +7,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
+from functools import partial
 from typing import Any
 
 from ...module_utils._base.errors import InventoryMistake
 from ...module_utils._protocol.common import TaskResult
-from .._ansible import variable_names
+from .._ansible import misspelt_variables, variable_names
+from .._ansible.task_messages import omit_accepted
 from .._items import typed
 from .._workflows.validation import ca_checks, findings, hidden_lists, host_checks
 from .._workflows.validation.inventory_mistakes import Host, find_unarchived, report_unquoted
@@ -32,12 +34,16 @@ def run(hosts: Iterable[tuple[str, Mapping[str, Any]]], templar: Any, variables:
         host = checks.check(name, written)
         checked.append(host)
         values = {**host.values, "keyops_keys": [item.written for item in host.declarations]}
-        unknown = map(variable_names.describe_unknown, variable_names.find_unknown(written, written))
-        host.findings.add_doubts(unknown, typed.is_true(values["keyops_strict"]))
+        inventory_host = Host(name, written, values.get, written, partial(omit_accepted, templar, written, name))
+        unknown = [misspelt_variables.describe(each) for each in variable_names.find_unknown(written, written)]
+        if typed.is_true(values["keyops_strict"]):
+            host.findings.mistakes += [message.format() for message in inventory_host.omit_accepted(unknown)]
+        else:
+            inventory_host.report(*unknown)
         for key in find_unarchived(Host(name, values, values.get)):
             host.findings.mistakes.append(f"Not archived: {key}. {_UNARCHIVED_REMEDY}")
-        host.findings.mistakes += report_unquoted(Host(name, written, values.get))
-        host.findings.advice += groups.describe_hidden(written)
+        host.findings.mistakes += report_unquoted(inventory_host)
+        inventory_host.report(*groups.describe_hidden(written), *hidden_lists.describe_ignored_lists(written))
         host.findings.advice += hidden_lists.describe_unadded_lists(written)
     if not any(host.has_work for host in checked):
         raise InventoryMistake(

@@ -5,8 +5,7 @@
 - name: Refuse mistakes in the inventory
   keyops.lifecycle.inventory_check:
     strict: "{{ keyops_strict }}"
-    only_if_strict: true
-  run_once: true
+    only_if_strict: true  # not run_once: each host must fail here, since later tasks use Ansible's own modules
 
 # A fact, because the tasks that create the environment override the interpreter.
 - name: Note whether the inventory names the virtual environment's interpreter

@@ -128,7 +128,7 @@ argument_specs:
         type: path
       keyops_strict:
         description:
-          - Whether mistakes in the inventory are errors before any change, instead of warnings at the end. Mistakes are unknown
-            variables with the prefix C(keyops_).
+          - Whether a host with an unknown variable of the prefix C(keyops_) fails before any change, instead of at the end of the
+            run. That also stops its renewals, so set it only for the playbook C(validate).
         type: bool
         default: false

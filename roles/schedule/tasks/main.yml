@@ -5,8 +5,7 @@
 - name: Refuse mistakes in the inventory
   keyops.lifecycle.inventory_check:
     strict: "{{ keyops_strict }}"
-    only_if_strict: true
-  run_once: true
+    only_if_strict: true  # not run_once: each host must fail here, since later tasks use Ansible's own modules
 
 - name: Validate the jobs
   ansible.builtin.import_tasks: preflight.yml

@@ -99,9 +99,10 @@ def test_a_roles_vars_hide_the_inventorys_list_only_from_other_calls(project, fi
     project.write("roles/old/vars/main.yml", {"keyops_keys": [{"key": f"{project.keys}/a.key", "usage": "signature"}]})
     project.write("roles/old/tasks/main.yml", [{"include_role": {"name": "keyops.lifecycle.provision"}}])
 
-    text = project.play(first_role, "old").require_success()
+    result = project.play(first_role, "old")
 
-    assert ("keyops_keys in vars/ of the role old applies to the whole play" in text) == is_hidden
+    assert result.status == (2 if is_hidden else 0), result.text
+    assert ("keyops_keys in vars/ of the role old applies to the whole play" in result.text) == is_hidden
 
 
 def test_several_roles_share_the_fact_of_recipients_and_are_warned_of_a_common_key(project):

@@ -95,14 +95,13 @@ def test_a_failure_affects_only_its_host_even_if_that_is_the_whole_batch(fleet: 
     fleet.add_unreachable("off")
     fleet.add_unreachable("lost")
     fleet.add("wrong", keyops_on_refusal="ignore")
-    fleet.add("good", keyops_polcy="default")
+    fleet.add("good")
     run = fleet.run("provision", "-e", "keyops_serial=1")
     assert (run.status, run.failed) == (2, ["lost", "off", "wrong"]), run.text
     assert list(fleet.read_keys()) == ["good"]
     for host, cause in (("off", "unreachable.*No route"), ("lost", "unreachable.*No route"), ("wrong", "on_refusal")):
         assert re.search(rf"fatal: \[{host}\].*{cause}", run.report), run.text
     assert run.text.count("TASK [Summarize") == 1 and "good.key" in run.report
-    assert "did you mean keyops_policy?" in " ".join(run.text.split())
 
 
 def test_a_service_that_does_not_come_back_stops_later_batches_and_plays(fleet: Fleet) -> None:
@@ -138,12 +137,12 @@ def test_check_mode_predicts_all_batches_and_succeeds(fleet: Fleet) -> None:
     assert len(re.findall(r"\.key.*: would be", run.report)) == 2, run.text
 
 
-def test_a_strict_host_of_the_last_batch_stops_the_first(fleet: Fleet) -> None:
-    fleet.add("a")
-    fleet.add("b", keyops_strict=True, keyops_polcy="default")
+def test_a_strict_host_with_a_mistake_stops_no_other_batch(fleet: Fleet) -> None:
+    fleet.add("a", keyops_strict=True, keyops_polcy="default")
+    fleet.add("b")
     run = fleet.run("provision", "-e", "keyops_serial=1")
-    assert (run.status, fleet.read_keys()) == (2, {}), run.text
-    assert "did you mean keyops_policy?" in run.text and run.text.count("PLAY [Provision keys]") == 1
+    assert (run.status, run.failed, list(fleet.read_keys())) == (2, ["a"], ["b"]), run.text
+    assert "did you mean keyops_policy?" in run.text
 
 
 @pytest.mark.full(except_first=1)

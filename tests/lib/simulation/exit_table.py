@@ -195,5 +195,5 @@ def use_check_mode(fleet: Fleet) -> None:
 
 
 def misspell_variable(fleet: Fleet) -> None:
-    """Make a mistake in the inventory, which only ``keyops_strict`` refuses."""
+    """Make a mistake in the inventory."""
     fleet.site.shared["keyops_rotate_ahaed"] = "30d"

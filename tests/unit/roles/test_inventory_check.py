@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Every role and playbook refuses mistakes in the inventory before it does anything, or warns of them at its end."""
+"""Every role and playbook refuses mistakes in the inventory before it does anything, or reports them at its end."""
 
 from __future__ import annotations
 
@@ -89,16 +89,17 @@ def test_a_host_whose_keys_are_mistyped_is_not_passed_over_in_silence(tmp_path: 
     hosts = {"a": {"keyops_keys": list_keys(tmp_path)}, "b": {"keyops_key": list_keys(tmp_path)}}
     status, text = run_playbook(tmp_path, "provision", hosts, keyops_strict=strict)
     assert "did you mean keyops_keys?" in text
-    assert (status == 0, (tmp_path / "login.key").exists()) == (not strict, not strict), text
+    assert status == 2 and (tmp_path / "login.key").exists(), text
 
 
 @pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("playbook", ["provision", "rotate"])
 def test_a_first_host_that_is_not_strict_does_not_delay_the_refusal(tmp_path: Path, playbook: str) -> None:
-    hosts = {"a": {}, "b": {"keyops_strict": True, "keyops_polcy": "default"}}
-    status, text = run_playbook(tmp_path, playbook, hosts, keyops_keys=list_keys(tmp_path))
+    hosts = {"a": {}, "b": {"keyops_strict": True, "keyops_polcy": "default", "keyops_keys": list_keys(tmp_path)}}
+    status, text = run_playbook(tmp_path, playbook, hosts)
     assert status == 2 and "did you mean keyops_policy?" in text, text
-    assert "the keys" not in text and not (tmp_path / "login.key").exists()  # no task of the role has run
+    assert re.search(r"fatal: \[b\].*With keyops_strict", text) and "fatal: [a]" not in text, text
+    assert not (tmp_path / "login.key").exists()
 
 
 @pytest.mark.system(except_first=1)
@@ -140,11 +141,12 @@ def test_internal_names_and_an_empty_policy_file_are_refused(tmp_path: Path) -> 
             }
         },
     ]
-    play = {"hosts": "localhost", "gather_facts": False, "ignore_errors": True, "vars": {"keyops_rotation": []}}
+    read_only = {"keyops_rotation": [], "keyops_switched": "ca"}
+    play = {"hosts": "localhost", "gather_facts": False, "ignore_errors": True, "vars": read_only}
     (tmp_path / "play.json").write_text(json.dumps([{**play, "tasks": tasks}]))
-    command = [CHECKOUT / "tests/tools/with-env", "ansible-playbook", "play.json", "-e", "keyops_switched=ca"]
-    text = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=True, timeout=300).stdout
-    assert set(re.findall(r"(keyops_\w+) \(localhost\)", text)) == {"keyops_switched", "keyops_rotation"}
+    command = [CHECKOUT / "tests/tools/with-env", "ansible-playbook", "play.json"]
+    text = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False, timeout=300).stdout
+    assert set(re.findall(r"localhost: (keyops_\w+): ", text)) == {"keyops_switched", "keyops_rotation"}
     assert "InventoryMistake" in text and "PolicyError" in text and not (tmp_path / "a.key").exists()
     assert (tmp_path / "b.key").exists(), "a written null means no policy"
 

@@ -63,10 +63,10 @@ def edit(repository: Path, name: str, old: str, new: str) -> None:
     path.write_text(path.read_text().replace(old, new, 1))
 
 
-def validate(repository: Path) -> tuple[list[str], str]:
+def validate(repository: Path, *options: str) -> tuple[list[str], str]:
     """Run the CI job's command, and return the mistakes and what was not checked."""
     script = yaml.safe_load((repository / ".gitlab-ci.yml").read_text())["validate"]["script"]
-    command = [str(CHECKOUT / "tests/tools/with-env"), *shlex.split(script[-1]), "-i", "inventory"]
+    command = [str(CHECKOUT / "tests/tools/with-env"), *shlex.split(script[-1]), "-i", "inventory", *options]
     done = subprocess.run(
         command, cwd=repository, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False
     )
@@ -158,7 +158,7 @@ def test_a_station_alone_is_checked_with_its_list_entries_and_help_desk(reposito
     }
     hosts = {"good": valid, "bad": invalid, "typo": {**valid, "keyops_issuer": {"pki": {"rol": "mail"}}}}
     (repository / "inventory/hosts.yml").write_text(yaml.safe_dump({"all": {"hosts": hosts}}))
-    mistakes, unchecked = validate(repository)
+    mistakes, unchecked = validate(repository, "-e", "keyops_strict=false")  # these stations lack a vault
     for message in ("line 2 (id 1): left", "line 3 (id 2): email", "helpdesk.pem", "[0]: it has no issuer", "x25519"):
         assert any(line.startswith("bad: ") and message in line for line in mistakes), (message, mistakes)
     assert any("(id 03): c@example.com is also the address of the id 3" in line for line in mistakes), mistakes

@@ -58,24 +58,29 @@ def test_the_summary_of_a_playbook_is_not_repeated(fleet: CountedFleet) -> None:
 
 
 @ROLES
-def test_a_mistake_of_one_strict_host_stops_all_before_any_change(fleet: CountedFleet, role: str) -> None:
-    fleet.hosts["host1"].update(keyops_strict=True, keyops_polcy="default")
+def test_a_mistake_stops_only_its_strict_host(fleet: CountedFleet, role: str) -> None:
+    fleet.hosts["host0"].update(keyops_strict=True, keyops_polcy="default")
 
     outcome = call(fleet, role)
 
-    assert [failure["error_class"] for failure in outcome.failures] == ["InventoryMistake"] * 2
-    assert not outcome.changed
+    failed = [(failure["host"], failure["error_class"]) for failure in outcome.failures if "error_class" in failure]
+    assert failed[0] == ("host0", "InventoryMistake")
+    assert ("host1", "InventoryMistake") not in failed
+    assert not (fleet.directory / "host0/www.key").exists()
+    assert (fleet.directory / "host1/www.key").exists() is (role != "rotate")
 
 
 @ROLES
-def test_a_play_whose_keys_are_all_mistyped_gets_one_warning(fleet: CountedFleet, role: str) -> None:
+def test_a_play_whose_keys_are_all_mistyped_fails_at_its_end(fleet: CountedFleet, role: str) -> None:
     for host in fleet.names:
         fleet.hosts[host]["keyops_key"] = fleet.hosts[host].pop("keyops_keys")
 
     outcome = call(fleet, role)
 
-    assert outcome.succeeded, outcome.message
-    assert sum("did you mean keyops_keys?" in warning for warning in outcome.warnings) == 1
+    assert [(problem.host, problem.place) for problem in outcome.problems] == [
+        (host, "keyops_key") for host in fleet.names
+    ]
+    assert "did you mean keyops_keys?" in outcome.screen
 
 
 @pytest.mark.parametrize(

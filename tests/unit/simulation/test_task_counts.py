@@ -105,15 +105,15 @@ def test_a_host_with_another_ca_asks_that_itself(fleet: CountedFleet) -> None:
     assert "cannot renew its CRL" in failure["msg"]
 
 
-def test_archive_warns_of_mistakes_although_every_host_has_lost_a_key(fleet: CountedFleet) -> None:
-    fleet.hosts["host0"]["keyops_key_ownre"] = "alice"
+def test_archive_reports_mistakes_although_every_host_has_lost_a_key(fleet: CountedFleet) -> None:
     assert fleet.measure(Run("provision")).outcome.succeeded
+    fleet.hosts["host0"]["keyops_key_ownre"] = "alice"
     (fleet.directory / "host0/mail.key").unlink()
 
     outcome = fleet.measure(Run("archive", {"keyops_hosts": "host0"})).outcome
 
-    assert [failure["error_class"] for failure in outcome.failures] == ["KeyLost"]
-    assert "keyops_key_ownre" in outcome.screen
+    assert [failure.get("error_class") for failure in outcome.failures] == ["KeyLost", None]
+    assert [problem.place for problem in outcome.problems] == ["keyops_key_ownre"]
 
 
 @pytest.mark.full

@@ -1,6 +1,4 @@
 ---
-keyops_strict: true
-
 # Ansible reads every file in the inventory directory as an inventory, so the agents' files are outside it.
 keyops_recovery_groups:
   - name: office

@@ -18,7 +18,7 @@ from typing import Any
 from ....module_utils._base.errors import OptionError
 from ....module_utils._base.locations import spellings
 from ....module_utils._base.messages import Message
-from ....module_utils._base.remedies import Remedy, offer
+from ....module_utils._base.remedies import offer
 from ..._ansible import late_warnings, run_notes
 from ..._state.ledger.holders import Sharers
 from ..._state.vault.suggestion import list_unknown
@@ -110,7 +110,7 @@ def _look_for_paths_in_all_calls(only: Collection[str], declared: Collection[str
             run_notes.add(topic, "found")
         else:
             cause = f"keyops_rotate_only: no call of apply has the key {text}"
-            message = Message("selected-key-not-found", cause, Remedy("Give the paths as in keyops_keys"))
+            message = Message("selected-key-not-found", cause, offer("Give the paths as in keyops_keys", "correct"))
             late_warnings.report_unless_noted(topic, message)
 
 
@@ -126,7 +126,7 @@ def require_known_key_ids(is_known_by_id: Mapping[str, bool], own_key_ids: Itera
     if peers.may_call_again:
         for key_id in is_known_by_id.keys() - known:
             cause = f"keyops_rotate_key_ids: no call of apply has found the key {key_id}"
-            message = Message("selected-key-not-found", cause, Remedy("Correct the ID"), key_id=key_id)
+            message = Message("selected-key-not-found", cause, offer("Correct the ID", "correct"), key_id=key_id)
             late_warnings.report_unless_noted(f"key {key_id}", message)
     if peers.has_later_batches or peers.may_call_again:
         return

@@ -24,6 +24,7 @@ from ....module_utils._base.locations.location import KeyLocation
 from ....module_utils._base.messages import Message
 from ....module_utils._protocol import key_archive
 from ....module_utils._protocol.common import ErrorRow
+from ..._ansible import misspelt_variables
 from ..._ansible.declared_cas import DeclaredCas
 from ..._ansible.failures import Failure
 from ..._ansible.managed_host import Placement
@@ -299,7 +300,22 @@ def _build_job(state: RotationState, context: Context, lists: ModuleLists) -> Pr
     members = [item.key for item in declared if item.has_trust_files and item.is_present and _is_first(state, item.key)]
     root_error = context.find_root_error() if members else None
     mistakes = dict.fromkeys(members, root_error) if root_error else {}
+    mistakes.update(_withhold_first_keys(state, declared))
     return Provisioning(host, state.connection, {**lists, "key_certificate": new_cas.items}, settings, mistakes)
+
+
+def _withhold_first_keys(state: RotationState, declared: Sequence[Declaration]) -> dict[str, ErrorRow]:
+    """Return an error for each location that has never had a key, if the host has a misspelt variable."""
+    keys = [item.key for item in declared if item.is_present and _shows_no_key(state, item.key)]
+    return misspelt_variables.withhold(keys, state.host.find_unknown_variables)
+
+
+def _shows_no_key(state: RotationState, key: str) -> bool:
+    """Return whether the host has reported neither a key at a location, nor a trace of a lost or banned one."""
+    if key not in state.planned:
+        return True
+    row = state.planned[key].row
+    return not (row["key_id"] or row["has_public_files"] or row["next_key_id"])
 
 
 def _list_refusals(state: RotationState, context: Context, keys: Collection[str]) -> dict[str, KeyopsError]:

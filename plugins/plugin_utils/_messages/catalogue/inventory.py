@@ -96,9 +96,9 @@ ENTRIES: tuple[Entry, ...] = (
     ),
     Entry(
         "unknown-variable",
-        Kind.ADVICE,
-        "A variable has this collection's prefix, but the collection does not know it. The message names a similar one",
-        is_about_host=False,
+        Kind.PROBLEM,
+        "A variable has this collection's prefix, but the collection does not know it. Its host gets no first key",
+        "Correct its name. If it is your own, use another prefix",
     ),
     Entry(
         "unquoted-key-owner",
@@ -121,10 +121,9 @@ ENTRIES: tuple[Entry, ...] = (
     ),
     Entry(
         "playbook-variable-ignored",
-        Kind.ADVICE,
+        Kind.PROBLEM,
         "A variable next to your playbook does not reach the collection's playbooks",
         "Move it to the inventory, or to the `vars` of `import_playbook`",
-        is_about_host=False,
     ),
     Entry(
         "ignored-file-not-searched",
@@ -134,17 +133,15 @@ ENTRIES: tuple[Entry, ...] = (
     ),
     Entry(
         "group-hides-key-list",
-        Kind.ADVICE,
+        Kind.PROBLEM,
         "A group's list of keys replaces that of an unrelated group",
         "Give each list a name of its own",
-        is_about_host=False,
     ),
     Entry(
         "role-hides-key-list",
-        Kind.ADVICE,
+        Kind.PROBLEM,
         "`keyops_keys` in a role's `vars/` replaces the inventory's keys for the whole play",
         "Rename it, and pass it in the `vars` of `include_role`",
-        is_about_host=False,
     ),
     Entry(
         "key-lists-not-added",
@@ -154,11 +151,16 @@ ENTRIES: tuple[Entry, ...] = (
         is_about_host=False,
     ),
     Entry(
+        "key-list-ignored",
+        Kind.PROBLEM,
+        "`keyops_keys` is built from some `keyops_keys__NAME` variables, so another list of that name is not added",
+        "Give the variables that `keyops_keys` uses another prefix",
+    ),
+    Entry(
         "key-list-not-passed",
-        Kind.ADVICE,
+        Kind.PROBLEM,
         "A role has a list of keys, but does not pass it to the collection's role",
         "Pass it as `keyops_keys` in the `vars` of `include_role`",
-        is_about_host=False,
     ),
     Entry(
         "staff-list-undefined",

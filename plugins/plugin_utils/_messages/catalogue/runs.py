@@ -241,10 +241,10 @@ ENTRIES: tuple[Entry, ...] = (
     ),
     Entry(
         "selected-key-not-found",
-        Kind.ADVICE,
+        Kind.PROBLEM,
         "No call of `apply` has a key that `keyops_rotate_only` or `keyops_rotate_key_ids` names",
         "Correct the path or the ID",
-        is_about_host=False,
+        is_acceptable=False,
     ),
     Entry(
         "undeclared-key-not-renewed",

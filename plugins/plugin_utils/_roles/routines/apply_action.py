@@ -7,8 +7,8 @@
 In the user's own play, their steps also do what would otherwise take further tasks:
 
 - The first step validates the role's variables.
-- The first host to take it checks the inventory for all hosts. Under ``keyops_strict``, a mistake fails each host
-  before it changes anything. Otherwise the warnings are displayed when the run ends.
+- The first host to take it checks the inventory for all hosts. Under ``keyops_strict``, a mistake fails its host
+  before it changes anything. Otherwise the problems and the advice are displayed when the run ends.
 - The last step displays a line for each key that has changed or needs attention.
 """
 
@@ -24,6 +24,7 @@ from ..._ansible.failures import Failure, FailureValues
 from ..._ansible.play_access import PlayAccess
 from ..._ansible.role_variables import RoleVariables
 from ..._oversight.report import summary
+from ..._workflows.validation import hidden_lists
 from ..._workflows.validation.inventory_action import InventoryAction
 from ..errands.board import Board
 from ..errands.running import RESULTS
@@ -63,6 +64,9 @@ class ApplyAction(StepAction, InventoryAction):
 
     def _check_inventory_once(self, play: PlayAccess, is_strict: bool) -> FailureValues:
         """Return the failure for the inventory's mistakes; nothing if the call may proceed."""
+        if self._is_in_own_role():
+            return FailureValues()
+        messages.report(*hidden_lists.describe_unpassed_list(self._variables))
         name = f"inventory check {play.call_site} {is_strict}"
         with run_notes.lock(name):
             failure: FailureValues | None = run_files.read(name)
@@ -75,7 +79,9 @@ class ApplyAction(StepAction, InventoryAction):
         failure = FailureValues()
         with messages.hold() as found:
             try:
-                self._check_inventory(is_strict)
+                hosts = self._read_play_hosts()
+                self._report_hiding_roles(hosts)
+                self._check_before_work(hosts, is_strict, only_if_strict=False)
             except KeyopsError as error:
                 failure = Failure.of_error(error).dump()
         for message in found:

@@ -11,7 +11,7 @@ from typing import Any, ClassVar
 
 from ....module_utils._base.errors import KeyopsError
 from ....module_utils._protocol.common import TaskResult
-from ..._ansible import module_runner, rotation_listeners
+from ..._ansible import misspelt_variables, module_runner, rotation_listeners
 from ..._ansible.failures import Failure
 from ..._ansible.lifecycle_action import LifecycleAction
 from ..._ansible.play_access import Entry, PlayAccess, StatResult
@@ -85,6 +85,8 @@ class StepAction(CallingAction):
     routine_class: ClassVar[type[routine.Routine[Any]]]
 
     def work(self, play: PlayAccess, options: dict[str, Any]) -> TaskResult:
+        if not options.get("resumes"):
+            misspelt_variables.require_no_refusal(play.variables)
         result = routine.advance(self.routine_class, play, options)
         if self._interpreter_facts:
             result["ansible_facts"] = {**result.get("ansible_facts", {}), **self._interpreter_facts}

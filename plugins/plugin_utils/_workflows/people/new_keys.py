@@ -21,6 +21,7 @@ from ....module_utils._base.remedies import offer
 from ....module_utils._protocol._people_keys import PackedKey
 from ....module_utils._protocol.common import ErrorRow
 from ....module_utils._protocol.key_certificate import WaitingRow
+from ..._ansible import misspelt_variables
 from ..._ansible.managed_host import Placement
 from ..._certificates import delivered_keys, held_orders, observed_certificates
 from ..._lifecycle.declaration import declared_keys, module_items
@@ -99,7 +100,8 @@ def provision(
     connection = run.connect()
     host = replace(run.host, connection=connection)
     settings = PassSettings(run.settings.archiving, Placement())
-    outcome = first_pass.provision(first_pass.Provisioning(host, connection, lists, settings)).outcome
+    provisioning = first_pass.Provisioning(host, connection, lists, settings, _withhold_first_keys(run, jobs))
+    outcome = first_pass.provision(provisioning).outcome
     for operation in outcome.list_all():
         run.changed |= operation.changed
 
@@ -144,6 +146,13 @@ def _build_lists(run: PeopleRun, jobs: Sequence[Job]) -> dict[str, list[Any]]:
     items = [item for job in jobs for item in job.items.values()]
     has_groups = bool(run.settings.archiving["recovery_groups"])
     return module_items.build_pass_lists(declared_keys.read(items), run.settings.issuer, has_groups, notifies=False)
+
+
+def _withhold_first_keys(run: PeopleRun, jobs: Sequence[Job]) -> dict[str, ErrorRow]:
+    """Return an error for each key of a person's first delivery, if the station has a misspelt variable."""
+    first_jobs = [job for job in jobs if job.delivery.number == 1]
+    keys = [paths.key for job in first_jobs for paths in job.paths.values()]
+    return misspelt_variables.withhold(keys, run.host.find_unknown_variables)
 
 
 def _record_owners(run: PeopleRun, jobs: Sequence[Job], key_ids: Mapping[str, str]) -> None:

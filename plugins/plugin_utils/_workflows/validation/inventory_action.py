@@ -6,17 +6,26 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
-from functools import cache
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from functools import cache, partial
 from typing import Any
 
-from ....module_utils._base import messages
 from ....module_utils._protocol.common import TaskResult
-from ..._ansible import batch_sizes, required_hosts, unreadable_lists, variable_names, wrapper_variables
+from ..._ansible import (
+    batch_sizes,
+    misspelt_variables,
+    required_hosts,
+    scheduled_run,
+    task_messages,
+    unreadable_lists,
+    variable_names,
+    wrapper_variables,
+)
 from ..._ansible.ansible_internals import (
     evaluate,
     iterate_host_variables,
     list_command_playbooks,
+    read_extra_variables,
     read_host_variables,
 )
 from ..._ansible.lifecycle_action import LifecycleAction
@@ -82,23 +91,46 @@ class InventoryAction(LifecycleAction):
         directories = wrapper_variables.list_directories(list_command_playbooks(), inventories)
         if not directories:
             return
-        files = list(wrapper_variables.read(directories, self._variables["groups"], list_hosts(), self._loader))
+        hosts = list_hosts()
+        files = list(wrapper_variables.read(directories, self._variables["groups"], hosts, self._loader))
         of_play = self._read_play_variables()
 
         @cache
         def read_host(name: str) -> Host:
             return self._read_host(name, {**read_host_variables(name, self._variables), **of_play}, set())
 
-        inventory_mistakes.check_wrapper_variables(files, read_host, needs_policy)
+        inventory_mistakes.check_wrapper_variables(files, read_host, needs_policy, len(hosts))
 
-    def _check_inventory(self, strict: bool, only_if_strict: bool = False) -> TaskResult:
-        """Check the play's hosts, unless a role of this collection has included this one and does it itself."""
-        if any(name.startswith("keyops.lifecycle.") for name in self._variables.get("ansible_parent_role_names", ())):
-            return {"changed": False, "results": []}
-        hosts = self._read_play_hosts()
-        messages.report(*hidden_lists.describe_hiding_role(self._variables, [host.name for host in hosts]))
-        messages.report(*hidden_lists.describe_unpassed_list(self._variables))
-        return inventory_mistakes.check(hosts, strict, only_if_strict)
+    def _is_in_own_role(self) -> bool:
+        """Return whether a role of this collection has included this one, and checks the inventory itself."""
+        parents = self._variables.get("ansible_parent_role_names", ())
+        return any(name.startswith("keyops.lifecycle.") for name in parents)
+
+    def _report_hiding_roles(self, hosts: Sequence[Host]) -> None:
+        """Report the inventory's lists that a role of the user hides."""
+        hidden = hidden_lists.describe_hiding_role(self._variables, [host.name for host in hosts])
+        for host in hosts:
+            if host.name in hidden:
+                host.report(hidden[host.name])
+
+    def _check_before_work(self, hosts: Sequence[Host], strict: bool, only_if_strict: bool = True) -> TaskResult:
+        """Stop a run by hand for an unknown extra variable, and each strict host for its own mistakes.
+
+        ``strict`` is the value of ``keyops_strict`` for the host that runs this task.
+        """
+        if scheduled_run.read(self._variables) is None:
+            inventory_mistakes.require_known_extra_variables(read_extra_variables(self._variables), hosts)
+        own = [host for host in hosts if host.name == self._variables["inventory_hostname"]]
+        if strict and not any(map(inventory_mistakes.is_strict, own)):  # the play overrides the inventory
+            hosts = [self._make_strict(host) for host in hosts]
+        return inventory_mistakes.check(hosts, only_if_strict=only_if_strict, spared=self._list_spared())
+
+    def _make_strict(self, host: Host) -> Host:
+        return self._read_host(host.name, {**host.variables, misspelt_variables.STRICT: True}, set(host.given))
+
+    def _list_spared(self) -> Collection[str]:
+        """Return the names for which not even a strict host is refused: the extra variables of a scheduled job."""
+        return read_extra_variables(self._variables) if scheduled_run.read(self._variables) else ()
 
     def _read_play_hosts(self) -> list[Host]:
         """Return all hosts of the play, of all its batches."""
@@ -120,7 +152,8 @@ class InventoryAction(LifecycleAction):
                 return unreadable_lists.evaluate_all(self._templar, variables)
             return evaluate(self._templar, variables, variable)
 
-        return Host(name, variables, evaluate_variable, given)
+        omit_accepted = partial(task_messages.omit_accepted, self._templar, variables, name)
+        return Host(name, variables, evaluate_variable, given, omit_accepted)
 
     def _add_failure_context(self, failure: TaskResult) -> TaskResult:
         """Return the failure unchanged, since its message already names the mistyped variables."""

@@ -5,8 +5,11 @@
 """Find mistakes in the variables of a play's hosts that Ansible silently ignores.
 
 - A name with this collection's prefix that the collection does not know, or that it sets itself.
-- A key owner's name that YAML has read as a number.
-- A value of ``-e`` that was cut at a space, and a list of keys that another hides. These two are only warnings.
+- A list of keys that another hides, and a variable next to the user's playbook that does not reach ours.
+- A key owner's name that YAML has read as a number, and a value of ``-e`` that was cut at a space. These are advice.
+
+One task checks all hosts, but a problem belongs to the host that has it, whose own acceptances apply. Two things stop
+work: an unknown name in ``-e`` stops a run by hand, and ``keyops_strict`` stops a host that has a mistake.
 
 Only the variables that decide whether a key is archived or fits its card are evaluated, and no secret is shown.
 """
@@ -21,10 +24,10 @@ from ....module_utils._base import messages
 from ....module_utils._base.algorithms import is_post_quantum
 from ....module_utils._base.errors import InventoryMistake
 from ....module_utils._base.messages import Message
-from ....module_utils._base.remedies import Remedy
+from ....module_utils._base.remedies import Remedy, offer
 from ....module_utils._pki.keys import post_quantum
 from ....module_utils._protocol.common import TaskResult
-from ..._ansible import variable_names
+from ..._ansible import misspelt_variables, task_messages, variable_names
 from ..._ansible.wrapper_variables import VarsFile
 from ..._items import declarations, typed_values
 from . import hidden_lists
@@ -50,12 +53,18 @@ class Host:
         variables: The unevaluated variables.
         evaluated: Returns the value of one variable in this host's context, or None.
         given: The names of the variables from the inventory, the command line and the user's play.
+        omit_accepted: Returns those of some messages that this host's ``keyops_audit_accepted`` does not cover.
     """
 
     name: str
     variables: Mapping[str, Any]
     evaluated: Callable[[str], Any]
     given: Collection[str] = ()
+    omit_accepted: Callable[[Sequence[Message]], list[Message]] = list
+
+    def report(self, *found: Message) -> None:
+        """Report messages as this host's, whichever host runs the task."""
+        task_messages.display(self.omit_accepted(found), self.name)
 
 
 @dataclass(frozen=True)
@@ -74,36 +83,98 @@ class Mistake:
     hosts: list[str]
 
 
-def check(hosts: Sequence[Host], strict: bool = False, only_if_strict: bool = False) -> TaskResult:
-    """Report mistakes in these hosts' inventory variables, such as mistyped names.
+def check(
+    hosts: Sequence[Host], strict: bool = False, only_if_strict: bool = False, spared: Collection[str] = ()
+) -> TaskResult:
+    """Report the mistakes in these hosts' variables, and refuse each host that has one and ``keyops_strict``.
+
+    Args:
+        strict: Whether all hosts count as strict, and a mistake of any fails this task.
+        only_if_strict: Whether to leave all mistakes to a later check, unless a host is strict.
+        spared: The names of the unknown variables that stop no host.
 
     Raises:
-        InventoryMistake: There is a mistake, and ``strict`` is true or a host sets ``keyops_strict``.
+        InventoryMistake: All hosts are refused, or there is a mistake and ``strict`` is true.
     """
-    is_strict = strict or any(map(_is_strict, hosts))
-    if only_if_strict and not is_strict:
+    strict_hosts = [host for host in hosts if strict or is_strict(host)]
+    if only_if_strict and not strict_hosts:
         return {"changed": False, "results": []}
 
-    unknown, unquoted = _find_mistakes(hosts)
-    found = []
-    for mistake in unknown:
-        text = variable_names.describe_unknown(mistake.name, _join_first_names(mistake.hosts))
-        found.append(Message("unknown-variable", text, place=mistake.name))
-    for text, host_names in unquoted.items():
-        found.append(Message("unquoted-key-owner", f"{text} ({_join_first_names(host_names)}).", place=_OWNER))
-    if found and is_strict:
-        raise InventoryMistake(f"{' '.join(message.cause for message in found)} With keyops_strict this is an error.")
+    refused: dict[str, list[Message]] = {}
+    for host in strict_hosts:
+        unknown = [message for message in _describe_unknown(host) if message.place not in spared]
+        if found := [*unknown, *_describe_unquoted(host)]:
+            refused[host.name] = found
+    _refuse(refused, is_for_all=strict or len(refused) == len(hosts))
+    return {"changed": False, "results": [asdict(mistake) for mistake in report(hosts)]}
 
-    messages.report(*found, *_describe_hidden_lists(hosts))
+
+def report(hosts: Sequence[Host]) -> list[Mistake]:
+    """Report the mistakes without refusing any host, and return the unknown variables."""
+    groups = hidden_lists.GroupLists()
+    unknown: dict[str, list[str]] = {}
+    advice: dict[Message, list[str]] = {}
+    for host in hosts:
+        of_host = _describe_unknown(host)
+        host.report(*of_host, *groups.describe_hidden(host.variables))
+        host.report(*hidden_lists.describe_ignored_lists(host.variables))
+        for message in of_host:
+            unknown.setdefault(message.place, []).append(host.name)
+        for message in (*_describe_unquoted(host), *hidden_lists.describe_unadded_lists(host.variables)):
+            advice.setdefault(message, []).append(host.name)
+
+    messages.report(*(_name_hosts(message, names) for message, names in advice.items()))
     if any(_STRAY_WORDS in host.variables for host in hosts):
         messages.report(_describe_cut_value(hosts))
-    return {"changed": False, "results": [asdict(mistake) for mistake in unknown]}
+    return [Mistake("unknown_variable", name, variable_names.find_nearest(name), on) for name, on in unknown.items()]
 
 
-def report_at_end(hosts: Sequence[Host]) -> None:
-    """Report the mistakes at the end of a playbook. With ``keyops_strict``, its first check has reported them all."""
-    if not any(map(_is_strict, hosts)):
-        check(hosts)
+def require_known_extra_variables(extra: Mapping[str, Any], hosts: Iterable[Host]) -> None:
+    """Raise InventoryMistake if ``-e`` has an unknown name, unless all hosts have accepted it."""
+    if not any(str(name).startswith(variable_names.PREFIX) for name in extra):
+        return
+    unknown = [misspelt_variables.describe(name) for name in variable_names.find_unknown(extra, extra)]
+    for host in hosts:
+        if found := host.omit_accepted(unknown):
+            causes = " ".join(map(_format_cause, found))
+            raise InventoryMistake(f"The run has stopped for an extra variable. {causes}", found[0].remedy)
+
+
+def _refuse(refused: Mapping[str, Sequence[Message]], is_for_all: bool) -> None:
+    """Stop the hosts that have these mistakes: all at once, or else each at its next task."""
+    if not (refused and is_for_all):
+        for host, found in refused.items():
+            misspelt_variables.note_refusal(host, _explain_refusal(found))
+        return
+    hosts_by_message: dict[Message, list[str]] = {}
+    for host, found in refused.items():
+        for message in found:
+            hosts_by_message.setdefault(message, []).append(host)
+    raise InventoryMistake(_explain_refusal(_name_hosts(*pair) for pair in hosts_by_message.items()))
+
+
+def _explain_refusal(found: Iterable[Message]) -> str:
+    texts = (f"{_format_cause(message)} {message.remedy.text}".strip().removesuffix(".") for message in found)
+    return f"{'. '.join(texts)}. With keyops_strict this is an error."
+
+
+def _format_cause(message: Message) -> str:
+    """Return a message's cause as a complete sentence."""
+    return message.cause if message.cause.endswith((".", "?")) else f"{message.cause}."
+
+
+def _name_hosts(message: Message, hosts: list[str]) -> Message:
+    return replace(message, cause=f"{_join_first_names(hosts)}: {message.cause}")
+
+
+def _describe_unknown(host: Host) -> list[Message]:
+    """Return the problems of a host's unknown variables that it has not accepted."""
+    names = variable_names.find_unknown(host.variables, host.given)
+    return host.omit_accepted([misspelt_variables.describe(name) for name in names])
+
+
+def _describe_unquoted(host: Host) -> list[Message]:
+    return [Message("unquoted-key-owner", text, place=_OWNER) for text in report_unquoted(host)]
 
 
 def require_variables(names: Sequence[str], hosts: Iterable[Host], is_partial: bool = False) -> None:
@@ -132,42 +203,46 @@ def require_variables(names: Sequence[str], hosts: Iterable[Host], is_partial: b
     raise InventoryMistake(" ".join([missing, *mistyped]))
 
 
-def check_wrapper_variables(files: Sequence[VarsFile], read_host: Callable[[str], Host], needs_policy: bool) -> None:
-    """Warn of each variable next to the user's playbook that a host lacks in this collection's plays.
+def check_wrapper_variables(
+    files: Sequence[VarsFile], read_host: Callable[[str], Host], needs_policy: bool, host_count: int
+) -> None:
+    """Report each variable next to the user's playbook that a host lacks in this collection's plays.
+
+    If ``needs_policy`` is set, refuse each host with keys and ``keyops_strict`` that lacks its policy.
 
     Raises:
-        InventoryMistake: ``needs_policy`` is set, and a host with keys and ``keyops_strict`` lacks its policy.
+        InventoryMistake: All ``host_count`` hosts of those plays are refused.
     """
-    ignored: dict[str, list[tuple[str, Host]]] = {}
+    ignored: dict[str, list[Message]] = {}
     for file in files:
         for name in file.names or ():
             for host in map(read_host, file.hosts):
                 if name not in host.variables:
-                    ignored.setdefault(name, []).append((str(file.path), host))
+                    ignored.setdefault(host.name, []).extend(host.omit_accepted([_describe_ignored(name, file)]))
 
-    for name, definitions in ignored.items():
-        messages.report(_describe_ignored(name, definitions))
+    refused = {}
+    for host_name, found in ignored.items():
+        host = read_host(host_name)
+        host.report(*found)
+        policies = [message for message in found if message.place == "keyops_policy"]
+        if needs_policy and policies and variable_names.has_all(["keyops_keys"], host.variables) and is_strict(host):
+            refused[host_name] = policies
+
     unread = [str(file.path) for file in files if file.names is None]
-    if ignored and unread:  # alone, such a file probably has the secrets of the user's other plays
+    if any(ignored.values()) and unread:  # alone, such a file probably has the secrets of the user's other plays
         cause = (
             f"Also ignored, and encrypted or unreadable, so not searched for variables: {_join_first_names(unread)}."
         )
         messages.report(Message("ignored-file-not-searched", cause, place=unread[0]))
-
-    policies = ignored.get("keyops_policy", []) if needs_policy else []
-    if any(variable_names.has_all(["keyops_keys"], host.variables) and _is_strict(host) for _path, host in policies):
-        message = _describe_ignored("keyops_policy", policies)
-        raise InventoryMistake(f"{message.cause}. With keyops_strict this is an error", message.remedy)
+    _refuse(refused, is_for_all=len(refused) == host_count)
 
 
-def _describe_ignored(name: str, definitions: Sequence[tuple[str, Host]]) -> Message:
-    paths = _join_first_names(sorted({path for path, _host in definitions}))
-    hosts = _join_first_names(sorted({host.name for _path, host in definitions}))
+def _describe_ignored(name: str, file: VarsFile) -> Message:
     return Message(
         "playbook-variable-ignored",
-        f"{name} in {paths} is ignored for {hosts}: a collection's playbook does not read group_vars or host_vars next "
-        "to yours",
-        Remedy("Move it to the inventory, or to the vars of import_playbook."),
+        f"{name} in {file.path} is ignored: a collection's playbook does not read group_vars or host_vars next to "
+        "yours",
+        offer("Move it to the inventory, or to the vars of import_playbook", "correct"),
         place=name,
     )
 
@@ -198,41 +273,10 @@ def _list_dictionaries(value: object) -> list[Mapping[str, Any]]:
     return [item for item in value if isinstance(item, Mapping)]
 
 
-def _is_strict(host: Host) -> bool:
-    """Return whether a host enables ``keyops_strict``, which turns warnings about the inventory into errors."""
-    # The option strict is that of the first host, and the others may differ.
+def is_strict(host: Host) -> bool:
+    """Return whether a host enables ``keyops_strict``, with which it does not start if it has a mistake."""
     is_named = "keyops_strict" in host.variables
     return is_named and str(host.evaluated("keyops_strict")).lower() in ("true", "yes", "on", "1")
-
-
-def _find_mistakes(hosts: Iterable[Host]) -> tuple[list[Mistake], dict[str, list[str]]]:
-    """Find two kinds of mistake in the hosts' inventory variables, each with the names of the affected hosts.
-
-    Returns:
-        The variables with unknown names; and a map from message to host names, for key owners' names that YAML has
-        read as a number.
-    """
-    unknown: dict[str, list[str]] = {}
-    unquoted: dict[str, list[str]] = {}
-    for host in hosts:
-        for name in variable_names.find_unknown(host.variables, host.given):
-            unknown.setdefault(name, []).append(host.name)
-        for text in report_unquoted(host):
-            unquoted.setdefault(text, []).append(host.name)
-    return (
-        [Mistake("unknown_variable", name, variable_names.find_nearest(name), on) for name, on in unknown.items()],
-        unquoted,
-    )
-
-
-def _describe_hidden_lists(hosts: Iterable[Host]) -> list[Message]:
-    """Return a message for each list of keys that another list hides, with the affected hosts."""
-    groups = hidden_lists.GroupLists()
-    affected: dict[Message, list[str]] = {}
-    for host in hosts:
-        for message in (*groups.describe_hidden(host.variables), *hidden_lists.describe_unadded_lists(host.variables)):
-            affected.setdefault(message, []).append(host.name)
-    return [replace(found, cause=f"{_join_first_names(names)}: {found.cause}") for found, names in affected.items()]
 
 
 def _describe_cut_value(hosts: Iterable[Host]) -> Message:

@@ -46,7 +46,7 @@ ROWS = {
     "nothing": ([], PASSES),
     "nothing, after a new key": ([add_key], PASSES),
     "a missing signing key": ([delete_file("host1", "api.key")], PASSES),
-    "a mistake in the inventory": ([misspell_variable], PASSES),
+    "a mistake in the inventory": ([misspell_variable], "keyops_rotate_ahaed"),
     "a mistake under keyops_strict": ([misspell_variable, set_variables(keyops_strict=True)], "keyops_rotate_ahaed"),
     "no host that matches": ([set_variables(keyops_hosts="mail9")], "mail9"),
     "no host with keys": ([remove_declarations], "No host has keyops_keys"),

@@ -46,7 +46,7 @@ CA_IS_DOWN = switch_off("ca1")
 ROWS = {
     "nothing": ([], PASSES),
     "nothing, after a delivery": ([hire()], PASSES),
-    "a mistake in the inventory": ([misspell_variable], PASSES),
+    "a mistake in the inventory": ([misspell_variable], "keyops_rotate_ahaed"),
     "a mistake under keyops_strict": ([misspell_variable, set_variables(keyops_strict=True)], "keyops_rotate_ahaed"),
     "no station": ([remove_list], "No host has keyops_people"),
     "an unreachable station": ([switch_off("station")], "No route to host"),

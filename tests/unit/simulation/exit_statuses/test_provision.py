@@ -91,7 +91,7 @@ ROWS = {
     "nothing": ([], PASSES),
     "nothing, after a new certificate": ([NEEDS_CERTIFICATE], PASSES),
     "a CA that is down but not needed": ([switch_off("ca1")], PASSES),
-    "a mistake in the inventory": ([misspell_variable], PASSES),
+    "a mistake in the inventory": ([misspell_variable], "keyops_rotate_ahaed"),
     "a mistake under keyops_strict": (STRICT_MISTAKE, "keyops_rotate_ahaed"),
     "no host that matches": ([set_variables(keyops_hosts="mail9")], "mail9"),
     "no host with keys": ([remove_declarations], "No host has keyops_keys"),

@@ -55,7 +55,7 @@ STRICT_MISTAKE = [misspell_variable, set_variables(keyops_strict=True)]
 ROWS = {
     "nothing": ([], PASSES),
     "nothing, after a rotation": ([ONE_KEY, DUE], PASSES),
-    "a mistake in the inventory": ([ONE_KEY, misspell_variable], PASSES),
+    "a mistake in the inventory": ([ONE_KEY, misspell_variable], "keyops_rotate_ahaed"),
     "a mistake under keyops_strict": (STRICT_MISTAKE, "keyops_rotate_ahaed"),
     "no host that matches": ([set_variables(keyops_hosts="mail9")], "mail9"),
     "no host with keys": ([remove_declarations], "No host has keyops_keys"),

@@ -12,7 +12,11 @@ import pytest
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base import messages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import InventoryMistake
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import task_messages
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import (
+    misspelt_variables,
+    run_problems,
+    task_messages,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._workflows.validation import inventory_mistakes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._workflows.validation.inventory_mistakes import Host
 
@@ -34,7 +38,7 @@ def list_unarchived(*hosts: Host) -> list[str]:
     return [key for one in hosts for key in inventory_mistakes.find_unarchived(one)]
 
 
-def test_a_mistyped_name_is_told_once_for_all_hosts() -> None:
+def test_a_mistyped_name_is_a_problem_of_each_host() -> None:
     result = check(*(host(name, keyops_key=[]) for name in ("a", "b", "c", "d", "e")))
     assert result["results"] == [
         {
@@ -44,8 +48,8 @@ def test_a_mistyped_name_is_told_once_for_all_hosts() -> None:
             "hosts": ["a", "b", "c", "d", "e"],
         }
     ]
-    assert len(result["warnings"]) == 1
-    assert "(a, b, c and 2 more)" in result["warnings"][0]
+    assert "warnings" not in result
+    assert [problem.host for problem in run_problems.read()] == list("abcde")
 
 
 @pytest.mark.parametrize(
@@ -82,7 +86,7 @@ def test_an_archived_key_is_no_mistake() -> None:
 def test_an_owner_that_yaml_took_for_a_number_is_a_mistake() -> None:
     hosts = (host(keyops_key_owner=750), host("web1", keyops_key_owner="750"))
     (warning,) = check(*hosts)["warnings"]
-    assert "'750'" in warning and "(mail1)" in warning
+    assert "'750'" in warning and warning.startswith("mail1: ")
     with pytest.raises(InventoryMistake, match="'750'"):
         check(*hosts, strict=True)
 
@@ -90,7 +94,7 @@ def test_an_owner_that_yaml_took_for_a_number_is_a_mistake() -> None:
 def test_the_first_check_of_a_role_leaves_warnings_to_the_last() -> None:
     assert check(host(keyops_mine=1), only_if_strict=True) == {"changed": False, "results": []}
     with pytest.raises(InventoryMistake, match="keyops_mine"):
-        check(host(keyops_mine=1), host("web1", keyops_strict=True), only_if_strict=True)
+        check(host(keyops_mine=1, keyops_strict=True), only_if_strict=True)
 
 
 def test_strict_makes_errors_of_them() -> None:
@@ -100,10 +104,12 @@ def test_strict_makes_errors_of_them() -> None:
 
 @pytest.mark.parametrize("text", [True, "Yes", "true"])
 def test_each_host_may_be_strict(text: object) -> None:
-    hosts = [host(keyops_mine="secret"), host("web1", keyops_strict=text)]
-    with pytest.raises(InventoryMistake):
-        check(*hosts)
-    assert check(hosts[0], host("web1", keyops_strict="no"))["warnings"]
+    check(host(keyops_mine=1, keyops_strict=text), host("web1", keyops_mine=1, keyops_strict="no"))
+
+    with pytest.raises(InventoryMistake, match="keyops_mine"):
+        misspelt_variables.require_no_refusal({"inventory_hostname": "mail1", "keyops_strict": text})
+    misspelt_variables.require_no_refusal({"inventory_hostname": "web1", "keyops_strict": "no"})
+    assert [problem.host for problem in run_problems.read()] == ["mail1", "web1"]
 
 
 def test_the_warning_about_a_cut_value_states_the_effect_of_repeating_a_request() -> None:

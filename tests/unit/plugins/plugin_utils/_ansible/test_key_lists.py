@@ -20,6 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import (
     ansible_internals,
     host_samples,
     key_lists,
+    run_problems,
     task_messages,
     unreadable_lists,
     variable_names,
@@ -188,6 +189,8 @@ def test_a_list_that_is_built_from_such_names_chooses_among_them(project, built)
 
     assert list_paths(run.select()) == [WWW["key"]]
     assert "are not added to it: keyops_keys__by_stage, keyops_keys__dir," in str(run.validate())
+    is_computed = "lookup" in str(built)
+    assert any(problem.id == "key-list-ignored" for problem in run_problems.read()) is not is_computed
 
 
 def test_a_callers_list_may_be_built_from_such_names(project):

@@ -86,15 +86,17 @@ def test_a_selected_path_may_belong_to_any_call():
     only = ["/keys/blog.key", "/keys/mistyped.key"]
     for declared in ("/keys/shop.key", "/keys/blog.key", "/keys/mail.key"):
         rotation_peers.require_known_paths(only, [declared], SEVERAL_CALLS)
-    [warning] = end_run()
-    assert "/keys/mistyped.key" in warning
+    assert end_run() == []
+    [problem] = run_problems.read()
+    assert problem.text.startswith("keyops_rotate_only: no call of apply has the key /keys/mistyped.key")
 
 
 def test_a_named_key_id_may_belong_to_a_later_call():
     rotation_peers.require_known_key_ids({"a" * 64: False, "b" * 64: False}, [], SEVERAL_CALLS)
     rotation_peers.announce("web1", {"results": [{"key_id": "a" * 64}]})
-    [warning] = end_run()
-    assert "b" * 64 in warning
+    assert end_run() == []
+    [problem] = run_problems.read()
+    assert "b" * 64 in problem.text
 
 
 def test_a_remaining_problem_fails_the_run_unless_it_is_accepted():

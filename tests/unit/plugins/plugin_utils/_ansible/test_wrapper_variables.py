@@ -11,7 +11,7 @@ from ansible.parsing.dataloader import DataLoader
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base import messages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._base.errors import InventoryMistake
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import wrapper_variables
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_problems, wrapper_variables
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._workflows.validation.inventory_mistakes import (
     Host,
     check_wrapper_variables,
@@ -30,8 +30,8 @@ def check(tmp_path):
         directories = wrapper_variables.list_directories([str(tmp_path / "site.yml")], ["web1,"])
         found = list(wrapper_variables.read(directories, {"web": ["web1"], "db": ["db1"]}, ["web1"], DataLoader()))
         with messages.hold() as reported:
-            check_wrapper_variables(found, lambda name: Host(name, variables, variables.get), needs_policy)
-        return [message.format() for message in reported]
+            check_wrapper_variables(found, lambda name: Host(name, variables, variables.get), needs_policy, 1)
+        return [problem.text for problem in run_problems.read()] + [message.format() for message in reported]
 
     return run
 
@@ -40,10 +40,10 @@ def check(tmp_path):
     "path", ["group_vars/all", "group_vars/web/a.yml", "host_vars/web1.yaml", "jobs/host_vars/web1"]
 )
 def test_an_ignored_variable_is_named_without_its_value(check, path):
-    (warning,) = check({path: "own: 1\nkeyops_vault: !vault hunter2"})
-    assert warning.startswith("keyops_vault in ")
-    assert f"{path} is ignored for web1" in warning
-    assert "hunter2" not in warning
+    (problem,) = check({path: "own: 1\nkeyops_vault: !vault hunter2"})
+    assert problem.startswith("web1: keyops_vault in ")
+    assert f"{path} is ignored" in problem
+    assert "hunter2" not in problem
 
 
 def test_other_hosts_and_present_variables_are_not_reported(check):

@@ -14,7 +14,6 @@ provisioner:
       web1:
         ansible_connection: local
         ansible_python_interpreter: "{{ ansible_playbook_python }}"
-        keyops_strict: true
         keyops_testing_ca: true
         website_key_dir: ${MOLECULE_EPHEMERAL_DIRECTORY}/web1
         website_config: ${MOLECULE_EPHEMERAL_DIRECTORY}/website.conf

@@ -1,0 +1,116 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""A misspelt variable costs its host the first keys, and stops no renewal, ban or other host."""
+
+import datetime
+import time
+from pathlib import Path
+
+import pytest
+from faults.outside import key_id
+from plays.counted_fleet import CountedFleet
+from simulation.player.runs import Outcome, Run
+
+pytestmark = pytest.mark.system
+
+
+@pytest.fixture
+def fleet(tmp_path: Path) -> CountedFleet:
+    fleet = CountedFleet(tmp_path / "fleet", 2)
+    for host in fleet.names:
+        fleet.add_key(host, "www", "signature", ca_host="ca")
+    assert play(fleet, "provision").succeeded
+    return fleet
+
+
+def play(fleet: CountedFleet, playbook: str, **variables: object) -> Outcome:
+    return fleet.measure(Run(playbook, variables)).outcome
+
+
+def list_failed(outcome: Outcome) -> set[str]:
+    return {failure["host"] for failure in outcome.failures}
+
+
+def test_its_host_gets_no_first_key_but_a_successor(fleet: CountedFleet) -> None:
+    fleet.hosts["host0"]["keyops_polcy"] = "default"
+    for host in fleet.names:
+        fleet.add_key(host, "new", "signature", ca_host="ca")
+    old_id = key_id(fleet.directory / "host0/www.key")
+
+    outcome = play(fleet, "apply", keyops_rotate_key_ids=[old_id])
+
+    assert list_failed(outcome) == {"host0"}
+    assert [(fleet.directory / host / "new.key").exists() for host in fleet.names] == [False, True]
+    assert key_id(fleet.directory / "host0/www.key") != old_id
+    del fleet.hosts["host0"]["keyops_polcy"]
+    assert play(fleet, "apply").succeeded
+    assert (fleet.directory / "host0/new.key").exists()
+
+
+def test_an_acceptance_covers_its_own_host_until_it_expires(fleet: CountedFleet) -> None:
+    entry = {"id": "unknown-variable", "host": "host1", "place": "keyops_team", "reason": "ours"}
+    fleet.shared["keyops_audit_accepted"] = [entry]
+    fleet.hosts["host1"].update(keyops_team="shop", keyops_strict=True)
+    fleet.add_key("host1", "new", "signature", ca_host="ca")
+
+    for days, failed in ((30, set()), (-2, {"host1"})):
+        entry["expires"] = str(datetime.date.today() + datetime.timedelta(days=days))
+        assert list_failed(play(fleet, "apply")) == failed
+        assert (fleet.directory / "host1/new.key").exists()
+
+
+def test_an_unknown_extra_variable_stops_a_run_by_hand_but_no_job(fleet: CountedFleet) -> None:
+    old_id = key_id(fleet.directory / "host0/www.key")
+    variables = {"keyops_rotate_key_ids": [old_id], "keyops_polcy": "default"}
+
+    by_hand = play(fleet, "apply", **variables)
+
+    assert by_hand.failures[0]["error_class"] == "InventoryMistake"
+    assert not by_hand.changed
+
+    job = {"time_limit": 3600, "start": time.monotonic(), "history_file": str(fleet.directory / "history")}
+    scheduled = play(fleet, "apply", **variables, keyops_strict=True, __keyops_scheduled=job)
+
+    assert {problem.id for problem in scheduled.problems} == {"unknown-variable"}
+    assert key_id(fleet.directory / "host0/www.key") != old_id
+
+
+def test_no_mistake_stops_compromise(fleet: CountedFleet) -> None:
+    stolen = key_id(fleet.directory / "host0/www.key")
+    fleet.shared.update(keyops_strict=True, keyops_team="shop")
+
+    outcome = play(fleet, "compromise", keyops_compromised_keys=[stolen], keyops_reason="theft", keyops_polcy="default")
+
+    assert {problem.place for problem in outcome.problems} == {"keyops_team", "keyops_polcy"}
+    assert len(outcome.failures) == len(outcome.problems), outcome.message
+    assert key_id(fleet.directory / "host0/www.key") != stolen
+
+
+@pytest.mark.parametrize("playbook", ["archive", "rotate"])
+def test_a_strict_host_is_refused_alone(fleet: CountedFleet, playbook: str) -> None:
+    fleet.shared["keyops_strict"] = True
+    fleet.hosts["host0"]["keyops_team"] = "shop"
+    fleet.add_key("host0", "mail", "key_transport", ca_host="ca")  # archive skips a host that has only signing keys
+
+    outcome = play(fleet, playbook)
+
+    assert list_failed(outcome) == {"host0"}
+    assert outcome.failures[0]["error_class"] == "InventoryMistake"
+
+
+def test_a_station_serves_no_new_person_but_replaces_a_lost_device(staff_site) -> None:
+    known = staff_site.supply()
+    staff_site.run()
+    joiner = staff_site.staff.hire()
+    staff_site.staff.station.variables["keyops_polcy"] = "default"
+
+    outcome = staff_site.run(**staff_site.order(known, "lost_device"))
+
+    assert not outcome.succeeded and "gets no first key" in outcome.screen
+    assert len(staff_site.list_parcels(known)) > 1
+    assert not staff_site.list_parcels(joiner)
+    del staff_site.staff.station.variables["keyops_polcy"]
+    assert staff_site.run().succeeded
+    assert staff_site.list_parcels(joiner)
